@@ -33,6 +33,7 @@ class Order:
     sought: the rules of which `until_failure` waits for one; empty: any.
     guided: seeds are given schedules near to those that reached rare states, too (see `guide`).
     not_modelled, may_decide: the user's properties that have no effect, and what those do that might matter.
+    reports: each failure gets its page at once, which costs as much as its run.
     """
 
     spec: RunSpec
@@ -46,6 +47,7 @@ class Order:
     sought: tuple[str, ...] = ()
     guided: bool = False
     may_decide: dict[str, str] = field(default_factory=dict)
+    reports: bool = True
 
 
 #: What a worker runs: a seed of an order, with this schedule if a guide has planned it.
@@ -299,7 +301,8 @@ def _run_seed(order: Order, seed: int, faults: list[dict[str, Any]] | None) -> S
         except StoreError as error:
             unstored = str(error)
     data = report(result, order.not_modelled)
-    unstored = unstored or report_failure(result, data)
+    if order.reports:
+        unstored = unstored or report_failure(result, data)
     unknown = [f"{checker['checker']}: {'; '.join(checker['notes']) or 'unknown'}"
                for checker in data["checkers"] if checker["verdict"] == "unknown"]
     return SeedOutcome(

@@ -15,6 +15,7 @@ class Coverage:
 
     observations: by what was observed, each a branch of the protocol (see `fencepost.histories.vocabulary`).
     skips: faults that did not strike, by kind and why, such as "kill: the node is down already".
+    migrations: by where they ended, such as "finalised" or "rolled back (roll-back)".
     """
 
     faults: dict[str, int] = field(default_factory=dict)
@@ -25,12 +26,13 @@ class Coverage:
     operations: dict[str, int] = field(default_factory=dict)
     errors: dict[str, int] = field(default_factory=dict)
     observations: dict[str, int] = field(default_factory=dict)
+    migrations: dict[str, int] = field(default_factory=dict)
 
     def add(self, other: "Coverage") -> None:
         """Add another run's counts."""
         for mine, theirs in (
             (self.faults, other.faults), (self.operations, other.operations), (self.errors, other.errors),
-            (self.observations, other.observations), (self.skips, other.skips),
+            (self.observations, other.observations), (self.skips, other.skips), (self.migrations, other.migrations),
         ):
             for name, count in theirs.items():
                 mine[name] = mine.get(name, 0) + count
@@ -46,6 +48,7 @@ class Coverage:
             "controller_fail_overs": self.fail_overs, "isr_changes": self.isr_changes,
             "leader_changes": self.leader_changes, "operations": dict(sorted(self.operations.items())),
             "errors": dict(sorted(self.errors.items())), "observations": dict(sorted(self.observations.items())),
+            **({"migrations": dict(sorted(self.migrations.items()))} if self.migrations else {}),
         }
 
 
@@ -58,6 +61,8 @@ def coverage(events: Iterable[Event]) -> Coverage:
     partitions: dict[str | None, tuple[int, list[int]]] = {}
     for event in events:
         if event.type == FAULT:
+            if event.f == "quiet-end" and "operator" in (event.value or {}):
+                reached.migrations[_end_of_migration(event.value, reached.faults)] = 1
             if event.f in MARKS:
                 continue
             if event.error is not None:
@@ -90,3 +95,14 @@ def coverage(events: Iterable[Event]) -> Coverage:
             reached.operations[outcome] = reached.operations.get(outcome, 0) + 1
     reached.fail_overs = max(0, (claims or len(quorum)) - 1)
     return reached
+
+
+def _end_of_migration(state: dict[str, Any], faults: Iterable[str]) -> str:
+    """Where the operator has come to, and what is the reason if that is not KRaft mode."""
+    operator = state["operator"]
+    if operator["next"] is not None:
+        down = [name for name, node in state["nodes"].items() if not node["running"] and not node.get("removed")]
+        return f"stuck at {operator['next']}" + (f" (down: {', '.join(down)})" if down else "")
+    if operator.get("rolls_back"):
+        return f"rolled back ({', '.join(kind for kind in faults if kind.endswith('roll-back'))})"
+    return "finalised"

@@ -30,6 +30,7 @@ _OF_MODE: dict[str, dict[str, tuple[str, ...]]] = {
     "kraft": {"broker.session.timeout.ms": ("2000",), "eligible.leader.replicas.enable": ("true",)},
     "zk": {"zookeeper.session.timeout.ms": ("900", "3600"), "inter.broker.protocol.version": ("2.6",),
            "request.timeout.ms": ("500", "1000")},
+    "migration": {"broker.session.timeout.ms": ("2000",), "zookeeper.session.timeout.ms": ("900", "3600")},
 }
 #: Waits that outlast others; one seed of three has one, drawn last. A commit outlasts a change of its coordinator, and
 #: a client the broker that forwards its request; or idle replicas fetch as seldom as they may.
@@ -45,7 +46,7 @@ BROKERS_WORDS = "3 to 6 brokers"
 
 def with_drawn_cluster(spec: RunSpec) -> RunSpec:
     """The spec with the cluster of its seed, if it leaves that to be drawn."""
-    if not spec.draws_cluster or spec.mode not in _OF_MODE or spec.faults is not None or spec.workload is not None:
+    if not spec.draws_cluster or spec.faults is not None or spec.workload is not None:
         return spec
     draws = Stream(spec.seed, "cluster")
     brokers, combined = draws.weighted(_BROKERS), draws.chance(1, 8)
@@ -60,5 +61,5 @@ def with_drawn_cluster(spec: RunSpec) -> RunSpec:
         drawn.update(waits)
     if int(drawn.get("default.replication.factor", 0)) > brokers:
         del drawn["default.replication.factor"]
-    shape = Shape(brokers=brokers, clients=spec.shape.clients, combined=combined and spec.mode != "zk")
+    shape = Shape(brokers=brokers, clients=spec.shape.clients, combined=combined and spec.mode == "kraft")
     return replace(spec, shape=shape, properties=drawn, sources=dict.fromkeys(drawn, DRAWN))

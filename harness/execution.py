@@ -6,6 +6,7 @@ The phases are scheduled in virtual time like everything else, so a run can be d
 from dataclasses import replace
 from typing import Any, Self
 
+from fencepost.harness.client_settings import draw_client_settings
 from fencepost.harness.drawn_cluster import with_drawn_cluster
 from fencepost.harness.recovered import has_recovered
 from fencepost.harness.spec import ON_ZOOKEEPER, RunSpec, asked_in_header, config_of, with_its_quorum
@@ -43,13 +44,17 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
     """The spec with its schedule and workload drawn from the seed, where it had none."""
     faults = spec.faults
     if faults is None:
-        drawn = draw_schedule(lambda name: Stream(spec.seed, name), rhythm_of(spec, config, times), spec.draw_from)
+        drawn = draw_schedule(
+            lambda name: Stream(spec.seed, name), rhythm_of(spec, config, times), spec.draw_from, spec.seed)
         faults = [fault.to_data() for fault in drawn]
     workload = spec.workload
     if workload is None:
         workload = draw_workload(
             Stream(spec.seed, "workload"), spec.shape, config.kafka, config.client, times, spec.topic_config,
             spec.draws_cluster)
+        if spec.mode == "migration":
+            workload += draw_client_settings(Stream(spec.seed, "client settings"), spec.shape.clients, times)
+            workload.sort(key=lambda operation: operation["at_us"])
         if spec.producer_properties:
             workload = sent_as_configured(workload, config.producer)
     return replace(spec, faults=faults, workload=workload, draws_cluster=False)
@@ -154,7 +159,7 @@ class Execution:
         """Nothing more comes of waiting once the cluster has recovered: what is left to do is done at once."""
         cluster, clients, now_us = self.cluster, self.cluster.clients, self.cluster.now_us
         self._look_us = now_us + _LOOK_US
-        if self.spec.mode == "migration" or not has_recovered(cluster.describe(), self.injector.outside()):
+        if not has_recovered(cluster.describe(), self.injector.outside()):
             return
         to_come = hastened(
             [without_load(client.to_come, self._stale_us) for client in clients], now_us, self._pause_us)

@@ -68,7 +68,7 @@ class Guide:
         return [fault.to_data() for fault in joined(*parts)]
 
     def _drawn(self, seed: int, which: str) -> list[Fault]:
-        return draw_schedule(lambda name: Stream(seed, f"{which}{name}"), self._rhythm, self._selection)
+        return draw_schedule(lambda name: Stream(seed, f"{which}{name}"), self._rhythm, self._selection, seed)
 
     def _worth(self, kept: _Kept) -> int:
         return sum(60 // count for count in (self._reached[state] for state in kept.states) if count <= _RARE)

@@ -15,9 +15,12 @@ _SETTLED = ("Stable", "Empty", "Dead")
 def has_recovered(state: Mapping[str, Any], outside: Collection[int] = ()) -> bool:
     """Whether every server runs, the quorum and the controller are there, and brokers agree and have every replica.
 
-    outside: the nodes that a fault still holds; it is about all others.
+    outside: the nodes that a fault still holds; it is about all others. A migration must have come to its end.
     """
-    nodes: list[dict[str, Any]] = [node for name, node in state["nodes"].items() if int(name) not in outside]
+    if state.get("operator", {}).get("next") is not None:
+        return False
+    nodes: list[dict[str, Any]] = [
+        node for name, node in state["nodes"].items() if int(name) not in outside and not node.get("removed")]
     if not all(node["running"] and not node["paused"] for node in nodes):
         return False
     brokers = [node["broker"] for node in nodes if "broker" in node]

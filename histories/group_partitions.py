@@ -1,6 +1,9 @@
 """Where a consumer group has its offsets: clients, brokers and whoever judges them must agree on it."""
 
+from functools import lru_cache
 
+
+@lru_cache
 def java_hash(text: str) -> int:
     """String.hashCode of Java: over UTF-16 code units, as a signed 32-bit integer."""
     value = 0

@@ -59,7 +59,8 @@ class Recorder:
         epochs: dict[str, int] | None,
     ) -> None:
         """Record a fact about the cluster; see `vocabulary` for the names and their fields."""
-        self._add(Event(len(self.events), time_us, OBSERVE, f, None, node, key, value, error, epochs))
+        # Most events are made here, and a named tuple's own constructor takes twice as long.
+        self._add(tuple.__new__(Event, (len(self.events), time_us, OBSERVE, f, None, node, key, value, error, epochs)))
 
     def _add(self, event: Event) -> None:
         self.events.append(event)

@@ -505,6 +505,10 @@ OPERATIONS: dict[str, str] = {
     "create-topic": "key topic. invoke value {partitions, replication_factor, configs}; ok value {topic_id}.",
     "delete-topic": "key topic. ok value {topic_id}.",
     "alter-config": "key topic. invoke value {name, value}.",
+    "alter-client": (
+        "key user:name or client:name; without a name, the default. invoke value {name: a quota or a SCRAM mechanism, "
+        "value: the quota or the credential's salt, null to remove it}."
+    ),
     "describe-config": "key topic. ok value {entries: {name: value}, node (answering broker), offset (metadata)}.",
     "create-acl": "key resource type:name. invoke value {principal, operation, permission}.",
     "delete-acl": "as create-acl.",

@@ -153,6 +153,10 @@ class SimulatedCluster(DiskFaults):
         """Have the operator of a migration leave a broker out, or (None) take no step; whether there is one."""
         return False
 
+    def rush_migration(self, broker_id: int, rushed: bool) -> str | None:
+        """Have the operator of a migration restart a broker in KRaft mode too early, or no longer; or say why not."""
+        return "nobody migrates this cluster"
+
     def roll_back_migration(self, is_hasty: bool = False) -> str | None:
         """Have the operator of a migration go back to ZooKeeper; or why that is not possible."""
         return "nobody migrates this cluster"

@@ -15,8 +15,10 @@ from fencepost.model.migration.controller import FencedMayBeReplaced, MigratingC
 from fencepost.model.migration.controller_node import MigrationControllerNode
 from fencepost.model.migration.guarded_admin import GUARDED
 from fencepost.model.migration.hybrid_broker import HybridKafkaNode
+from fencepost.model.migration.hybrid_requests import RolledBackRequests
 from fencepost.model.migration.operator import HYBRID, KRAFT, ZOOKEEPER, Operator
 from fencepost.model.shape import Shape
+from fencepost.model.zk_broker.control_requests import ControlRequests
 from fencepost.model.zk_cluster import ZkCluster
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_kafka_node import ZkKafkaNode
@@ -80,9 +82,11 @@ class MigrationCluster(ZkCluster):
 
     def _make(self, broker_id: int, mode: str) -> Node:
         if mode == ZOOKEEPER:
+            has_left = self.operator is not None and broker_id in self.servers
+            variants = {**GUARDED, ControlRequests: RolledBackRequests} if has_left else GUARDED
             self.nodes[broker_id] = ZkKafkaNode(
                 broker_id, self.simulation, self.network, self.config, self._zookeeper,
-                self._composer.with_variants(GUARDED), self.zookeepers)
+                self._composer.with_variants(variants), self.zookeepers)
             return self.nodes[broker_id]
         if mode == KRAFT:
             self.quorum[broker_id] = KafkaNode(
@@ -106,6 +110,11 @@ class MigrationCluster(ZkCluster):
         assert self.operator is not None
         self.operator.hold(node_id, held)
         return True
+
+    def rush_migration(self, broker_id: int, rushed: bool) -> str | None:
+        """See `SimulatedCluster`."""
+        assert self.operator is not None
+        return self.operator.rush(broker_id, rushed)
 
     def roll_back_migration(self, is_hasty: bool = False) -> str | None:
         """See `SimulatedCluster`."""

@@ -90,6 +90,9 @@ class Cluster(Protocol):
         """Have the operator of a migration leave a broker out (None: take no step at all), or no longer; False where
         there is no migration."""
 
+    def rush_migration(self, broker_id: int, rushed: bool) -> str | None:
+        """Let the operator of a migration restart a broker in KRaft mode too early, or no longer; or say why not."""
+
     def roll_back_migration(self, is_hasty: bool = False) -> str | None:
         """Have the operator of a migration go back to ZooKeeper, in the wrong order if `is_hasty`; or why that is not
         possible."""

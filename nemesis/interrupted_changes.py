@@ -102,6 +102,32 @@ def cut_coordinator(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) ->
     ]
 
 
+def change_in_the_dark(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) -> list[Fault]:
+    """One leader after the other goes, until a partition has none. The first one is back, and operators try to help by
+    another setting before the others are."""
+    step_us = rhythm.session_timeout_us * 3 // 2
+    kind = draws.choice(("shutdown", "kill"))
+    partition = draws.choice([each for each in rhythm.partitions if not each.startswith("__")] or [partition])
+    return [
+        *(Fault(kind, step_us * steps, at_us + place * step_us, None, leader_of(partition))
+          for place, steps in enumerate((3, 4, 3))),
+        Fault("alter-config", step_us * 2, at_us + step_us * 7 // 2, None, {}, topic=partition.rpartition("-")[0],
+              setting="min.insync.replicas=3"),
+    ]
+
+
+def changed_mind(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) -> list[Fault]:
+    """A partition's move cannot end, for a replica is down. Operators elect leaders meanwhile, and move it again."""
+    step_us = draws.between(rhythm.session_timeout_us // 6, rhythm.session_timeout_us // 2)
+    return [
+        Fault("shutdown", step_us * 8, at_us, None, follower_of(partition)),
+        *(Fault("reassign-partition", 0, at_us + steps * step_us, None, {}, partition=partition)
+          for steps in (1, 3, 5, 7)),
+        *(Fault("elect-leader", 0, at_us + steps * step_us, None, {}, partition=partition, election="preferred")
+          for steps in (2, 4, 6)),
+    ]
+
+
 INTERRUPTED_CHANGES: tuple[Storyline, ...] = (
     unheard_change, repeated_order, unread_orders, sleeping_controller, deaf_follower, cut_coordinator,
 )

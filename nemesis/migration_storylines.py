@@ -2,15 +2,15 @@
 
 One to four moments a run, each with one to three faults in company: at the controller that drives the migration, at the
 ensemble, at the way between the two, or at a broker. The operator may leave a step for later, with topics and replicas
-that change meanwhile, forget a broker, or (one time in 16) go back to ZooKeeper. All this comes from a stream of its
-own.
+that change meanwhile, forget a broker, restart one too early, end the migration too early, or (one time in 20) go back
+to ZooKeeper. All this comes from a stream of its own.
 """
 
 from fencepost.nemesis.faults import Fault, Trigger
 from fencepost.nemesis.kinds.administration import OPERATORS_TOPICS
 from fencepost.nemesis.points import MIGRATION_POINTS, OFTEN, POINTS
 from fencepost.nemesis.rhythm import Rhythm
-from fencepost.nemesis.storylines import ACTIVE, HERE
+from fencepost.nemesis.storylines import ACTIVE, HERE, Target
 from fencepost.nemesis.targets import Draws
 
 _DRIVER_KINDS = (("kill", 3), ("power-loss", 2), ("pause", 4), ("cut-roles", 3), ("isolate", 2), ("shutdown", 1))
@@ -31,12 +31,48 @@ def draw_migration_faults(draws: Draws, rhythm: Rhythm) -> list[Fault]:
             trigger = Trigger(draws.choice(MIGRATION_POINTS), 1, rhythm.begin_us, 0)
             target = {"role": "broker"} if kind == "forget-broker" else {}
             faults.append(Fault(kind, draws.between(rhythm.session_timeout_us, rhythm.end_us), None, trigger, target))
-    if draws.chance(1, 16):
+    if draws.chance(1, 20):
         trigger = Trigger(draws.choice(MIGRATION_POINTS), 1, rhythm.begin_us, draws.between(0, rhythm.end_us // 2))
         faults.append(Fault(draws.weighted((("roll-back", 3), ("hasty-roll-back", 1))), 0, None, trigger, {}))
-    if draws.chance(1, 6):
-        faults += _between_two_steps(draws, rhythm)
+    for story in (_between_two_steps, _too_early, _first_contact, _last_write):
+        if draws.chance(1, 6):
+            faults += story(draws, rhythm)
     return faults
+
+
+def _too_early(draws: Draws, rhythm: Rhythm) -> list[Fault]:
+    """The operator takes a step before its time, and finds out after a while."""
+    unnoticed_us = rhythm.session_timeout_us + draws.between(0, rhythm.end_us // 2)
+    if draws.chance(1, 2):
+        return [Fault("rush-broker", unnoticed_us, rhythm.begin_us, None, {"role": "broker"})]
+    taken_over = Trigger("migration.dual-write", 1, rhythm.begin_us, draws.between(0, rhythm.end_us // 10))
+    return [Fault("finalise-early", unnoticed_us, None, taken_over)]
+
+
+def _first_contact(draws: Draws, rhythm: Rhythm) -> list[Fault]:
+    """The controllers start before the way to ZooKeeper is open to them."""
+    closed_us = rhythm.begin_us + draws.between(rhythm.session_timeout_us, rhythm.session_timeout_us * 3)
+    return [Fault("cut-roles", closed_us, rhythm.begin_us // 2, None, target, others="controllers", name=name)
+            for name, target in _three("closed", {"role": "zookeeper-leader"}, "zookeeper-follower")]
+
+
+def _last_write(draws: Draws, rhythm: Rhythm) -> list[Fault]:
+    """The way to ZooKeeper is long. A controller is deposed in the middle of its writes, and these arrive while its
+    successor reads how far it had come."""
+    point = draws.choice(("migration.claimed", "migration.sync-kraft-to-zk", "migration.written"))
+    latency_us = draws.between(rhythm.fetch_timeout_us // 2, rhythm.fetch_timeout_us * 2)
+    begun, deposed = (Trigger(point, 1, rhythm.begin_us, delay_us) for delay_us in (0, draws.below(latency_us * 2)))
+    return [
+        *(Fault("slow", latency_us * 12, None, begun, target, others="controllers", direction="in",
+                latency_us=latency_us, name=name)
+          for name, target in _three("far", {"role": "zookeeper-leader"}, "zookeeper-follower")),
+        Fault("cut-roles", latency_us * 8, None, deposed, HERE, others="controllers")]
+
+
+def _three(name: str, leader: Target, follower: str) -> list[tuple[str, Target]]:
+    """A leader and two different followers, each with a name for the fault that strikes it."""
+    return [(f"{name} 1", leader), (f"{name} 2", {"role": follower}),
+            (f"{name} 3", {"role": follower, "but": f"{name} 2"})]
 
 
 def _between_two_steps(draws: Draws, rhythm: Rhythm) -> list[Fault]:

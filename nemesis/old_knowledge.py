@@ -8,6 +8,7 @@ a stream of their own, like those of `stale_senders`; some are told here more of
 
 from fencepost.nemesis.faults import Fault, Trigger
 from fencepost.nemesis.interrupted_changes import cut_coordinator, repeated_order, sleeping_controller, unread_orders
+from fencepost.nemesis.kinds.administration import OPERATORS_TOPICS
 from fencepost.nemesis.rhythm import Rhythm
 from fencepost.nemesis.storylines import ACTIVE, HERE, Storyline, follower_of, struck
 from fencepost.nemesis.targets import Draws
@@ -61,6 +62,17 @@ def last_order(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) -> list
     lasts_us = rhythm.request_timeout_us + rhythm.session_timeout_us * 3 // 2
     ends_us = rhythm.end_us - draws.between(1, rhythm.session_timeout_us // 2)
     return repeated_order(draws, rhythm, partition, max(rhythm.begin_us, ends_us - lasts_us))
+
+
+def missed_change(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) -> list[Fault]:
+    """A broker is down while a topic is deleted and created anew, and finds the old one's logs on its disk."""
+    topic, step_us = draws.choice(OPERATORS_TOPICS), rhythm.session_timeout_us // 2
+    return [
+        Fault("create-topic", 0, at_us, None, {}, topic=topic),
+        Fault("kill", draws.between(step_us * 3, step_us * 5), at_us + step_us, None, {"role": "broker"}),
+        Fault("delete-topic", 0, at_us + step_us * 2, None, {}, topic=topic),
+        Fault("create-topic", 0, at_us + step_us * 3, None, {}, topic=topic),
+    ]
 
 
 OLD_KNOWLEDGE: tuple[Storyline, ...] = (

@@ -7,7 +7,8 @@ even odds (swarm testing, as in `drawing`). A list of kinds gives schedules of t
 
 One seed of four of `all` has requests whose senders are not what they were any more (`stale_senders`), one of four has
 changes whose makers lose touch with one another (`interrupted_changes`), and one of three has nodes that act by what
-was so a moment ago (`old_knowledge`).
+was so a moment ago (`old_knowledge`). In one of 16 a new quorum is struck as it elects its first controllers. Every
+fourth seed has a single story in the place of all this (`single_story`).
 
 `beyond`, alone or behind others, adds faults beyond what the protocol promises to survive (`beyond`).
 
@@ -23,12 +24,14 @@ from fencepost.nemesis.choices import Choices
 from fencepost.nemesis.drawing import CORE_ZOOKEEPER_KINDS, Drawing, core_kinds, draw_faults, in_order
 from fencepost.nemesis.faults import Fault, Trigger, kinds_of, unknown_kind
 from fencepost.nemesis.fields import FaultError
+from fencepost.nemesis.hand_overs import troubled_birth
 from fencepost.nemesis.interrupted_changes import INTERRUPTED_CHANGES
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.migration_storylines import draw_migration_faults
 from fencepost.nemesis.modes import is_there
 from fencepost.nemesis.old_knowledge import OLD_KNOWLEDGE, ZK_OLD_KNOWLEDGE
 from fencepost.nemesis.rhythm import Rhythm
+from fencepost.nemesis.single_story import draw_single_story
 from fencepost.nemesis.stale_senders import STALE_SENDERS
 from fencepost.nemesis.storylines import draw_stories
 from fencepost.nemesis.targets import Draws
@@ -77,11 +80,14 @@ def _with_more(selection: str) -> tuple[str, str]:
     return (first.strip(), named) if first.strip() in (CORE, ALL) else (selection, "")
 
 
-def draw_schedule(streams: Callable[[str], Draws], rhythm: Rhythm, selection: str = ALL) -> list[Fault]:
+def draw_schedule(streams: Callable[[str], Draws], rhythm: Rhythm, selection: str = ALL, seed: int = 0) -> list[Fault]:
     """A run's schedule, each fault with the number of its own stream; `streams` gives the stream of a name."""
     selection, is_beyond = _without_beyond(selection)
     selection, named = _with_more(selection)
-    faults = _draw(streams, rhythm, selection) if selection else []
+    if selection == ALL and not rhythm.is_migration and seed % 4 == 3:
+        faults = draw_single_story(streams("single story"), rhythm.in_order(), seed // 4)
+    else:
+        faults = _draw(streams, rhythm, selection) if selection else []
     if is_beyond:
         faults += draw_beyond(streams("beyond"), rhythm.in_order())
     if named:
@@ -119,6 +125,8 @@ def _draw(streams: Callable[[str], Draws], rhythm: Rhythm, selection: str) -> li
         more += draw_stories(streams("interrupted changes"), rhythm.in_order(), INTERRUPTED_CHANGES, 2)
         knowledge = ZK_OLD_KNOWLEDGE if mode == "zk" else OLD_KNOWLEDGE
         more += draw_stories(streams("old knowledge"), rhythm.in_order(), knowledge, 3, 3)
+        if mode == "kraft":
+            more += draw_stories(streams("birth"), rhythm.in_order(), (troubled_birth,), 1, 16)
         if rhythm.is_migration:
             more += draw_migration_faults(streams("migration faults"), rhythm.in_order())
     return [*drawn, *more]

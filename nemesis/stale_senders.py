@@ -115,6 +115,22 @@ def late_news(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) -> list[
     ]
 
 
+def overtaken_proposal(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) -> list[Fault]:
+    """A follower restarts twice. The second time nobody reads that it is to be taken back. It is away when its leader
+    asks again, and back, but out of its reach, when the first request is read."""
+    session_us, name = rhythm.session_timeout_us, f"proposed {at_us}"
+    again_us = at_us + session_us * 3 // 2
+    away_us = max(rhythm.request_timeout_us, session_us) + draws.between(session_us // 4, session_us // 2)
+    asked = Trigger("broker.isr-proposed", 1, again_us)
+    return [
+        Fault("shutdown", session_us // 2, at_us, None, follower_of(partition), name=name),
+        Fault("shutdown", session_us // 2, again_us, None, struck(name)),
+        Fault("hold", away_us + session_us, None, asked, HERE, others=_keepers(rhythm), direction="out"),
+        Fault("pause", away_us, None, asked, struck(name)),
+        Fault("link", away_us + session_us * 2, None, asked, struck(name), HERE),
+    ]
+
+
 STALE_SENDERS: tuple[Storyline, ...] = (
     dead_broker, dead_leader, dead_follower, slow_client, left_behind_member, replaced_process, unheard_answer,
     late_news,

@@ -186,3 +186,13 @@ def test_a_quorum_that_contradicts_itself_is_not_judged() -> None:
     story.observe("metadata-applied", 102, None, {
         "end_offset": 1, "digest": "0", "role": "controller", "records": [[0, "NoOpRecord", {}]]}, leader_epoch=1)
     assert story.found() == {}
+
+
+def test_a_value_may_be_set_again_by_a_write_without_an_answer() -> None:
+    story = Writes()
+    story.creates("orders")
+    for value, answer in (("1", OK), ("2", OK), ("1", INFO)):
+        story.begins("alter-config", "orders", name="retention.ms", value=value)
+        story.altered("orders", value)
+        story.add(answer, "alter-config", process=1, key="orders", value={})
+    assert story.result().verdict == "valid"

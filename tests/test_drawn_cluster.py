@@ -51,9 +51,9 @@ def test_the_stored_spec_says_what_was_drawn_and_gives_the_same_run() -> None:
 
 
 def test_nothing_is_drawn_for_who_asks_for_nothing_of_it() -> None:
-    spec = RunSpec(3, mode="migration", draws_cluster=True)
+    spec = RunSpec(3, mode="migration")
     assert with_drawn_cluster(spec) == spec
-    assert with_drawn_cluster(replace(spec, mode="kraft", draws_cluster=False)).properties == {}
+    assert with_drawn_cluster(replace(spec, draws_cluster=True)).properties
 
 
 @pytest.mark.parametrize(("options", "drawn"), [

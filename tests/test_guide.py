@@ -81,7 +81,8 @@ def test_a_schedule_near_to_another_can_be_read_and_differs(mode: str, selection
         assert near == mutated(*parents, beats, Stream(seed, "mutation"), selection)
         assert schedule_from_data([fault.to_data() for fault in near], "near") == near
         assert [fault.begin_us for fault in near] == sorted(fault.begin_us for fault in near)
-        assert all(beats.begin_us <= fault.begin_us <= beats.end_us + beats.replica_lag_us * 3 for fault in near)
+        assert all(beats.begin_us <= fault.begin_us <= beats.end_us + beats.replica_lag_us * 3
+                   for fault in near if not fault.at_point or fault.at_point.point != "controller.claimed")
         changed += [replace(fault, draws=None) for fault in parents[0]] != near
     assert changed > 50
 

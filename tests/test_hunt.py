@@ -135,7 +135,7 @@ def print_one(rule):
 def test_the_table_is_whole_where_no_terminal_is(capsys, monkeypatch):
     monkeypatch.delenv("COLUMNS", raising=False)
     print_one(RULE)
-    head, row, _ = capsys.readouterr().out.splitlines()
+    head, row, *_ = capsys.readouterr().out.splitlines()
     assert head.split("  ")[0] == "bug"
     assert head.endswith("nodes")
     assert " ".join(row.split()) == f"KAFKA-15489 kraft {RULE} 7 1 31 to 1 1580 to 23 6 to 4"
@@ -147,3 +147,19 @@ def test_a_table_that_is_too_wide_becomes_paragraphs(capsys, monkeypatch):
     assert capsys.readouterr().out.splitlines()[:4] == [
         "KAFKA-15489", "  mode kraft, rule WeakIsr, runs to find 7, CPU s",
         "    1, faults 31 to 1, operations 1580 to 23,", "    nodes 6 to 4"]
+
+
+def test_several_first_seeds_give_the_median_search(fencepost, tmp_path):
+    """The bug needs a kind of fault that strikes only where it is named."""
+    firsts = [word for first in ("0", "100", "200") for word in ("--first", first)]
+    code, out, _ = fencepost(
+        "bugs", "hunt", "KAFKA-13104", *firsts, "--no-shrink", "--jobs", "1", "--json", "--store", str(tmp_path))
+    (hunted,) = json.loads(out)["bugs"]
+    assert (code, hunted["shrunk"], len(hunted["searches"])) == (0, None, 3)
+    assert hunted["runs"] == sorted(hunted["searches"])[1]
+
+
+def test_a_search_is_given_up_after_so_many_runs(fencepost, tmp_path):
+    code, out, _ = fencepost("bugs", "hunt", "ZK-STARTED-BROKER", "--runs", "2", "--json", "--store", str(tmp_path))
+    (hunted,) = json.loads(out)["bugs"]
+    assert (code, hunted["runs"], hunted["searches"]) == (2, 2, [None])

@@ -7,6 +7,7 @@ import pytest
 
 from fencepost.harness.run import RunResult, run
 from fencepost.harness.spec import RunSpec, spec_from_data
+from fencepost.model.migration import zookeeper_metadata
 from fencepost.model.shape import Shape
 
 STATES = [
@@ -154,3 +155,40 @@ def test_every_shape_migrates(shape: Shape) -> None:
     result = run(RunSpec(seed=1, mode="migration", shape=shape, duration_us=8_000_000, faults=[]))
     assert result.verdict == "valid", [v.message for result in result.results for v in result.violations]
     assert result.events[-1].value["operator"]["next"] is None
+
+
+def test_a_run_ends_soon_after_the_migration_and_the_faults(clean: RunResult) -> None:
+    assert clean.end_us < clean.spec.duration_us + 10_000_000
+    assert clean.coverage.migrations == {"finalised": 1}
+
+
+@pytest.mark.parametrize(("fault", "steps"), [
+    ({"kind": "rush-broker", "at_us": 0, **SECOND}, ["kraft", "hybrid", "kraft", "finalise-controller"]),
+    ({"kind": "finalise-early", **AT_DUAL_WRITE}, ["hybrid", "finalise-controller", "kraft", "finalise-controller"])])
+def test_a_step_before_its_time_is_made_up_for(fault: dict[str, Any], steps: list[str]) -> None:
+    faults = [{**fault, "duration_us": 6_000_000}]
+    result = run(RunSpec(seed=1, mode="migration", duration_us=12_000_000, faults=faults))
+    assert (result.verdict, result.coverage.migrations) == ("valid", {"finalised": 1})
+    taken = [event.value["step"] for event in result.events
+             if event.f == "migration-step" and event.value["node"] in (2, 103)]
+    assert taken == ["start-controller", *steps]
+
+
+def test_quotas_and_credentials_that_stay_behind_are_missed(monkeypatch: pytest.MonkeyPatch) -> None:
+    without_users = tuple(path for path in zookeeper_metadata.PARENTS if path != "/config/users")
+    monkeypatch.setattr(zookeeper_metadata, "PARENTS", without_users)
+    result = run(RunSpec(seed=1, mode="migration", duration_us=8_000_000, faults=[]))
+    missed = " ".join(v.message for each in result.results for v in each.violations if v.rule == "MetadataArrivesWhole")
+    assert "the quota user" in missed
+    assert "the credential" in missed
+
+
+@pytest.mark.parametrize("mode", ["kraft", "zk"])
+def test_only_quotas_and_credentials_that_can_be_are_taken(mode: str) -> None:
+    asked = [("user:alice", "SCRAM-SHA-256", "salt"), ("client:", "producer_byte_rate", "5"),
+             ("client:app", "SCRAM-SHA-256", "salt"), ("user:alice", "producer_byte_rate", "many")]
+    workload = [{"at_us": 1_000_000, "client": 0, "f": "alter-client", "key": key, "name": name, "value": value}
+                for key, name, value in asked]
+    result = run(RunSpec(seed=1, mode=mode, duration_us=2_000_000, faults=[], workload=workload))
+    errors = [event.error for event in result.events if event.f == "alter-client" and event.type != "invoke"]
+    assert (result.verdict, errors) == ("valid", [None, None, "INVALID_REQUEST", "INVALID_REQUEST"])

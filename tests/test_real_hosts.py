@@ -26,7 +26,7 @@ with Site() as site:
     for host in hosts:
         host.start(SERVER)
     await_all(hosts, lambda host: host.listens(7))
-    links = Links(site.network)
+    links = Links(site.wires)
     print(asked(one, other), asked(third, one))
     links.cut(1, 2)
     links.cut(1, 2)
@@ -59,7 +59,7 @@ with Site() as site:
     for host in hosts:
         host.start(SERVER)
     await_all(hosts, lambda host: host.listens(7))
-    links = Links(site.network)
+    links = Links(site.wires)
     links.slow_down(1, 2, 200_000)
     print(takes(one, other) > 0.2, takes(other, one) > 0.2)
     links.slow_down(2, 1, 100_000)
@@ -95,7 +95,7 @@ with Site() as site:
     one, other = site.add_host(1), site.add_host(2)
     other.start(READER)
     await_all([other], lambda host: host.listens(7))
-    links = Links(site.network)
+    links = Links(site.wires)
     def send():
         old = socket.create_connection((other.address, 7))
         old.sendall(b"open")

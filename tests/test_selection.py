@@ -12,10 +12,12 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.drawing import core_kinds, draw_faults
 from fencepost.nemesis.faults import Fault, fault_from_data, kinds_of, schedule_from_data
 from fencepost.nemesis.fields import FaultError
+from fencepost.nemesis.hand_overs import troubled_birth
 from fencepost.nemesis.interrupted_changes import INTERRUPTED_CHANGES
 from fencepost.nemesis.old_knowledge import OLD_KNOWLEDGE, ZK_OLD_KNOWLEDGE
 from fencepost.nemesis.rhythm import Rhythm
 from fencepost.nemesis.selection import draw_schedule, selected_kinds
+from fencepost.nemesis.single_story import SINGLE_STORIES
 from fencepost.nemesis.stale_senders import STALE_SENDERS
 from fencepost.nemesis.storylines import draw_stories
 
@@ -52,6 +54,7 @@ def test_all_leaves_many_seeds_alone_and_adds_to_the_others(mode: str) -> None:
     assert len(SEEDS) // 10 < alike < len(SEEDS) * 3 // 10
     for seed, one, other in zip(SEEDS, core, wide, strict=True):
         stories = [
+            *draw_stories(Stream(seed, "birth"), RHYTHMS[mode].in_order(), (troubled_birth,), 1, 16),
             *draw_stories(Stream(seed, "stale senders"), RHYTHMS[mode].in_order(), STALE_SENDERS, 3),
             *draw_stories(Stream(seed, "interrupted changes"), RHYTHMS[mode].in_order(), INTERRUPTED_CHANGES, 2),
             *draw_stories(Stream(seed, "old knowledge"), RHYTHMS[mode].in_order(),
@@ -139,3 +142,11 @@ def test_a_run_of_chosen_kinds_stores_its_schedule_and_replays(fencepost: Comman
     struck = json.loads(output)["coverage"]["faults"]
     assert list(struck) == ["flap"]
     assert fencepost("replay", tmp_path / "kraft-1")[0] == 0
+
+
+@pytest.mark.parametrize("mode", ["kraft", "zk"])
+def test_a_hundred_seeds_in_a_row_tell_every_single_story(mode: str) -> None:
+    rhythm = RHYTHMS[mode]
+    schedules = [draw_schedule(lambda name: Stream(1, name), rhythm, "all", seed) for seed in range(500, 600)]
+    assert len({repr(faults) for faults in schedules}) == 1 + len(SINGLE_STORIES[rhythm.quorum])
+    assert all(schedule_from_data([fault.to_data() for fault in faults], "drawn") == faults for faults in schedules)

@@ -39,9 +39,9 @@ def test_operations_are_known_ones_in_the_order_of_their_times() -> None:
         operations = workload(3, shape)
         check_workload(operations, shape.clients, "workload")
         assert [o["at_us"] for o in operations] == sorted(o["at_us"] for o in operations)
-    # Only the nemesis' operators unregister brokers and change the quorum's voters.
+    # Only the nemesis' operators unregister brokers and change the quorum's voters; only migrations have quotas.
     assert {o["f"] for o in drawn()} == set(OPERATIONS) - {
-        "unregister-broker", "add-controller", "remove-controller"}
+        "unregister-broker", "add-controller", "remove-controller", "alter-client"}
 
 
 def test_topics_and_what_opens_them_are_created_first_with_what_the_user_set() -> None:

@@ -62,8 +62,10 @@ class _Write:
 
     @property
     def answer(self) -> Event | None:
-        """The completion that says that it took effect."""
-        return self.completion if self.completion is not None and self.completion.type == OK else None
+        """The completion that says what took effect: real brokers on ZooKeeper do not say which topic they deleted."""
+        done = self.completion
+        is_told = done is not None and done.type == OK and (done.f == "alter-config" or "topic_id" in done.value)
+        return done if is_told else None
 
     @property
     def is_unknown(self) -> bool:
@@ -168,6 +170,11 @@ class ClientMetadata(Findings):
         answered = [write for write in writes if write.answer is not None]
         if record.f == "delete-topic" and self._with_zookeeper:
             answered = answered[:1]
+        if record.f == "alter-config" and any(
+            write.answer is None and write.invocation.index < record.committed.index for write in writes
+        ):
+            # A setting can be given the same value again, by a write whose outcome its client does not know.
+            answered = []
         if len(answered) == 1 and answered[0].answer is not None:
             return answered[0].invocation, answered[0].answer, False
         # What nobody's write can have been is somebody else's work: an operator's, or, with ZooKeeper, a new

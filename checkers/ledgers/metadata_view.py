@@ -131,6 +131,7 @@ class MetadataView:
     least_minimum: topic id -> the lowest min.insync.replicas that it has had (a broker may not have heard of the last
     change); without those of which the history does not say.
     is_migrated: a quorum has taken the metadata over from ZooKeeper.
+    on_zookeeper: broker -> whether it is still there, by its registration with that quorum.
     """
 
     def __init__(self, header: dict[str, Any]) -> None:
@@ -144,6 +145,7 @@ class MetadataView:
         self.contradicted: int | None = None
         self.least_minimum: dict[str, int] = {}
         self.is_migrated = False
+        self.on_zookeeper: dict[int, bool] = {}
         self._properties: dict[str, Any] = header.get("properties") or {}
         self._topic_names: dict[str, str] = {}
         self._topic_partitions: dict[str, dict[str, int]] = {}
@@ -279,6 +281,9 @@ class MetadataView:
     def _migration(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:
         self.is_migrated = fields["zk_migration_state"] != PRE_MIGRATION
 
+    def _zk_broker(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:
+        self.on_zookeeper[fields["broker_id"]] = fields["is_migrating"]
+
     def _name(self, fields: dict[str, Any]) -> str | None:
         name = self._topic_names.get(fields["topic_id"])
         if name is None or fields["topic_id"] in self.removed:
@@ -326,4 +331,5 @@ _HANDLERS: dict[str, Any] = {
     "UnregisterBrokerRecord": MetadataView._unregister,
     "ConfigRecord": MetadataView._config,
     "ZkMigrationStateRecord": MetadataView._migration,
+    "ZkBrokerRecord": MetadataView._zk_broker,
 }

@@ -311,7 +311,11 @@ class Ledger(Holdings):
                 if broker.after is not None:
                     self.bounced_brokers.note_registration(broker.broker, broker.after.broker_epoch)
             elif broker.is_new_incarnation and broker.after is not None:
-                self._registered(broker.broker, broker.after.incarnation)
+                # With the take-over come all registrations that the quorum has ever had, of dead processes too.
+                is_past = self.view.is_migrated and not was_migrated and (
+                    broker.after.incarnation != self._incarnations.get(broker.broker))
+                if not is_past:
+                    self._registered(broker.broker, broker.after.incarnation)
         for change in changes.partitions:
             partition = self.partitions.get(change.partition)
             if partition is None:

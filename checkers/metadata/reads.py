@@ -28,7 +28,7 @@ MONOTONIC = "MonotonicMetadataRead"
 ACKNOWLEDGED = "AcknowledgedMetadataWrite"
 
 READS = frozenset({"describe-topics", "describe-config"})
-WRITES = frozenset({"create-topic", "delete-topic", "alter-config", "create-acl"})
+WRITES = frozenset({"create-topic", "delete-topic", "alter-config", "alter-client", "create-acl"})
 
 
 class Versions:
@@ -134,6 +134,11 @@ class MetadataReads(Findings):
             topic, name, value = fields["resource_name"], fields["name"], fields["value"]
             self._configs.setdefault(topic, Versions()).set(offset, name, value)
             self._ever[("alter-config", topic, name, str(value))] = index
+        elif kind == "ClientQuotaRecord":
+            entity = f"{fields['entity_type']}:{fields['entity_name']}"
+            self._ever[("alter-client", entity, fields["key"], str(fields["value"]))] = index
+        elif kind == "UserScramCredentialRecord":
+            self._ever[("alter-client", f"user:{fields['name']}", fields["mechanism"], fields["salt"])] = index
         elif kind == "AccessControlEntryRecord":
             resource = f"{fields['resource_type']}:{fields['resource_name']}"
             acl = (fields["principal"], fields["operation"], fields["permission"])
@@ -175,7 +180,7 @@ class MetadataReads(Findings):
         key = event.key or ""
         names = {
             "create-topic": ("topic_id",), "delete-topic": ("topic_id",), "alter-config": ("name", "value"),
-            "create-acl": ("principal", "operation", "permission"),
+            "alter-client": ("name", "value"), "create-acl": ("principal", "operation", "permission"),
         }[event.f]
         what = (event.f, key, *(str(value.get(name)) for name in names))
         if what not in self._ever and not self._was_unset(event.f, key, value):
@@ -186,7 +191,9 @@ class MetadataReads(Findings):
                 f"ok, but no committed record does that. What is acknowledged must be committed before.", event)
 
     def _was_unset(self, f: str, topic: str, value: dict[str, Any]) -> bool:
-        """Whether a setting of the topic was deleted that it did not have at some time: that writes no record."""
+        """Whether a setting was deleted that was not there at some time: that writes no record."""
+        if f == "alter-client":
+            return value.get("value") is None
         if f != "alter-config" or value.get("value") is not None or topic not in self._names.values():
             return False
         return topic not in self._configs or self._configs[topic].ever_lacked(value["name"])

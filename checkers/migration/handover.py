@@ -1,9 +1,9 @@
 """Rules about the moment in which the quorum takes the metadata over from ZooKeeper.
 
 *MetadataArrivesWhole.* What ZooKeeper held when the quorum claimed /controller is what the quorum begins with: topics
-with their ids, partitions with leaders, ISRs and epochs, settings, ACLs, and producer ids that nobody was given.
-Example: the last block handed out begins at 3000; the quorum goes on with 3000 instead of 4000, and two producers get
-the same id (KAFKA-15552). Topics that somebody wanted deleted need not come over.
+with their ids, partitions with leaders, ISRs and epochs, settings, ACLs, quotas, SCRAM credentials, and producer ids
+that nobody was given. Example: the last block handed out begins at 3000; the quorum goes on with 3000 instead of 4000,
+and two producers get the same id (KAFKA-15552). Topics that somebody wanted deleted need not come over.
 
 *OneSideDecides.* Before it has taken over, the quorum decides nothing but who is registered with it. Example: a topic
 is created in the quorum's log while ZooKeeper's controller still creates others.

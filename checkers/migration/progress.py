@@ -17,7 +17,8 @@ The rules about recovery in bounded time hold throughout (see `recovery.during_f
 than a broker's restart takes it away. Before the quorum has taken over they are those of ZooKeeper mode. After that,
 brokers that are still on ZooKeeper hear of nothing unless the controller reaches the ensemble, so that both majorities
 have to be let alone. Brokers that the operator restarts without the migration then are told nothing, until a controller
-on ZooKeeper decides again.
+on ZooKeeper decides again; nor are those that are restarted in KRaft mode before the quorum decides, or that are
+still on ZooKeeper when the migration is ended.
 """
 
 from typing import Any
@@ -44,14 +45,32 @@ class DuringMigration(DuringFaults):
         self._controllers: tuple[int, ...] = tuple(header["controllers"])
         #: who has claimed, of the side that does not decide
         self._others: dict[int, int] = {}
-        #: Whom the quorum cannot tell anything -> whether it runs.
+        #: Whom the side that decides cannot tell anything -> whether it runs.
         self._untold: dict[int, bool] = {}
+        self._in_kraft_mode: dict[int, None] = {}
+        self._is_finalised = False
         self._handlers["migration-step"] = self._step
 
     def _step(self, event: Event) -> None:
-        if event.value["step"] == "zookeeper" and not self._zookeeper:
-            self._untold[event.value["node"]] = True
-            self._disturbances.give_up([event.value["node"]])
+        step, node = event.value["step"], event.value["node"]
+        self._untold.pop(node, None)
+        if step == ("kraft" if self._zookeeper else "zookeeper"):
+            self._leave_untold([node])
+        elif step == "finalise-controller":
+            self._is_finalised = True
+            self._leave_untold([broker for broker, is_there in self._view.on_zookeeper.items()
+                                if is_there and broker not in self._in_kraft_mode])
+        if step == "kraft" and not self._zookeeper:
+            self._in_kraft_mode[node] = None
+
+    def _leave_untold(self, brokers: list[int]) -> None:
+        self._untold.update(dict.fromkeys(brokers, True))
+        self._disturbances.give_up(brokers)
+
+    def _stays_leader(self, broker: int) -> bool:
+        """One that is left on ZooKeeper goes on with its heartbeats, up to its next restart."""
+        is_left = self._is_finalised and self._view.on_zookeeper.get(broker, False)
+        return is_left or super()._stays_leader(broker)
 
     def _claimed(self, event: Event) -> None:
         if (event.node in self._voters) == self._zookeeper:
@@ -68,8 +87,8 @@ class DuringMigration(DuringFaults):
         if event.f == "node-stopped":
             self._others.pop(event.node or 0, None)
         super()._disturb(event)
-        if event.node in self._untold and event.f in ("node-started", "node-stopped"):
-            self._untold[event.node] = event.f == "node-started"
+        if event.node in self._untold and event.f in Disturbances.CONSUMES:
+            self._untold[event.node] = self._disturbances.is_up(event.node)
             self._disturbances.give_up([event.node])
 
     def _metadata(self, event: Event) -> None:

@@ -39,6 +39,8 @@ class Strays(Findings):
         self._strays: dict[Replica, int] = {}
         #: Broker -> when its registration changed last.
         self._changed_us: dict[int, int] = {}
+        #: Broker -> what the operator has restarted it for last.
+        self._steps: dict[int, str] = {}
         #: Who writes to ZooKeeper, and since when.
         self._driver: tuple[int, int] | None = None
 
@@ -48,7 +50,7 @@ class Strays(Findings):
             self._judge(event, *self._driver)
         if event.type == FAULT or event.f in Disturbances.CONSUMES:
             self._disturbances.take(event)
-        elif event.f == "migration-state":
+        if event.f in ("migration-state", "node-stopped"):
             self._take_state(event)
         elif event.f in ("log-opened", "replica-stopped", "disk-lost", "migration-step", "metadata-applied"):
             self._take(event)
@@ -56,7 +58,7 @@ class Strays(Findings):
 
     def _take_state(self, event: Event) -> None:
         assert event.node is not None
-        if event.value["state"] == "DUAL_WRITE":
+        if event.value.get("state") == "DUAL_WRITE":
             self._driver = (event.node, event.time_us)
         elif self._driver is not None and self._driver[0] == event.node:
             self._driver = None
@@ -67,22 +69,27 @@ class Strays(Findings):
             changes = self._view.apply(event) if node in self._controllers else None
             for change in () if changes is None else changes.brokers:
                 self._changed_us[change.broker] = event.time_us
-        elif event.f == "log-opened":
+        elif event.f == "log-opened" and self._is_on_zookeeper(node):
             self._held[node, identity(event.key or "", value["topic_id"])] = None
         elif event.f == "replica-stopped":
             self._held.pop((node, identity(event.key or "", value["topic_id"])), None)
         elif event.f == "disk-lost" and value.get("wiped"):
             self._held.pop((node, event.key or ""), None)
-        elif event.f == "migration-step" and value["step"] in ("kraft", "zookeeper"):
-            # A broker that starts in KRaft mode deletes them itself; one that has left the migration is told nothing.
-            self._held = {replica: None for replica in self._held if replica[0] != value["node"]}
+        elif event.f == "migration-step":
+            self._steps[value["node"]] = value["step"]
+            self._held = {replica: None for replica in self._held if self._is_on_zookeeper(replica[0])}
+
+    def _is_on_zookeeper(self, broker: int) -> bool:
+        """A broker that starts in KRaft mode deletes them itself; one that has left the migration is told nothing."""
+        return self._steps.get(broker, "hybrid") == "hybrid" and (
+            not self._view.is_migrated or self._view.on_zookeeper.get(broker, False))
 
     def _look(self, time_us: int) -> None:
-        """Find the replicas that are none, as far as the quorum decides."""
+        """Find the replicas that are none, as far as the quorum decides and has not unregistered the broker."""
         partitions = self._view.partitions if self._view.is_migrated else None
         self._strays = {} if partitions is None else {
             (node, name): self._strays.get((node, name), time_us) for node, name in self._held
-            if name not in partitions or node not in partitions[name].replicas}
+            if node in self._view.brokers and (name not in partitions or node not in partitions[name].replicas)}
 
     def _judge(self, event: Event, driver: int, since_us: int) -> None:
         for (node, name), stray_us in list(self._strays.items()):

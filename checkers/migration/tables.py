@@ -1,8 +1,8 @@
 """Metadata records as a table of what they come to, so that what two sides hold can be compared entry by entry.
 
 An entry is ("topic", name), ("replicas", topic id, partition), ("state", topic id, partition), ("config", type, name,
-key), ("acl", *fields) or ("producer-ids",). A partition has two, for ZooKeeper keeps them in two places. Partition
-epochs are left out: each side counts its own writes.
+key), ("quota", type, name, key), ("credential", user, mechanism), ("acl", *fields) or ("producer-ids",). A partition
+has two, for ZooKeeper keeps them in two places. Partition epochs are left out: each side counts its own writes.
 """
 
 from typing import Any
@@ -75,6 +75,10 @@ def said_by(kind: str, fields: dict[str, Any]) -> list[tuple[Entry, Any]]:
         return _partition(fields["topic_id"], fields["partition"], fields)
     if kind == "ConfigRecord":
         return [(("config", fields["resource_type"], fields["resource_name"], fields["name"]), fields["value"])]
+    if kind == "ClientQuotaRecord":
+        return [(("quota", fields["entity_type"], fields["entity_name"], fields["key"]), fields["value"])]
+    if kind in ("UserScramCredentialRecord", "RemoveUserScramCredentialRecord"):
+        return [(("credential", fields["name"], fields["mechanism"]), fields.get("salt"))]
     if kind in ("AccessControlEntryRecord", "RemoveAccessControlEntryRecord"):
         return [(("acl", *fields.values()), True if kind == "AccessControlEntryRecord" else None)]
     return [(("producer-ids",), fields["next_producer_id"])] if kind == "ProducerIdsRecord" else []
@@ -99,4 +103,4 @@ def words(entry: Entry) -> str:
     """What an entry is about."""
     if entry[0] in ("replicas", "state"):
         return f"the {entry[0]} of {entry[1].rpartition('@')[0]}-{entry[2]}"
-    return f"the {entry[0]} {' '.join(map(str, entry[1:]))}".strip()
+    return f"the {entry[0]} {' '.join(str(part) or '<default>' for part in entry[1:])}".strip()

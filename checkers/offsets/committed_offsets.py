@@ -7,6 +7,8 @@ __consumer_offsets (one whose outcome nobody knows included). Example: a commit 
 An older coordinator may be stale, but what it returns was committed at its epoch or before. Exempt are fetches without
 requireStable until the high watermark covers what the coordinator loaded, and the disappearance of the offsets of a
 topic that somebody deleted, or of a commit whose record's loss is itself excused.
+No fetch is needed where a commit is answered ok whose record the coordinator has cut from its log, and no leader has
+ever committed (KAFKA-20634): the next commit would hide that.
 
 Offsets in ZooKeeper (before Kafka 0.9) are judged by the same words: the zxid takes the place of the record's offset,
 and that of the server's last transaction the place of the epoch at which a fetch is answered. A server may be behind,
@@ -47,7 +49,7 @@ class _Commit:
     """An accepted commit of one partition's offset. position: (coordinator epoch, offset of its record), or (zxid, 0)
     in ZooKeeper."""
 
-    __slots__ = ("accepted", "entry", "log", "offset", "ok", "position")
+    __slots__ = ("accepted", "entry", "log", "offset", "ok", "position", "was_replicated")
 
     def __init__(
         self, position: tuple[int, int], offset: int, accepted: Event, log: PartitionLedger | None, entry: Entry | None
@@ -58,6 +60,11 @@ class _Commit:
         self.log = log
         self.entry = entry
         self.ok: int | None = None
+        self.was_replicated = log is None or entry is None or log.is_committed(entry)
+
+    def is_held_by(self, node: int | None) -> bool:
+        """Whether that replica has its record."""
+        return _entry_at(self.log, node, self.position[1]) is self.entry
 
 
 class _Coordination:
@@ -92,6 +99,8 @@ class CommittedOffsets(Findings):
         self._transactions: dict[tuple[str, str, int], _Commit] = {}
         #: (group, record offset) -> the commits with a record there, each with all of its records
         self._records: dict[tuple[str, int], list[list[_Commit]]] = {}
+        #: __consumer_offsets-k -> the commits whose records have not been below a leader's high watermark
+        self._unreplicated: dict[str, list[_Commit]] = {}
         self._invoked: dict[int, Event] = {}
         self._groups: dict[tuple[str, int | None, int], _Coordination] = {}
         self._partition_of: dict[str, str] = {}
@@ -136,6 +145,7 @@ class CommittedOffsets(Findings):
             insort(self._commits.setdefault((KAFKA, group, partition), []), commit, key=_position)
             together.append(commit)
             self._records.setdefault((group, record_offset), []).append(together)
+        self._unreplicated.setdefault(key, []).extend(commit for commit in together if not commit.was_replicated)
         self._check_membership(event, value, epochs)
 
     def _operation(self, event: Event, process: int) -> None:
@@ -158,11 +168,17 @@ class CommittedOffsets(Findings):
                 written.ok = event.index
         answer = event.value or {}
         record_offset, offsets = answer.get("record_offset", -1), answer.get("offsets", invocation.value.get("offsets"))
-        for together in reversed(self._records.get((event.key or "", record_offset), ())):
-            if together[0].accepted.value["offsets"] == offsets:
-                for commit in together:
-                    commit.ok = event.index if commit.ok is None else commit.ok
-                return
+        meant = [together for together in self._records.get((event.key or "", record_offset), ())
+                 if together[0].accepted.value["offsets"] == offsets]
+        for commit in meant[-1] if meant else ():
+            commit.ok = event.index if commit.ok is None else commit.ok
+        if meant and not any(first.was_replicated or first.is_held_by(first.accepted.node) for first, *_ in meant):
+            accepted = meant[-1][0].accepted
+            self.violate(
+                READABLE, f"{event.key}'s commit of {', '.join(offsets)} was answered ok at {seconds(event.time_us)}, "
+                f"but nobody can read it: coordinator {accepted.node} has cut its record at offset {record_offset} of "
+                f"{accepted.value['partition']} from the log, and it was never committed", event, (accepted.index,),
+                accepted.node, accepted.value["partition"])
 
     # --- fetches --------------------------------------------------------------------------------------------------
 
@@ -264,6 +280,10 @@ class CommittedOffsets(Findings):
         if event.value.get("role") != "leader":
             return
         key = (event.key or "", (event.epochs or {}).get("leader_epoch", -1))
+        if waiting := self._unreplicated.get(key[0]):
+            for one in waiting:
+                one.was_replicated = one.position[1] < event.value["high_watermark"] and one.is_held_by(event.node)
+            waiting[:] = [one for one in waiting if not one.was_replicated]
         loaded_to = self._loaded.get(key)
         if loaded_to is not None and key not in self._stable and event.value["high_watermark"] >= loaded_to:
             self._stable[key] = event.index

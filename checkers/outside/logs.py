@@ -179,7 +179,8 @@ class ReadLogs(Findings):
         """Who was known to lead when a record was acknowledged, and who led next."""
         known = self._leaders.get(key, [])
         before = [event for event in known if event.index < answer.index]
-        after = [event for event in known if event.index > answer.index]
+        epoch = max(((event.epochs or {})["leader_epoch"] for event in before), default=-1)
+        after = [event for event in known if (event.epochs or {})["leader_epoch"] > epoch]
         return (before[-1] if before else None), (after[0] if after else None)
 
     # --- one log ----------------------------------------------------------------------------------------------------

@@ -398,7 +398,7 @@ class DuringFaults(Findings):
             return [(node,)]
         state = self._view.partitions[name]
         if rule == LEADER:
-            leads = state.leader >= 0 and self._disturbances.is_up(state.leader)
+            leads = state.leader >= 0 and self._stays_leader(state.leader)
             members = [member for member in state.isr if member not in self._forgotten]
             return [(state.leader,)] if leads else [(member,) for member in members]
         leader = self._leads[name][0]
@@ -406,6 +406,10 @@ class DuringFaults(Findings):
             others = [member for member in state.isr if member != leader]
             return [(leader, *each) for each in combinations(others, max(0, self._ends[name][2] - 1))]
         return [(leader,)] if rule == COORDINATOR else [(leader, node)]
+
+    def _stays_leader(self, broker: int) -> bool:
+        """Whether the controller has no reason to replace it."""
+        return self._disturbances.is_up(broker)
 
     def _is_unwanted(self, name: str) -> bool:
         key, _, topic_id = name.partition("/")

@@ -86,14 +86,18 @@ def _known(bug_id: str) -> "KnownBug":
 @click.option("--mode", type=Choice(["kraft", "zk", "migration"]),
               help="Only the bugs of this mode; those of any mode are hunted in it (without --mode: in kraft).")
 @click.option("--budget", type=TIME, default="5m", show_default=True,
-              help="Wall-clock time for each bug, to find it and to shrink what was found.")
+              help="Wall-clock time for each bug and first seed, to find it and to shrink what was found.")
+@click.option("--runs", type=Whole(1, 300), help="Give a search up after so many runs.  [default: no limit]")
+@click.option("--first", "first_seeds", type=Whole(0, 10000), multiple=True,
+              help="The first seed. Give it several times for as many searches, and their median.  [default: 0]")
+@click.option("--shrink/--no-shrink", default=True, show_default=True, help="Shrink what was found.")
 @click.option("--guide", type=Choice(["coverage"]), help="As of `campaign`.")
 @click.option("--jobs", type=Whole(1, 4), help="How many processes.  [default: one a processor]")
 @click.option("--store", type=path_type(), default="store", show_default=True, help="Where runs are kept.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of a table.")
 def hunt(
     ids: tuple[str, ...], mode: str | None, budget: int, guide: str | None, jobs: int | None, store: Path,
-    as_json: bool,
+    as_json: bool, runs: int | None, first_seeds: tuple[int, ...], shrink: bool,
 ) -> int:
     """Run the default campaign against each bug until it is found, and shrink what was found."""
     from fencepost.harness.campaign import available_cpus, check_store
@@ -113,7 +117,8 @@ def hunt(
     with contextlib.suppress(KeyboardInterrupt), Progress() as watch:
         for one in hunts(hunted, jobs or available_cpus(), store, budget / 1_000_000,
                          hunt_output.telling(watch, hunted, budget / 1_000_000), shrink_output.telling(watch),
-                         guided=guide is not None, mode=mode or "kraft"):
+                         guided=guide is not None, mode=mode or "kraft", first_seeds=first_seeds or (0,),
+                         most_runs=runs, shrinks=shrink):
             done.append(one)
     interrupted = len(done) < len(hunted) or any(one.interrupted for one in done)
     hunt_output.print_hunted(done, len(hunted), interrupted, as_json)

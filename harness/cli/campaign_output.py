@@ -53,6 +53,8 @@ def print_campaign(campaign: Campaign, verbose: bool = False) -> None:
               f"{len(campaign.outcomes)}/{order.seeds} seeds   {clock(campaign.ended - campaign.started)}", hang=9)
     reached = coverage_words(campaign.coverage().to_data(), *_known(campaign))
     page.listed("reached", reached if verbose else reached[:1])
+    ends = sorted(campaign.coverage().migrations.items())
+    page.listed("ended", [", ".join(f"{runs:,} {end}" for end, runs in ends)] if ends else [])
     page.listed("away", away_words(campaign.away().to_data(), verbose, cluster_under_test(spec).times_divided_by))
     excused = [{**excuse, "message": f"seed {seed}: {excuse['message']}"}
                for excuses in campaign.excused_by_reason().values() for seed, excuse in excuses]

@@ -12,7 +12,8 @@ from fencepost.model.bugs.registry import KnownBug
 
 #: What is told of a bug that was not found, by whether the search was interrupted.
 _UNFOUND = ("not found", "interrupted")
-_COLUMNS = ("bug", "mode", "rule", "runs to find", "CPU s", "faults", "operations", "nodes")
+_COLUMNS = ("bug", "mode", "rule", "runs to find", "CPU s")
+_SIZES = ("faults", "operations", "nodes")
 
 
 def telling(watch: Watch, bugs: Sequence[KnownBug], budget_s: float) -> Callable[[KnownBug], Progress]:
@@ -32,19 +33,20 @@ def print_hunted(hunted: Sequence[Hunted], ordered: int, interrupted: bool, as_j
         output.print_json(
             {"bugs": [one.to_data() for one in hunted], "medians": middle, "interrupted": interrupted})
         return
-    rows = []
-    for one in hunted:
-        sizes = ["", "", ""]
-        if one.shrunk is not None:
-            before, after = one.shrunk.before, one.shrunk.after
-            sizes = [f"{before.faults} to {after.faults}", f"{before.operations} to {after.operations}",
-                     f"{before.nodes} to {after.nodes}"]
-        rows.append([one.bug.bug_id, one.mode, one.rule or _UNFOUND[one.interrupted], str(one.runs),
-                     f"{one.cpu_seconds:.0f}", *sizes])
+    are_several = any(len(one.searches) > 1 for one in hunted)
+    sizes = _SIZES if any(one.shrunk is not None for one in hunted) else ()
+    rows = [
+        [one.bug.bug_id, one.mode, one.rule or _UNFOUND[one.interrupted], str(one.runs), f"{one.cpu_seconds:.0f}",
+         *([" ".join(str(runs or "-") for runs in one.searches)] if are_several else []),
+         *(f"{getattr(one.shrunk.before, size)} to {getattr(one.shrunk.after, size)}" if one.shrunk else ""
+           for size in sizes)]
+        for one in hunted]
     page = Page()
-    page.table(_COLUMNS, rows)
+    page.table((*_COLUMNS, *(["each search"] if are_several else []), *sizes), rows)
     if middle is not None:
-        page.line(f"median: {middle['runs']:g} runs to find, {middle['faults']:g} faults and "
-                  f"{middle['operations']:g} operations after shrinking")
+        page.line(f"found {sum(one.rule is not None for one in hunted)} of {count(len(hunted), 'bug')}")
+        shrunk = f", {middle['faults']:g} faults and {middle['operations']:g} operations after shrinking" if (
+            sizes) else f", in {middle['cpu_seconds']:.1f} s of CPU time"
+        page.line(f"median: {middle['runs']:g} runs to find{shrunk}")
     if interrupted:
         page.line(f"ended early: interrupted at {len(hunted)} of {count(ordered, 'bug')}", style="yellow")

@@ -160,6 +160,7 @@ def _kinds(cluster: "RealCluster", selection: str, mode: str) -> tuple[str, ...]
 def _print_what(target: Target, cluster: "RealCluster") -> None:
     """What is about to be tried, and which faults it cannot have."""
     from fencepost.harness.cli.page import Page
+    from fencepost.harness.real.proxies import LIMITS
     from fencepost.nemesis.faults import kinds_of
 
     reasons: dict[str, list[str]] = {}
@@ -170,5 +171,6 @@ def _print_what(target: Target, cluster: "RealCluster") -> None:
     page = Page()
     page.listed("real", [f"{target.name}, {target.nodes}, {target.place}"])
     if cluster.site.why_no_network is not None:
-        page.listed("note", [f"hosts are loopback addresses: {cluster.site.why_no_network}"], style="yellow")
+        limits = LIMITS if cluster.site.wires else "to strike links, install a C compiler, and Fencepost again"
+        page.listed("note", [f"hosts are loopback addresses: {cluster.site.why_no_network}", limits], style="yellow")
     page.listed("cannot", [f"{', '.join(kinds)}: {why}" for why, kinds in reasons.items()], style="dim")

@@ -63,6 +63,7 @@ def print_run(result: "RunResult", data: dict[str, Any], verbose: bool = False) 
     page.listed("reached", [
         f"{count(sum(reached['faults'].values()), 'fault')} ({', '.join(reached['faults']) or 'none'}), {turns}"
         f"{count(len(reached['errors']), 'error code')}"])
+    page.listed("ended", list(reached.get("migrations", ())))
     for label, lines in data.get("figures", {}).items():
         page.listed(label, lines)
     page.listed("away", away_words(data["away"], verbose, data["judged"]["times_divided_by"]))

@@ -2,7 +2,7 @@
 
 A *site* has hosts. Each host has an address, a disk, a wall clock, a log, and one server process; clients live in
 threads on hosts of their own, so that their links can be cut too. Everything is in namespaces of our own, which end
-with the process (`namespaces`); where these are not permitted, hosts are loopback addresses, whose links cannot be cut.
+with the process (`namespaces`); where these are not permitted, hosts are loopback addresses, with `proxies` between.
 
     class_path = distributions.kafka_class_path(version="3.9.1")    # before the site: from inside nothing is reached
     with Site() as site:                                            # before there are threads

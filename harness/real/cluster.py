@@ -46,7 +46,7 @@ class RealCluster:
         self.site = site
         self.clock = clock
         self.recorder = recorder
-        self._links = None if site.network is None else Links(site.network)
+        self._links = None if site.wires is None else Links(site.wires)
         #: Those that run as far as the history tells -> how often they were started.
         self._running: dict[int, int] = {}
         self._starts: Counter[int] = Counter()
@@ -75,6 +75,9 @@ class RealCluster:
         for node_id in list(self._running):
             if not self.host(node_id).is_running:
                 self._ended(node_id, "shutdown")
+
+    def look_back(self) -> None:
+        """Write down what can be read once the trial is over."""
 
     def roles(self) -> dict[str, list[int]]:
         """See `Cluster`."""
@@ -135,6 +138,10 @@ class RealCluster:
         """See `Cluster`."""
         return False
 
+    def rush_migration(self, broker_id: int, rushed: bool) -> str | None:
+        """See `Cluster`."""
+        return "nobody migrates this cluster"
+
     def roll_back_migration(self, is_hasty: bool = False) -> str | None:
         """See `Cluster`."""
         return "nobody migrates this cluster"
@@ -160,7 +167,8 @@ class RealCluster:
         if kind in self.CANNOT:
             return self.CANNOT[kind]
         if kind in (*_LINKS, *_SLOW, "reset", "full-disk") and self.site.why_no_network is not None:
-            return self.site.why_no_network
+            by_proxies = self._links is not None and kind != "full-disk" and node_id not in self.client_ids
+            return None if by_proxies else self.site.why_no_network
         if kind in _SLOW:
             return late_packets.why_not()
         if kind == "reset":
@@ -254,8 +262,8 @@ class RealCluster:
 
     def reset_connections(self, one: int, other: int) -> None:
         """See `Cluster`."""
-        assert self.site.network is not None, "see `cannot`"
-        resets.reset(self.site.network.endpoints[one], self.site.network.endpoints[other])
+        assert self.site.wires is not None, "see `cannot`"
+        self.site.wires.reset((one, other))
 
     def heal_network(self, isolated: Sequence[int] = ()) -> None:
         """See `Cluster`."""

@@ -1,7 +1,9 @@
 /* Loaded into a server before its other libraries (LD_PRELOAD): lets the host's wall clock be wrong, its fsyncs slow and
  * its writes fail, as the file says that FENCEPOST_HINDRANCES names. Monotonic time is left alone. What has been synced is
- * noted in the file that FENCEPOST_SYNCED names: pairs of a file's inode and the position up to which it was written. */
+ * noted in the file that FENCEPOST_SYNCED names: pairs of a file's inode and the position up to which it was written.
+ * Where FENCEPOST_PROXIED has the host's address, connections to other hosts go to their proxies (see proxies.py). */
 #define _GNU_SOURCE
+#include <arpa/inet.h>
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -23,12 +25,17 @@ struct hindrances {
     int64_t error;     /* not 0: every write to a file fails with this errno */
 };
 
+#define PORT_SHIFT 10000
+
+static struct sockaddr_in own = {.sin_family = AF_INET};
 static int synced = -1;
 static const struct hindrances none;
 static const volatile struct hindrances *now = &none;
 
 __attribute__((constructor)) static void open_page(void) {
     const char *notes = getenv("FENCEPOST_SYNCED"), *path = getenv("FENCEPOST_HINDRANCES");
+    const char *proxied = getenv("FENCEPOST_PROXIED");
+    if (proxied) inet_pton(AF_INET, proxied, &own.sin_addr);
     if (notes) synced = open(notes, O_WRONLY | O_APPEND | O_CLOEXEC);
     int file = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
     if (file < 0) return;
@@ -119,4 +126,15 @@ ssize_t writev(int file, const struct iovec *from, int count) {
 ssize_t pwrite64(int file, const void *from, size_t size, off64_t at) {
     NEXT(pwrite64);
     return fails(file) ? -1 : next(file, from, size, at);
+}
+
+int connect(int end, const struct sockaddr *to, socklen_t size) {
+    NEXT(connect);
+    if (!own.sin_addr.s_addr || size < sizeof own || to->sa_family != AF_INET) return next(end, to, size);
+    struct sockaddr_in proxy = *(const struct sockaddr_in *)to;
+    uint32_t apart = ntohl(proxy.sin_addr.s_addr ^ own.sin_addr.s_addr);
+    if (!apart || apart >> 16) return next(end, to, size); /* the host itself, or none of its network */
+    bind(end, (const struct sockaddr *)&own, sizeof own);  /* fails only where the server has bound it itself */
+    proxy.sin_port = htons(ntohs(proxy.sin_port) + PORT_SHIFT);
+    return next(end, (const struct sockaddr *)&proxy, sizeof proxy);
 }

@@ -24,6 +24,7 @@ class Hindrances:
 
     clock_us: how far the wall clock is off. fsync_us: how much longer each fsync takes. stalls: how many keep fsyncs
     from returning. error: the errno with which every write fails. Call `apply` after a change.
+    proxied_address: the host's own, if it is to reach other hosts by way of their `proxies`.
     """
 
     def __init__(self, file: Path) -> None:
@@ -33,6 +34,7 @@ class Hindrances:
         self._file = file
         self._synced = file.with_suffix(".synced")
         self.forget_synced()
+        self.proxied_address = ""
         self.clock_us = self.fsync_us = self.stalls = self.error = 0
 
     def apply(self) -> None:
@@ -52,4 +54,5 @@ class Hindrances:
         """What a server must be started with."""
         path = library()
         return {} if path is None else {
-            "LD_PRELOAD": path, "FENCEPOST_HINDRANCES": str(self._file), "FENCEPOST_SYNCED": str(self._synced)}
+            "LD_PRELOAD": path, "FENCEPOST_HINDRANCES": str(self._file), "FENCEPOST_SYNCED": str(self._synced),
+            "FENCEPOST_PROXIED": self.proxied_address}

@@ -9,8 +9,8 @@ import time
 from collections import Counter
 from collections.abc import Sequence
 
-from fencepost.harness.real.late_packets import LatePackets, Link
-from fencepost.harness.real.network import Network
+from fencepost.harness.real.late_packets import Link
+from fencepost.harness.real.wires import Wires
 
 _MOMENT_S = 0.01
 
@@ -18,15 +18,12 @@ _MOMENT_S = 0.01
 class Links:
     """All links of a network. What several faults do to one link adds up."""
 
-    def __init__(self, network: Network) -> None:
-        self._network = network
+    def __init__(self, wires: Wires) -> None:
+        self._wires = wires
         self._cuts: Counter[Link] = Counter()
         self._losses: Counter[Link] = Counter()
         self._latencies_us: Counter[Link] = Counter()
         self._holds: Counter[Link] = Counter()
-        #: Over which nothing passes just now.
-        self._closed: dict[Link, None] = {}
-        self._late = LatePackets(network, lambda link: link not in self._closed)
         self._lock = threading.Lock()
         self._loser: threading.Thread | None = None
 
@@ -35,7 +32,7 @@ class Links:
         link = source, destination
         with self._lock:
             self._cuts[link] = max(0, self._cuts[link] + by)
-            self._set(link, not self._cuts[link])
+            self._wires.set_open(link, not self._cuts[link])
 
     def lose(self, source: int, destination: int, per_mille: int) -> None:
         """Lose so many more in 1,000 packets, or with a negative number less."""
@@ -51,7 +48,7 @@ class Links:
         link = source, destination
         with self._lock:
             self._latencies_us[link] = max(0, self._latencies_us[link] + latency_us)
-            self._late.slow_down(link, self._latencies_us[link])
+            self._wires.slow_down(link, self._latencies_us[link])
 
     def hold(self, source: int, destination: int, by: int = 1) -> None:
         """Let what is sent over the connections that are open arrive later: when the last hold has ended (-1)."""
@@ -59,9 +56,9 @@ class Links:
         with self._lock:
             self._holds[link] = max(0, self._holds[link] + by)
             if by > 0 and self._holds[link] == 1:
-                self._late.hold(link)
+                self._wires.hold(link)
             elif not self._holds[link]:
-                self._late.release(link)
+                self._wires.release(link)
 
     def heal(self, isolated: Sequence[int]) -> None:
         """Take everything back, but for the cuts around isolated nodes."""
@@ -69,17 +66,10 @@ class Links:
             self._losses = Counter(dict.fromkeys(self._losses, 0))
             self._latencies_us.clear()
             self._holds.clear()
-            self._late.heal()
+            self._wires.heal()
             for link in [link for link, cuts in self._cuts.items() if cuts and not set(link).intersection(isolated)]:
                 self._cuts[link] = 0
-                self._set(link, True)
-
-    def _set(self, link: Link, open_: bool) -> None:
-        if open_:
-            self._closed.pop(link, None)
-        else:
-            self._closed[link] = None
-        self._network.endpoints[link[0]].send_to(link[1], open_)
+                self._wires.set_open(link, True)
 
     def _lose(self) -> None:
         """Until no link loses any more."""
@@ -87,7 +77,7 @@ class Links:
             with self._lock:
                 losing = [link for link in self._losses if not self._cuts[link]]
                 for link in losing:
-                    self._set(link, random.randrange(1_000) >= self._losses[link])
+                    self._wires.set_open(link, random.randrange(1_000) >= self._losses[link])
                 for link in [link for link in losing if not self._losses[link]]:
                     del self._losses[link]
                 if not self._losses:

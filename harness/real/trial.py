@@ -75,6 +75,7 @@ def play(cluster: RealCluster, clients: Clients, spec: TrialSpec, recovery_us: i
     clients.finish(recovery_us / 1_000_000)
     clock.stop()
     looker.join()
+    cluster.look_back()
     cluster.recorder.fault(0, "quiet-end", None, cluster.describe())
 
 

@@ -30,6 +30,7 @@ _ADMIN_RIGHTS: dict[str, tuple[str, str, str | None]] = {
     "delete-topic": ("DELETE", "topic", "name"),
     "create-partitions": ("ALTER", "topic", "name"),
     "alter-config": ("ALTER", "topic", "resource_name"),
+    "alter-client": ("ALTER", "cluster", None),
     "create-acl": ("ALTER", "cluster", None),
     "delete-acl": ("ALTER", "cluster", None),
     "elect-leader": ("ALTER", "cluster", None),

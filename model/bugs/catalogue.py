@@ -12,7 +12,7 @@ from fencepost.model.composition import Composer
 #: The modules beside this one that export `BUGS`.
 AREAS = (
     "raft", "controller", "kraft_broker", "zk_controller", "replication", "groups", "zookeeper", "zk_broker",
-    "zk_client", "metadata_log", "eligible_leaders", "voter_changes", "migration",
+    "zk_client", "metadata_log", "eligible_leaders", "voter_changes", "migration", "migration_flaws",
 )
 
 

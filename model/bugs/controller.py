@@ -4,6 +4,7 @@ from fencepost.model import errors
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.heartbeat_manager import HeartbeatState
+from fencepost.model.controller.late_proposals import LateProposals
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.controller.replication_control import ReplicationControl
 from fencepost.model.kernel.connection import Reply
@@ -59,6 +60,14 @@ class RaisesEpochOfSameIncarnation(ClusterControl):
         return False
 
 
+class TakesOvertakenProposals(LateProposals):
+    """A proposal counts whenever it arrives."""
+
+    def is_overtaken(self, request: AlterPartitionRequest, reply: Reply) -> bool:
+        """Never."""
+        return False
+
+
 class CarriesOutWhatWasGivenUp(QuorumController):
     """A forwarded request counts whenever it arrives."""
 
@@ -98,6 +107,14 @@ BUGS: tuple[KnownBug, ...] = (
         "was created under the same name since.",
         "NodeToControllerRequestThread and ControllerApis.deleteTopics of 4.0.0, by reading",
         ("TopicLastsUntilDeleted", "NoAckedRecordLost", "MetadataWritesLinearizable"), (CarriesOutWhatWasGivenUp,),
+    ),
+    KnownBug(
+        "LATE-ALTER-PARTITION", "any",
+        "A leader asks again to take a follower into the ISR, is refused, and commits without it. Then the first copy "
+        "arrives and is accepted: the follower may be elected, and acknowledged records are lost.",
+        "ReplicationControlManager.alterPartition, seen on real nodes of 4.1.0; no JIRA found",
+        ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "NoAckedRecordLost"), (TakesOvertakenProposals,),
+        ("StrongIsr", "WeakIsr", "LeaderCompleteness"),
     ),
     KnownBug(
         "KAFKA-18106", "kraft",

@@ -118,5 +118,6 @@ BUGS: tuple[KnownBug, ...] = (
         "KAFKA-20634", "any",
         "A deposed coordinator answers a commit ok when the new leader's high watermark passes the commit's offset, "
         "though the commit's own record was truncated.",
-        "PR apache/kafka#22444", ("CommittedOffsetReadable", "NoAckedRecordLost"), (CompleteByOffsetOnly,)),
+        "PR apache/kafka#22444", ("CommittedOffsetReadable", "NoAckedRecordLost"), (CompleteByOffsetOnly,),
+        kafka_config=(("offsets.commit.timeout.ms", "5000"),)),
 )

@@ -111,7 +111,7 @@ BUGS: tuple[KnownBug, ...] = (
         "A controller gives up after an exception, but its replica goes on leading the quorum: nobody controls the "
         "cluster. (To be found it takes the fault controller-exception.)",
         "commit 56ef910358e", ("ControllerAvailability",), (StaysTheQuorumsLeader,),
-        ("ControllerBoundedTime",)),
+        ("ControllerBoundedTime",), faults=("controller-exception",)),
     KnownBug(
         "KAFKA-14618", "kraft",
         "A snapshot is named by the last offset in it, not by the one after that: whoever loads it applies the last "

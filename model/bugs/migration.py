@@ -1,21 +1,16 @@
-"""Known bugs of the migration from ZooKeeper to KRaft, each over the guard in `fencepost.model.migration`."""
+"""Published bugs of the migration from ZooKeeper to KRaft, each over the guard in `fencepost.model.migration`."""
 
 from collections.abc import Callable
 from typing import Any
 
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.partition_change import PartitionChangeBuilder
-from fencepost.model.kernel.connection import Reply
 from fencepost.model.migration.driver import KRAFT_CONTROLLER_TO_BROKER_COMM, MigrationDriver
-from fencepost.model.migration.guarded_admin import GuardedProducerIds
 from fencepost.model.migration.hybrid_requests import HybridControlRequests
 from fencepost.model.migration.migration_zk import MigrationZk
 from fencepost.model.migration.propagator import MigrationPropagator
-from fencepost.model.migration.way_back import QuorumRemoval
 from fencepost.model.migration.zookeeper_metadata import ZooKeeperMetadata
-from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zk_controller import znodes
-from fencepost.model.zk_controller.isr_events import IsrEvents
 
 
 class GoesOnWithWhatComesNext(MigrationDriver):
@@ -111,38 +106,6 @@ class KnowsTopicsByName(HybridControlRequests):
         return topic
 
 
-class HandsOutLate(GuardedProducerIds):
-    """A controller on ZooKeeper that was replaced may still hand out a block."""
-
-    def write_block(self, write: zk.SetDataOp, block: znodes.ProducerIdBlockZnode, reply: Reply) -> None:
-        """Whoever is in office."""
-        IsrEvents.write_block(self, write, block, reply)
-
-
-class AddsOne(MigrationZk):
-    """Each claim raises /controller_epoch by one, however far the quorum's epoch is."""
-
-    def next_controller_epoch(self, stored: int, epoch: int) -> int:
-        """One more."""
-        return stored + 1
-
-
-class WritesStatesOnce(MigrationDriver):
-    """Several changes of a partition are written as one."""
-
-    def times_to_write(self, changes: int) -> int:
-        """Once at most."""
-        return min(1, changes)
-
-
-class EndsAllControllers(QuorumRemoval):
-    """The controllers end in any order."""
-
-    def must_wait_for_writes(self) -> bool:
-        """Never."""
-        return False
-
-
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "KAFKA-15010", "migration",
@@ -190,26 +153,4 @@ BUGS: tuple[KnownBug, ...] = (
         "The quorum elects its first leader before that one's migration driver is ready, which never hears of it: the "
         "migration does not begin.",
         "commit 0e30209f017", ("MigrationEventuallyCompletes",), (ForgetsEarlyElection,)),
-    KnownBug(
-        "MIG-PRODUCER-IDS", "migration",
-        "A controller on ZooKeeper has yet to notice that the quorum has taken over, and hands out producer ids that "
-        "the quorum gives to somebody else.",
-        "KafkaController.processAllocateProducerIds and ZkProducerIdManager in 3.9; no JIRA found",
-        ("WrittenBehind",), (HandsOutLate,)),
-    KnownBug(
-        "ROLL-BACK-EPOCH", "migration",
-        "After a way back to ZooKeeper, the states of partitions are of a later epoch than the new controller's. It "
-        "leaves them alone, and partitions lose their leaders for good.",
-        "ZkTopicMigrationClient and PartitionStateMachine.doElectLeaderForPartitions in 3.9; no JIRA found",
-        ("LeaderBoundedTime", "EventuallyLeaderElected"), (AddsOne,)),
-    KnownBug(
-        "ROLL-BACK-PARTITION-EPOCH", "migration",
-        "After a way back to ZooKeeper, partitions' epochs are lower than the brokers know them.",
-        "ZkTopicMigrationClient and Partition.makeLeader in 3.9; no JIRA found",
-        ("IsrBoundedTime", "LeaderBoundedTime"), (WritesStatesOnce,)),
-    KnownBug(
-        "ROLL-BACK-UNWRITTEN", "migration",
-        "On the way back to ZooKeeper, the controllers end before they have written the last changes there.",
-        "docs/ops.html of 3.9, \"Reverting to ZooKeeper mode During the Migration\"; no JIRA found",
-        ("RolledBackWhole",), (EndsAllControllers,)),
 )

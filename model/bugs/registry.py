@@ -16,6 +16,7 @@ class KnownBug:
     also: names of other rules that it is known to break on its way.
     consumer_config: (property, value) of the setting that has the flaw, where it was one; then nothing is patched.
     kafka_config: the same for brokers and controllers; or, beside patches, what the bug needs to be seen.
+    faults: kinds that it needs, of those that strike only where they are named.
     """
 
     bug_id: str
@@ -27,3 +28,4 @@ class KnownBug:
     also: tuple[str, ...] = ()
     consumer_config: tuple[tuple[str, str], ...] = ()
     kafka_config: tuple[tuple[str, str], ...] = ()
+    faults: tuple[str, ...] = ()

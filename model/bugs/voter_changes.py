@@ -84,6 +84,7 @@ class KeepsNoStateAfterControlBatches(QuorumController):
 
 
 _NEEDS = (("fencepost.quorum.dynamic", "true"),)
+_KINDS = ("add-controller", "remove-controller")
 _FAULT = "(To be found it takes the faults add-controller and remove-controller.)"
 
 BUGS: tuple[KnownBug, ...] = (
@@ -92,49 +93,49 @@ BUGS: tuple[KnownBug, ...] = (
         "A leader that has removed itself from the voters still counts its own log: what it calls committed, its own "
         f"removal first of all, is held by too few of the voters that are left. {_FAULT}",
         "commit f880ad6ccfe; LeaderState.maybeUpdateHighWatermark", ("MajorityReachedHighWatermark",),
-        (CountsItselfAsObserver,), kafka_config=_NEEDS,
+        (CountsItselfAsObserver,), kafka_config=_NEEDS, faults=_KINDS,
     ),
     KnownBug(
         "KAFKA-16531", "kraft",
         "A leader that has removed itself from the voters takes itself for a part of the majority that follows it, and "
         f"leads on without one. {_FAULT}",
         "commit d646a09dd0b; LeaderState.updateCheckQuorumForFollowingVoter", ("StaleLeaderBoundedTime",),
-        (HearsItselfAsObserver,), kafka_config=_NEEDS,
+        (HearsItselfAsObserver,), kafka_config=_NEEDS, faults=_KINDS,
     ),
     KnownBug(
         "ONLY-VOTER-AWAY", "kraft",
         "Of two controllers the active one is removed from the voters while the other is away. It takes the only voter "
         f"that is left for itself, and leads on without ever committing anything. {_FAULT}",
         "LeaderState.timeUntilCheckQuorumExpires in 4.1.0; no JIRA found", ("StaleLeaderBoundedTime",),
-        (TakesTheOnlyVoterForItself,), ("ControllerBoundedTime",), kafka_config=_NEEDS,
+        (TakesTheOnlyVoterForItself,), ("ControllerBoundedTime",), kafka_config=_NEEDS, faults=_KINDS,
     ),
     KnownBug(
         "REMOVED-LEADER-NEEDED", "kraft",
         "Of two controllers the active one is removed from the voters, and ends before the other one has heard of it. "
         f"Back again, it stands for no election, and does not vote for the other, whose log is shorter. {_FAULT}",
         "QuorumState.transitionToCandidate in 4.1.0; Raft, 4.2.2; no JIRA found",
-        ("EventuallyLeaderElected", "ControllerBoundedTime"), (StandsNoMore,), kafka_config=_NEEDS,
+        ("EventuallyLeaderElected", "ControllerBoundedTime"), (StandsNoMore,), kafka_config=_NEEDS, faults=_KINDS,
     ),
     KnownBug(
         "REMOVED-LEADER-STAYS", "kraft",
         "The active controller is removed from the voters, and the commit of that takes longer than the request may: "
         f"it goes on controlling the cluster as no voter. {_FAULT}",
         "RemoveVoterHandler.highWatermarkUpdated in 4.1.0; no JIRA found", ("EventuallyLeaderElected",),
-        (ResignsIfSomebodyWaits,), kafka_config=_NEEDS,
+        (ResignsIfSomebodyWaits,), kafka_config=_NEEDS, faults=_KINDS,
     ),
     KnownBug(
         "KAFKA-17608", "kraft",
         "The active controller is removed from the voters. It has to go back to its state after the removal was "
         f"committed, which it has not kept, and crashes. {_FAULT}",
         "PR apache/kafka#17146; commit 68b97705062", ("NoIllegalState",), (KeepsNoStateAfterControlBatches,),
-        kafka_config=_NEEDS,
+        kafka_config=_NEEDS, faults=_KINDS,
     ),
     KnownBug(
         "KAFKA-17332", "kraft",
         "A controller that is no voter yet does not sync what it fetches. The leader counts it as soon as it is made "
         f"one, and a power cut loses what is committed. {_FAULT}",
         "commit ee71156295f; KafkaRaftClient.appendAsFollower", ("MajorityReachedHighWatermark", "LeaderCompleteness"),
-        (FollowsWithoutSync,), kafka_config=_NEEDS,
+        (FollowsWithoutSync,), kafka_config=_NEEDS, faults=_KINDS,
     ),
     KnownBug(
         "VOTER-WITHOUT-DIRECTORY", "kraft",
@@ -142,13 +143,13 @@ BUGS: tuple[KnownBug, ...] = (
         "elect a leader that lacks what it had acknowledged.",
         "KIP-853, motivation; VoterSet.VoterNode.isVoter", ("LeaderCompleteness", "VoteOncePerEpoch", "ElectionSafety"),
         (KnowsVotersById,), ("ConsistentCommittedData", "MonotonicHighWatermark", "NoIllegalState"),
-        kafka_config=_NEEDS,
+        kafka_config=_NEEDS, faults=_KINDS,
     ),
     KnownBug(
         "VOTER-CHANGES-AT-ONCE", "kraft",
         "The next voter is removed before the removal of the last one is committed: a leader without followers is left "
         f"as its own majority. {_FAULT}",
         "Raft, 4.1; RemoveVoterHandler.handleRemoveVoterRequest", ("LeaderCompleteness", "ConsistentCommittedData"),
-        (ChangesBeforeCommit,), ("MonotonicHighWatermark", "NoIllegalState"), kafka_config=_NEEDS,
+        (ChangesBeforeCommit,), ("MonotonicHighWatermark", "NoIllegalState"), kafka_config=_NEEDS, faults=_KINDS,
     ),
 )

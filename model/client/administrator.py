@@ -32,7 +32,7 @@ class Administrator:
 
     OPERATIONS = (
         "create-topic", "delete-topic", "alter-config", "describe-config", "create-acl", "delete-acl",
-        "describe-topics", "elect-leader", "reassign", "unregister-broker", *_VOTER_CHANGES,
+        "alter-client", "describe-topics", "elect-leader", "reassign", "unregister-broker", *_VOTER_CHANGES,
     )
 
     def __init__(self, client: "ClientNode") -> None:
@@ -127,8 +127,11 @@ def _arguments(data: dict[str, Any]) -> dict[str, Any]:
         return {"name": key}
     if name == "alter-config":
         return {"resource_type": "topic", "resource_name": key, "key": data["name"], "value": data["value"]}
+    resource_type, _, resource_name = key.partition(":")
+    if name == "alter-client":
+        return {"resource_type": resource_type, "resource_name": resource_name, "key": data["name"],
+                "value": data["value"]}
     if name in ("create-acl", "delete-acl"):
-        resource_type, _, resource_name = key.partition(":")
         return {
             "principal": data["principal"], "operation": data["operation"], "permission": data["permission"],
             "resource_type": resource_type, "resource_name": resource_name}

@@ -5,6 +5,7 @@ from typing import Any
 from fencepost.model import errors
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.controller.acl_control import AclControl
+from fencepost.model.controller.client_control import ClientControl
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.configuration_control import MIN_INSYNC_REPLICAS, ConfigurationControl
 from fencepost.model.controller.replication_control import ReplicationControl
@@ -22,7 +23,7 @@ class AdminControl:
 
     def __init__(
         self, config: KafkaConfig, cluster: ClusterControl, topics: TopicControl, replication: ReplicationControl,
-        configuration: ConfigurationControl, acls: AclControl,
+        configuration: ConfigurationControl, acls: AclControl, clients: ClientControl,
     ) -> None:
         self._cluster = cluster
         self._topics = topics
@@ -34,6 +35,7 @@ class AdminControl:
             "delete-topic": topics.delete,
             "create-partitions": self._create_partitions,
             "alter-config": self._alter_config,
+            "alter-client": clients.alter,
             "create-acl": acls.create if config.authorizer_class_name else _without_authorizer,
             "delete-acl": acls.delete if config.authorizer_class_name else _without_authorizer,
             "elect-leader": replication.elect_leader,

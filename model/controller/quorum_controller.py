@@ -24,8 +24,10 @@ from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.controller.acl_control import AclControl
 from fencepost.model.controller.admin_control import AdminControl
+from fencepost.model.controller.client_control import ClientControl
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.configuration_control import ELR_FEATURE, ConfigurationControl
+from fencepost.model.controller.late_proposals import LateProposals
 from fencepost.model.controller.optimistic_state import OptimisticState
 from fencepost.model.controller.periodic_tasks import PeriodicTask, PeriodicTasks
 from fencepost.model.controller.replication_control import ReplicationControl
@@ -126,7 +128,8 @@ class QuorumController:
             config, self.image, self.replication, node.simulation.streams(f"controller {node.node_id}"))
         self._admin = AdminControl(
             config, self.cluster, topics, self.replication, self.configuration,
-            composer(AclControl)(self.image))
+            composer(AclControl)(self.image), composer(ClientControl)(self.image))
+        self._proposals = composer(LateProposals)()
         self._tasks = PeriodicTasks(node, config, self.cluster, self.replication, self._task_is_due)
         self._queue: deque[tuple[Callable[..., None], tuple[Any, ...]]] = deque()
         self._queue_stream = node.simulation.streams(f"controller queue {node.node_id}")
@@ -189,7 +192,8 @@ class QuorumController:
 
     def handle_alter_partition(self, request: AlterPartitionRequest, reply: Reply) -> None:
         """AlterPartition."""
-        self._enqueue(self._write, AlterPartitionResponse, reply, self.replication.alter_partition, request)
+        if not self._proposals.is_overtaken(request, reply):
+            self._enqueue(self._write, AlterPartitionResponse, reply, self.replication.alter_partition, request)
 
     def handle_allocate_producer_ids(self, request: AllocateProducerIdsRequest, reply: Reply) -> None:
         """AllocateProducerIds."""

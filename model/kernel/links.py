@@ -131,7 +131,8 @@ class Links:
         latency_us = self.latency_us + stream.bits(self._jitter_bits)
         if self.extra_latency_us:
             latency_us += self.extra_latency_us.get(link, 0)
-        return max(self.scheduler.now_us + latency_us, after_us)
+        arrival_us = self.scheduler.now_us + latency_us
+        return arrival_us if arrival_us > after_us else after_us  # every message comes here, and max() is slow
 
     def loses(self, link: Link) -> bool:
         """Draw whether a packet that arrives now is lost."""

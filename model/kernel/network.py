@@ -127,6 +127,12 @@ class Network:
             if connection.routes[TO_SERVER] in links:
                 connection.break_off()
 
+    def node_replaced(self, former: "Node", node: "Node") -> None:
+        """Other software runs on a host: who still has a connection there is reset by it, once it has power."""
+        for connection in self._connections.values():
+            if connection.server is former:
+                connection.server = node
+
     def node_stopped(self, node: "Node", told: bool) -> None:
         """A process ended. What it had sent is on its way, and the end of each connection behind it; if its host has
         lost power, nobody is `told`."""

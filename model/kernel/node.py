@@ -71,6 +71,7 @@ class Node:
         assert not former.running
         self.incarnation, self.powered, self.power_losses = former.incarnation, former.powered, former.power_losses
         self.wall_offset_us, self.message_us, self.waiting = former.wall_offset_us, former.message_us, former.waiting
+        self.network.node_replaced(former, self)
 
     # --- time -----------------------------------------------------------------------------------------------------
 

@@ -12,6 +12,7 @@ from fencepost.model.metadata.records import (
     NO_LEADER_CHANGE,
     AccessControlEntryRecord,
     BrokerRegistrationChangeRecord,
+    ClientQuotaRecord,
     ConfigRecord,
     FeatureLevelRecord,
     PartitionChangeRecord,
@@ -20,8 +21,10 @@ from fencepost.model.metadata.records import (
     RegisterBrokerRecord,
     RemoveAccessControlEntryRecord,
     RemoveTopicRecord,
+    RemoveUserScramCredentialRecord,
     TopicRecord,
     UnregisterBrokerRecord,
+    UserScramCredentialRecord,
     ZkBrokerRecord,
     ZkMigrationStateRecord,
 )
@@ -95,6 +98,7 @@ class ImageEntries(tuple[tuple[str, Any, Any], ...]):
 class MetadataImage:
     """The tables and their digest.
 
+    configs: of topics and brokers; of users and clients, their quotas and credentials.
     next_offset: the offset after the last record applied (exclusive end).
     epoch: the leader epoch of the last batch applied.
     changes: (table, key) of every change since `drain_changes`; only kept if `track_changes`.
@@ -259,8 +263,14 @@ class MetadataImage:
         key = (record.topic_id, record.partition)
         self._set("partitions", key, self.partitions[key].merge(record), undo)
 
-    def _change_config(self, record: ConfigRecord, offset: int, undo: list[Undo] | None) -> None:
-        self._set("configs", (record.resource_type, record.resource_name, record.name), record.value, undo)
+    def _change_config(self, record: ConfigRecord | ClientQuotaRecord, offset: int, undo: list[Undo] | None) -> None:
+        self._set("configs", record[:3], record.value, undo)
+
+    def _set_credential(self, record: UserScramCredentialRecord, offset: int, undo: list[Undo] | None) -> None:
+        self._set("configs", ("user", record.name, record.mechanism), record.salt, undo)
+
+    def _remove_credential(self, record: RemoveUserScramCredentialRecord, offset: int, undo: list[Undo] | None) -> None:
+        self._set("configs", ("user", record.name, record.mechanism), None, undo)
 
     def _add_acl(self, record: AccessControlEntryRecord, offset: int, undo: list[Undo] | None) -> None:
         self._set("acls", tuple(record), True, undo)
@@ -295,6 +305,9 @@ _HANDLERS: dict[type, Any] = {
     PartitionRecord: MetadataImage._add_partition,
     PartitionChangeRecord: MetadataImage._change_partition,
     ConfigRecord: MetadataImage._change_config,
+    ClientQuotaRecord: MetadataImage._change_config,
+    UserScramCredentialRecord: MetadataImage._set_credential,
+    RemoveUserScramCredentialRecord: MetadataImage._remove_credential,
     AccessControlEntryRecord: MetadataImage._add_acl,
     RemoveAccessControlEntryRecord: MetadataImage._remove_acl,
     ProducerIdsRecord: MetadataImage._hand_out_producer_ids,

@@ -93,6 +93,47 @@ class ConfigRecord(NamedTuple):
     value: str | None
 
 
+class ClientQuotaRecord(NamedTuple):
+    """A quota of a "user" or a "client" is set; value None removes it. The name "" stands for all others."""
+
+    entity_type: str
+    entity_name: str
+    key: str
+    value: str | None
+
+
+class UserScramCredentialRecord(NamedTuple):
+    """A user's credential for one mechanism is set; the salt stands for the keys that were made with it."""
+
+    name: str
+    mechanism: str
+    salt: str
+
+
+class RemoveUserScramCredentialRecord(NamedTuple):
+    """A user's credential for one mechanism is removed."""
+
+    name: str
+    mechanism: str
+
+
+SCRAM_MECHANISMS = ("SCRAM-SHA-256", "SCRAM-SHA-512")
+#: Who has quotas.
+CLIENT_ENTITIES = ("user", "client")
+
+
+def setting_record(entity_type: str, entity_name: str, name: str, value: str | None) -> tuple[str | None, ...]:
+    """The record of what `kafka-configs` and ZooKeeper know as an entity's setting: a configuration, a quota or a
+    credential. value None removes it."""
+    if entity_type not in CLIENT_ENTITIES:
+        return ConfigRecord(entity_type, entity_name, name, value)
+    if name not in SCRAM_MECHANISMS:
+        return ClientQuotaRecord(entity_type, entity_name, name, value)
+    if value is None:
+        return RemoveUserScramCredentialRecord(entity_name, name)
+    return UserScramCredentialRecord(entity_name, name, value)
+
+
 #: The cluster's name as a resource of access control (Resource.CLUSTER_NAME).
 CLUSTER_NAME = "kafka-cluster"
 

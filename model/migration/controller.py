@@ -104,19 +104,19 @@ class MigratingController(QuorumController):
     # --- the migration ------------------------------------------------------------------------------------------------
 
     def take_over(
-        self, records: list[Any], restarted: dict[int, None], callback: Callable[[AdminResponse], None]
+        self, records: list[Any], in_sync: dict[int, str], callback: Callable[[AdminResponse], None]
     ) -> None:
         """Write what ZooKeeper held, and that it counts from now on; `callback(response)` follows once that is
-        committed, or refused. restarted: see `changes_for_brokers`."""
-        self._enqueue(self._write, AdminResponse, _Callback(callback), self._take_over, records, restarted)
+        committed, or refused. in_sync: broker -> the incarnation that its ISRs mean."""
+        self._enqueue(self._write, AdminResponse, _Callback(callback), self._take_over, records, in_sync)
 
-    def _take_over(self, records: list[Any], restarted: dict[int, None]) -> Result:
+    def _take_over(self, records: list[Any], in_sync: dict[int, str]) -> Result:
         if self.migration_state != PRE_MIGRATION:
             return Result(response=AdminResponse(None))
-        changes = self.changes_for_brokers(records, restarted)
+        changes = self.changes_for_brokers(records, in_sync)
         return Result([*records, *changes, ZkMigrationStateRecord(MIGRATION)], AdminResponse(None))
 
-    def changes_for_brokers(self, records: list[Any], restarted: dict[int, None]) -> list[Any]:
+    def changes_for_brokers(self, records: list[Any], in_sync: dict[int, str]) -> list[Any]:
         """What has to follow from the brokers that are not active, and from those that were started again since they
         were in sync: as if they were lost just now, and the latter came back."""
         image = MetadataImage()
@@ -129,7 +129,8 @@ class MigratingController(QuorumController):
         for broker_id in sorted(members):
             registration = image.brokers.get(broker_id)
             is_active = registration is not None and registration.active
-            steps = [] if is_active and broker_id not in restarted else [replication.changes_for_lost_broker]
+            is_lost = self.is_gone(registration) or (is_active and self.is_restarted(image.brokers[broker_id], in_sync))
+            steps = [replication.changes_for_lost_broker] if is_lost else []
             if steps and is_active:
                 steps.append(replication.changes_for_unfenced_broker)
             for step in steps:
@@ -138,6 +139,14 @@ class MigratingController(QuorumController):
                     image.apply(record, image.next_offset)
                 changes += followed
         return changes
+
+    def is_gone(self, registration: BrokerRegistration | None) -> bool:
+        """A member of an ISR in ZooKeeper is not active by the quorum's account."""
+        return registration is None or not registration.active
+
+    def is_restarted(self, registration: BrokerRegistration, in_sync: dict[int, str]) -> bool:
+        """The process that is registered with the quorum is not the one that was in sync."""
+        return registration.incarnation_id != in_sync.get(registration.broker_id)
 
 
 class _Callback(Reply):

@@ -101,4 +101,5 @@ class MigrationControllerNode(KafkaNode):
 
     def describe(self) -> dict[str, Any]:
         """The node's state as plain data."""
-        return {**super().describe(), **({} if self.driver is None else {"migration": self.driver.describe()})}
+        migration = {} if self.driver is None else {"migration": self.driver.describe()}
+        return {**super().describe(), **migration, "removed": self.is_removed}

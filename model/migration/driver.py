@@ -55,6 +55,7 @@ _CREATE_MIGRATION = zk.CreateOp(znodes.MIGRATION, znodes.MigrationZnode())
 
 #: The epoch of a driver whose node does not lead.
 NO_EPOCH = -1
+_POLLS_BETWEEN_READS = 50
 
 
 class MigrationDriver:
@@ -77,6 +78,9 @@ class MigrationDriver:
         batch = composer(HybridRequestBatch)(node, self._context, channels)
         self._propagator = composer(MigrationPropagator)(self._context, batch, channels)
         self._epoch = NO_EPOCH
+        #: The brokers that ZooKeeper knew when it was read last, and when it is read again at the latest.
+        self._awaited: list[int] = []
+        self._read_again_us = 0
         #: What has changed since the last write to ZooKeeper; everything, if that could not be done.
         self._changes: dict[tuple[str, Any], None] = {}
         self._is_behind = False
@@ -166,15 +170,20 @@ class MigrationDriver:
             self._enter(INACTIVE)
 
     def _wait_for_brokers(self) -> None:
-        self._metadata.read_brokers(self._on_brokers)
+        """ZooKeeper is read again when those have come who were missing, and now and then: they may be gone."""
+        if self._node.now_us >= self._read_again_us or all(map(self._has_joined, self._awaited)):
+            self._read_again_us = self._node.now_us + _POLLS_BETWEEN_READS * self._poll_us
+            self._metadata.read_brokers(self._on_brokers)
 
     def _on_brokers(self, broker_ids: list[int]) -> None:
         """All that ZooKeeper knows must be registered with the quorum, as brokers on ZooKeeper."""
-        if broker_ids and all(
-            broker_id in self._image.brokers and self._image.is_on_zookeeper(broker_id)
-            and not self._controller.is_about_to_join(broker_id) for broker_id in broker_ids
-        ):
+        self._awaited = broker_ids
+        if broker_ids and all(map(self._has_joined, broker_ids)):
             self._enter(BECOME_CONTROLLER)
+
+    def _has_joined(self, broker_id: int) -> bool:
+        return broker_id in self._image.brokers and self._image.is_on_zookeeper(broker_id) and (
+            not self._controller.is_about_to_join(broker_id))
 
     def _become_controller(self) -> None:
         self._zk.ask([_CREATE_MIGRATION, zk.GetDataOp(znodes.MIGRATION)], self._claim)
@@ -204,9 +213,9 @@ class MigrationDriver:
         else:
             self._metadata.read_records(self._take_over)
 
-    def _take_over(self, records: list[Any], restarted: dict[int, None]) -> None:
+    def _take_over(self, records: list[Any], in_sync: dict[int, str]) -> None:
         self._events.block()
-        self._controller.take_over(records, restarted, self._on_taken_over)
+        self._controller.take_over(records, in_sync, self._on_taken_over)
 
     def _on_taken_over(self, response: AdminResponse) -> None:
         """The next poll finds the state in the image, or tries again."""
@@ -217,7 +226,14 @@ class MigrationDriver:
     def _synchronise(self) -> None:
         """Compare everything, however /migration was left."""
         self._is_behind = True
-        self._zk.learn_version(self._written, self._read_names)
+        if self.must_learn_version_again():
+            self._zk.learn_version(self._written, self._read_names)
+        else:
+            self._read_names()
+
+    def must_learn_version_again(self) -> bool:
+        """A write that seems to have failed may have changed /migration."""
+        return True
 
     def _read_names(self) -> None:
         self._metadata.read_names(self._read_present, self._enter, KRAFT_CONTROLLER_TO_BROKER_COMM)
@@ -263,8 +279,17 @@ class MigrationDriver:
             self._enter(SYNC_KRAFT_TO_ZK)
         elif self._changes:
             changes, self._changes = self._changes, {}
-            self._is_behind = True
-            self._compare(mirror.paths_of(self._image, changes), self._propagator.tell_changes, self._image, changes)
+            if self.can_write(changes):
+                self._is_behind = True
+                self._compare(mirror.paths_of(self._image, changes), self._tell_changes, changes)
+
+    def _tell_changes(self, written: dict[tuple[str, Any], None]) -> None:
+        """The image has gone on meanwhile, and a broker's new process must not be given the roles of its last."""
+        self._propagator.tell_changes(self._image, {**written, **self._changes})
+
+    def can_write(self, changes: dict[tuple[str, Any], None]) -> bool:
+        """Whatever they are, also where nothing is left of an entity."""
+        return True
 
 
 def _ignore_answer(broker_id: int, request: Any, response: Any) -> None:

@@ -10,6 +10,8 @@ So it is when a controller on ZooKeeper hands out producer ids. In 3.9, one that
 after the quorum has copied where they go on, and two producers get the same id.
 """
 
+from typing import Any
+
 from fencepost.model import errors
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.protocol import zookeeper as zk
@@ -17,7 +19,7 @@ from fencepost.model.protocol.controller import AllocateProducerIdsResponse
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.admin_manager import ZkAdminManager
 from fencepost.model.zk_controller.isr_events import IsrEvents
-from fencepost.model.zk_controller.kafka_zk_client import Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
 from fencepost.model.zk_controller.znode_update import ZnodeUpdate
 
 
@@ -55,7 +57,9 @@ class GuardedUpdate(ZnodeUpdate):
 class GuardedAdminManager(ZkAdminManager):
     """Whose updates are guarded."""
 
-    update = GuardedUpdate
+    def update(self, client: KafkaZkClient, path: str, *how: Any) -> ZnodeUpdate:
+        """Settings and ACLs are written only as long as the quorum has not claimed /controller."""
+        return GuardedUpdate(client, path, *how)
 
 
 class GuardedProducerIds(IsrEvents):

@@ -16,6 +16,14 @@ from fencepost.model.protocol.zk_controller import LeaderAndIsrRequest, UpdateMe
 from fencepost.model.zk_broker.control_requests import ControlRequests
 
 
+class RolledBackRequests(ControlRequests):
+    """The receiving side of a broker that has left the migration."""
+
+    def may_replace_other_topic(self) -> bool:
+        """Yes: the quorum deletes topics without waiting for their logs. In 3.9 such a log stays in the way."""
+        return True
+
+
 class HybridControlRequests(ControlRequests):
     """The receiving side while either kind of controller may ask; call `follow` before `open`."""
 
@@ -58,14 +66,11 @@ class HybridControlRequests(ControlRequests):
 
     def _delete_strays(self, request: LeaderAndIsrRequest) -> None:
         named = {(self.identity(state.topic, state.topic_id), state.partition): None for state in request.partitions}
-        manager = self._replica_manager
-        for name in manager.log_names():
+        for name in self._replica_manager.log_names():
             partition, _, topic_id = name.partition("/")
             topic, _, index = partition.rpartition("-")
             if (self.identity(topic, topic_id), int(index)) not in named and self.must_delete_stray():
-                manager.stop(topic_id, int(index))
-                if name in manager.log_names():
-                    manager.delete_log(topic, topic_id, int(index), -1)
+                self._delete_stray(topic, topic_id, int(index))
 
     def identity(self, topic: str, topic_id: str) -> str:
         """By what a topic is known again: its id, for another one may have its name by now (KAFKA-16180)."""

@@ -115,7 +115,18 @@ class MigrationZk(ControllerZk):
         version = self.migration_version if self.must_check_migration_version() else -1
         check, advance = zk.CheckOp(znodes.MIGRATION, version), zk.SetDataOp(znodes.MIGRATION, znode, version)
         writes = [self._fenced(check, operation) for operation in operations]
-        self.ask([*writes, self._fenced(advance)], self._on_written, znode, then, context)
+        deletions = sum(isinstance(operation, zk.DeleteOp) for operation in operations)
+        rest = [*writes[deletions:], self._fenced(advance)]
+        if 0 < deletions < len(writes):
+            self.ask(writes[:deletions], self._on_deleted, rest, znode, then, context)
+        else:
+            self.ask([*writes[:deletions], *rest], self._on_written, znode, then, context)
+
+    def _on_deleted(self, outcomes: list[Outcome], rest: list[zk.MultiOp], *context: Any) -> None:
+        """What is sent again may be overtaken, and a new topic's states must not be written into the old one."""
+        if any(outcome.result.error is not None for outcome in outcomes):
+            raise ControllerMovedError
+        self.ask(rest, self._on_written, *context)
 
     def must_check_migration_version(self) -> bool:
         """A batch that comes after a later one must fail."""

@@ -66,8 +66,9 @@ class Operator:
         #: The way back, once it is wanted.
         self._way_back: tuple[str, ...] = ()
         self._removal = composer(QuorumRemoval)(cluster)
-        #: Whose turn it is, since when, and the incarnation that was asked to end.
+        #: Whose turn it is, for which step, since when, and the incarnation that was asked to end.
         self._node: int | None = None
+        self._step = START
         self._begun_us = 0
         self._asked = -1
         #: Who has had a turn in this phase.
@@ -75,6 +76,9 @@ class Operator:
         #: Whom the operator has forgotten; None: takes no further step.
         self._held: dict[int | None, None] = {}
         self._must_look_again = False
+        #: For whom the operator takes step 4 in the place of step 2, and who is in KRaft mode by that mistake.
+        self._rushed: dict[int, None] = {}
+        self._too_early: dict[int, None] = {}
 
     def start(self) -> None:
         """Begin, once the cluster is up."""
@@ -95,8 +99,8 @@ class Operator:
             return "the migration is rolled back already"
         if self._phases[self._phase:] in ((), (FINALISE,)):
             return "the migration is over, or about to be"
-        is_early = any(self._cluster.mode_of(broker_id) == ZOOKEEPER for broker_id in self._cluster.brokers
-                       if broker_id != self._node)
+        is_early = not self._is_quorum_in_control() and any(
+            self._mode_of(broker_id) == ZOOKEEPER for broker_id in self._cluster.brokers if broker_id != self._node)
         self._way_back = EARLY_WAY_BACK if is_early else HASTY_WAY_BACK if is_hasty else LATE_WAY_BACK
         return None
 
@@ -107,10 +111,28 @@ class Operator:
             return
         self._held.pop(node_id, None)
         if node_id is not None:
-            self._must_look_again = True
-            if self.is_done:
-                self._look_again()
-                self._cluster.schedule(_LOOK_US, self._work)
+            self._find_out()
+
+    def rush(self, broker_id: int, rushed: bool) -> str | None:
+        """Restart a broker in KRaft mode when it is to join the migration, or no longer; or why that cannot be."""
+        if not rushed:
+            del self._rushed[broker_id]
+            self._find_out()
+        elif self._cluster.mode_of(broker_id) != ZOOKEEPER or broker_id == self._node or broker_id in self._rushed:
+            return "the broker has been restarted already"
+        else:
+            self._rushed[broker_id] = None
+        return None
+
+    def _mode_of(self, broker_id: int) -> str:
+        """How far a broker has come: one that the quorum refuses has not begun."""
+        return ZOOKEEPER if broker_id in self._too_early else self._cluster.mode_of(broker_id)
+
+    def _find_out(self) -> None:
+        self._must_look_again = True
+        if self.is_done:
+            self._look_again()
+            self._cluster.schedule(_LOOK_US, self._work)
 
     def _look_again(self) -> None:
         """Make up for who was forgotten: go through all brokers once more."""
@@ -127,7 +149,8 @@ class Operator:
         """How a broker is set up that is added now."""
         if self._rolls_back:
             return HYBRID if HYBRID in self._phases[self._phase:] else ZOOKEEPER
-        if any(self._cluster.mode_of(broker_id) == KRAFT for broker_id in self._cluster.brokers):
+        has_ended = any(self._is_set_up(FINALISE, node_id) for node_id in self._cluster.controllers)
+        if has_ended or any(self._mode_of(broker_id) == KRAFT for broker_id in self._cluster.brokers):
             return KRAFT
         is_early = self._phases[self._phase:self._phase + 1] == (START,) or self._way_back is EARLY_WAY_BACK
         return ZOOKEEPER if is_early else HYBRID
@@ -145,7 +168,7 @@ class Operator:
             if None not in self._held:
                 self._turn_back_if_wanted()
                 self._begin_next()
-        elif self._is_finished(self._phases[self._phase], self._node):
+        elif self._is_finished(self._step, self._node):
             self._dealt_with[self._node] = None
             self._node = None
             if self._phases[self._phase] != REMOVE_ALL:  # nobody controls the cluster then
@@ -170,8 +193,9 @@ class Operator:
             self._dealt_with.clear()
             return
         self._begun_us, self._asked = cluster.now_us, -1
+        self._step = KRAFT if what == HYBRID and self._node in self._rushed and not self._rolls_back else what
         cluster.recorder.observe(
-            cluster.now_us, "migration-step", None, None, {"step": what, "node": self._node}, None, None)
+            cluster.now_us, "migration-step", None, None, {"step": self._step, "node": self._node}, None, None)
 
     def _nodes(self, what: str) -> tuple[int, ...]:
         """Whom a phase is about; that of the whole quorum is about its first controller."""
@@ -191,6 +215,8 @@ class Operator:
             self._cluster.start_node(node_id)
             return True
         if what == AWAIT:
+            if self._is_quorum_in_control():
+                self._too_early.clear()  # they have no replicas, or the quorum would have waited
             return self._is_quorum_in_control()
         if what == REMOVE:
             return self._is_removed(node_id)
@@ -242,14 +268,17 @@ class Operator:
     def _is_set_up(self, what: str, node_id: int) -> bool:
         if what == FINALISE:
             return not self._cluster.migration_controllers[node_id].is_migration_enabled
-        mode = self._cluster.mode_of(node_id)
-        return mode == what or (mode == KRAFT and what == HYBRID and not self._rolls_back)
+        return self._cluster.mode_of(node_id) == what or (
+            self._mode_of(node_id) == KRAFT and what == HYBRID and not self._rolls_back)
 
     def _set_up(self, what: str, node_id: int) -> None:
         if what == FINALISE:
             self._cluster.migration_controllers[node_id].is_migration_enabled = False
         else:
             self._cluster.set_up(node_id, what)
+            self._too_early.pop(node_id, None)
+            if what == KRAFT and self._phases[self._phase] == HYBRID:
+                self._too_early[node_id] = None
 
     def _is_up(self, node_id: int) -> bool:
         node = self._cluster.servers[node_id]

@@ -108,7 +108,7 @@ class MigrationPropagator:
             batch.begin()
             batch.add_update_metadata(new, context.partitions())
             batch.send()
-            self._tell_roles(list(context.partitions()), new, is_full=True)
+            self._tell_roles(list(context.partitions()), new, is_full=self.must_name_all_on_return())
         if partitions:
             self._tell_roles(partitions, context.on_zookeeper, removed)
 
@@ -126,6 +126,10 @@ class MigrationPropagator:
         for broker_id, partition in removed:
             batch.add_stop_replica(broker_id, partition, delete=self.must_delete_reassigned())
         batch.send()
+
+    def must_name_all_on_return(self) -> bool:
+        """Whether a broker that is back is told that it has no other replicas than those named."""
+        return True
 
     def must_tell(self, topic_id: str) -> bool:
         """Whether the brokers hear of a topic's partitions that have changed: of new ones, too (KAFKA-15149)."""

@@ -1,7 +1,7 @@
 """What ZooKeeper holds of Kafka's metadata, read as a whole (ZkMigrationClient.readAllMetadata).
 
 The records are those that tell checkers of ZooKeeper's metadata (`metadata_records`): topics with their ids, partitions
-with their epochs, configurations, ACLs, and the producer ids that come after the last block handed out.
+with their epochs, configurations, quotas, credentials, ACLs, and the producer ids after the last block handed out.
 """
 
 from collections.abc import Callable
@@ -16,8 +16,8 @@ from fencepost.model.zk_controller.metadata_records import MetadataRecords, Tree
 
 #: What has children that are read: topics, configurations, ACLs, and which topics are to be deleted.
 PARENTS = (
-    znodes.DELETE_TOPICS, znodes.TOPICS, znodes.TOPIC_CONFIGS, znodes.BROKER_CONFIGS,
-    *(f"{znodes.ACLS}/{kind}" for kind in ("topic", "group", "cluster")))
+    znodes.DELETE_TOPICS, znodes.TOPICS, znodes.TOPIC_CONFIGS, znodes.BROKER_CONFIGS, znodes.USER_CONFIGS,
+    znodes.CLIENT_CONFIGS, *(f"{znodes.ACLS}/{kind}" for kind in ("topic", "group", "cluster")))
 
 #: path -> (data, stat), of znodes that exist
 Found = dict[str, tuple[Any, zk.Stat]]
@@ -88,8 +88,7 @@ class ZooKeeperMetadata:
     # --- as records -----------------------------------------------------------------------------------------------
 
     def read_records(self, then: Callable[..., None]) -> None:
-        """Plan: `then(records, restarted)`: of everything but topics that are being deleted, and the brokers that are
-        members of an ISR from before their process began."""
+        """Plan: `then(records, in_sync)`: of everything but topics that are being deleted; `processes_in_sync`."""
         self._zk.ask(
             [zk.GetChildrenOp(znodes.DELETE_TOPICS), zk.GetChildrenOp(znodes.BROKER_IDS)], self._read_kept, then)
 
@@ -105,7 +104,7 @@ class ZooKeeperMetadata:
         self.read([*brokers, *(path for path in paths if path not in gone)], self._as_records, then)
 
     def _as_records(self, found: Found, then: Callable[..., None]) -> None:
-        begun = {int(path.rpartition("/")[2]): found.pop(path)[1].czxid
+        begun = {int(path.rpartition("/")[2]): found.pop(path)
                  for path in list(found) if path.startswith(f"{znodes.BROKER_IDS}/")}
         tree: list[TreeNode] = [
             (path, data, stat.version, stat.czxid, stat.mzxid) for path, (data, stat) in found.items()]
@@ -118,14 +117,15 @@ class ZooKeeperMetadata:
         block = found[znodes.PRODUCER_ID_BLOCK][0]
         if block is not None:
             taken.append(ProducerIdsRecord(block.broker_id, -1, self.next_producer_id(block)))
-        then(taken, self.restarted_members(found, begun))
+        then(taken, self.processes_in_sync(found, begun))
 
-    def restarted_members(self, found: Found, begun: dict[int, int]) -> dict[int, None]:
-        """The brokers whose process is younger than an ISR that lists them, and may have lost what it had (see
-        `controller`). begun: broker id -> the zxid of its registration."""
-        return dict.fromkeys(
+    def processes_in_sync(self, found: Found, begun: dict[int, tuple[znodes.BrokerZnode, zk.Stat]]) -> dict[int, str]:
+        """Broker -> the incarnation that the ISRs mean: one that is older than all that list it. Any other may have
+        lost what it had (see `controller`). begun: the brokers' registrations."""
+        younger = dict.fromkeys(
             member for data, stat in found.values() if isinstance(data, znodes.PartitionStateZnode)
-            for member in data.isr if begun.get(member, 0) > stat.mzxid)
+            for member in data.isr if member in begun and begun[member][1].czxid > stat.mzxid)
+        return {broker_id: data.incarnation_id for broker_id, (data, _) in begun.items() if broker_id not in younger}
 
     def next_producer_id(self, block: znodes.ProducerIdBlockZnode) -> int:
         """The first that nobody has been given: the one behind the last block handed out (KAFKA-15552)."""

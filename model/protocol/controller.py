@@ -99,6 +99,7 @@ class AdminRequest:
         delete-topic       {name}
         create-partitions  {name, count}
         alter-config       {resource_type: "topic"|"broker", resource_name, key, value}   value None deletes
+        alter-client       the same of a "user" or "client": AlterClientQuotas (49), AlterUserScramCredentials (51)
         create-acl         {principal, operation, permission: "ALLOW"|"DENY",
                             resource_type: "topic"|"group"|"cluster", resource_name}
         delete-acl         {principal, operation, permission, resource_type, resource_name}

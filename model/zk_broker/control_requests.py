@@ -229,14 +229,26 @@ class ControlRequests:
     def _take_role(self, state: PartitionState) -> str | None:
         manager = self._replica_manager
         logged = manager.logged_topic_id(state.topic, state.partition)
-        if logged not in (None, state.topic_id):
-            return errors.INCONSISTENT_TOPIC_ID
+        if logged is not None and logged != state.topic_id:
+            if not self.may_replace_other_topic():
+                return errors.INCONSISTENT_TOPIC_ID
+            self._delete_stray(state.topic, logged, state.partition)
         if self._node.node_id not in state.replicas:
             return errors.UNKNOWN_TOPIC_OR_PARTITION
         if self.is_stale_leader_epoch(state.leader_epoch, self._local_epoch(state)):
             return errors.STALE_CONTROLLER_EPOCH
         manager.take_role(state.topic, state.topic_id, state.partition, registration(state))
         return None
+
+    def may_replace_other_topic(self) -> bool:
+        """Whether a log of another topic with that name makes way. No: topics go only when all their logs have."""
+        return False
+
+    def _delete_stray(self, topic: str, topic_id: str, index: int) -> None:
+        manager = self._replica_manager
+        manager.stop(topic_id, index)
+        if manager.logged_topic_id(topic, index) == topic_id:
+            manager.delete_log(topic, topic_id, index, -1)
 
     # --- UpdateMetadata -----------------------------------------------------------------------------------------------
 

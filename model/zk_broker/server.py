@@ -33,7 +33,7 @@ from fencepost.model.zk_controller.registration import BrokerRegistrar
 from fencepost.model.zookeeper.client import ClientTimeouts, ZooKeeperClient
 
 #: Administration that any broker does by writing to ZooKeeper; the rest is the controller's.
-_ANYWHERE = ("alter-config", "create-acl", "delete-acl")
+_ANYWHERE = ("alter-config", "alter-client", "create-acl", "delete-acl")
 
 
 class ZkBrokerServer(KafkaApis):

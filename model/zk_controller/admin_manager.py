@@ -15,6 +15,7 @@ from typing import Any, Protocol
 
 from fencepost.model import errors
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.controller.client_control import client_setting
 from fencepost.model.controller.configuration_control import is_legal_topic_name, is_valid_config
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import zookeeper as zk
@@ -45,9 +46,7 @@ class TopicView(Protocol):
 
 
 class ZkAdminManager:
-    """Carries out the operations of `AdminRequest`; the process has authorised them. update: how znodes are changed."""
-
-    update: type[ZnodeUpdate] = ZnodeUpdate
+    """Carries out the operations of `AdminRequest`; the process has authorised them."""
 
     def __init__(
         self, node: Node, config: KafkaConfig, client: KafkaZkClient, controller: ZkController, view: TopicView,
@@ -61,7 +60,7 @@ class ZkAdminManager:
         self._operations = {
             "create-topic": self._create_topic, "delete-topic": self._delete_topic,
             "create-partitions": self._create_partitions, "alter-config": self._alter_config,
-            "create-acl": self._create_acl, "delete-acl": self._delete_acl,
+            "create-acl": self._create_acl, "delete-acl": self._delete_acl, "alter-client": self._alter_client,
             "elect-leader": controller.elect_leader, "reassign": controller.reassign,
         }
 
@@ -74,6 +73,10 @@ class ZkAdminManager:
             done(AdminResponse(errors.NOT_CONTROLLER))
         else:
             handler(arguments, done)
+
+    def update(self, client: KafkaZkClient, path: str, *how: Any) -> ZnodeUpdate:
+        """How a znode is changed."""
+        return ZnodeUpdate(client, path, *how)
 
     # --- creating a topic -------------------------------------------------------------------------------------------
 
@@ -241,6 +244,13 @@ class ZkAdminManager:
         else:
             path = znodes.topic_path(name) if kind == "topic" else znodes.broker_path(int(name))
             self._client.request_all([zk.ExistsOp(path)], self._update_config, kind, name, key, value, done)
+
+    def _alter_client(self, arguments: dict[str, Any], done: AdminCallback) -> None:
+        setting = client_setting(arguments)
+        if setting is None:
+            done(AdminResponse(errors.INVALID_REQUEST))
+        else:
+            self._update_config([], *setting, done)
 
     def _update_config(
         self, outcomes: list[Outcome], kind: str, name: str, key: str, value: str | None, done: AdminCallback,

@@ -14,7 +14,6 @@ from typing import Any
 
 from fencepost.model.metadata.records import (
     AccessControlEntryRecord,
-    ConfigRecord,
     PartitionRecord,
     ProducerIdsRecord,
     RegisterBrokerRecord,
@@ -22,6 +21,7 @@ from fencepost.model.metadata.records import (
     RemoveTopicRecord,
     TopicRecord,
     UnregisterBrokerRecord,
+    setting_record,
 )
 from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller import znodes
@@ -178,14 +178,14 @@ class MetadataRecords:
 
     def _on_config(self, zxid: int, path: str, data: Any, version: int) -> list[Any]:
         kind, name = path.split("/")[2:4] if path.count("/") == 3 else ("", "")
-        if kind not in ("topics", "brokers"):
+        if kind not in ("topics", "brokers", "users", "clients"):
             return []
         resource = (kind.removesuffix("s"), "" if name == znodes.DEFAULT_ENTITY else name)
         before, after = self._configs.pop(resource, {}), dict(data.entries) if data is not None else {}
         if after:
             self._configs[resource] = after
         names = sorted({*before, *after})
-        return [ConfigRecord(*resource, key, after.get(key)) for key in names if before.get(key) != after.get(key)]
+        return [setting_record(*resource, key, after.get(key)) for key in names if before.get(key) != after.get(key)]
 
     def _on_acl(self, zxid: int, path: str, data: Any, version: int) -> list[Any]:
         names = path.split("/")[2:]

@@ -2,7 +2,7 @@
 
 What Kafka writes as JSON is a named tuple here; `None` stands for no data. Paths are relative to the chroot.
 
-Left out: endpoints, racks and features of brokers, delegation tokens, quotas of users and clients.
+Left out: endpoints, racks and features of brokers, delegation tokens.
 """
 
 from typing import NamedTuple
@@ -21,6 +21,8 @@ PREFERRED_ELECTION = "/admin/preferred_replica_election"
 CONFIG = "/config"
 TOPIC_CONFIGS = "/config/topics"
 BROKER_CONFIGS = "/config/brokers"
+CLIENT_CONFIGS = "/config/clients"
+USER_CONFIGS = "/config/users"
 CONFIG_CHANGES = "/config/changes"
 ACLS = "/kafka-acl"
 ACL_CHANGES = "/kafka-acl-changes"
@@ -33,7 +35,7 @@ MIGRATION = "/migration"
 #: What every broker makes sure of when it starts (ZkData.PersistentZkPaths), parents first, and the authorizer's paths.
 PERSISTENT_PATHS = (
     CONSUMERS, BROKERS, BROKER_IDS, TOPICS, CONFIG, CONFIG_CHANGES, "/admin", DELETE_TOPICS, BROKER_SEQUENCE,
-    ISR_CHANGES, PRODUCER_ID_BLOCK, LOG_DIR_EVENTS, TOPIC_CONFIGS, BROKER_CONFIGS, "/config/clients", "/config/users",
+    ISR_CHANGES, PRODUCER_ID_BLOCK, LOG_DIR_EVENTS, TOPIC_CONFIGS, BROKER_CONFIGS, CLIENT_CONFIGS, USER_CONFIGS,
     "/config/ips", ACLS, f"{ACLS}/topic", f"{ACLS}/group", f"{ACLS}/cluster", ACL_CHANGES,
 )
 
@@ -77,7 +79,7 @@ class PartitionStateZnode(NamedTuple):
 
 
 class ConfigZnode(NamedTuple):
-    """/config/topics/<topic> and /config/brokers/<id>: ((name, value), ...), sorted."""
+    """What `config_path` holds: ((name, value), ...), sorted. Of a user: quotas and credentials, side by side."""
 
     entries: tuple[tuple[str, str], ...]
 
@@ -174,7 +176,7 @@ def delete_topic_path(topic: str) -> str:
 
 
 def config_path(resource_type: str, resource_name: str) -> str:
-    """/config/<topics or brokers>/<name>; the empty name of "broker" is the default of all brokers."""
+    """/config/<topics, brokers, users or clients>/<name>; the empty name is the default of all."""
     return f"{CONFIG}/{resource_type}s/{resource_name or DEFAULT_ENTITY}"
 
 

@@ -76,6 +76,59 @@ class ForgetBroker(Kind):
 
 
 @kind
+class RushBroker(ForgetBroker):
+    """The operator of the migration restarts a broker in KRaft mode when it should only join the migration. The quorum
+    refuses it, and waits for it. Then the operator finds out, and restarts it on ZooKeeper.
+
+    Stands for: restarts in the wrong order.
+    """
+
+    name = "rush-broker"
+    told = "the operator of the migration gave {struck} the configuration for KRaft mode too early"
+
+    def strike(self, strike: Strike) -> None:
+        """Mix its files up."""
+        is_broker = strike.target in strike.cluster.brokers
+        why = strike.cluster.rush_migration(strike.target, True) if is_broker else f"node {strike.target} is no broker"
+        if why is None:
+            strike.record([strike.target])
+        else:
+            strike.skip(why)
+
+    def undo(self, strike: Strike) -> None:
+        """Find out."""
+        strike.cluster.rush_migration(strike.target, False)
+
+
+@kind
+class FinaliseEarly(DelayMigration):
+    """The operator of the migration restarts no more brokers, and ends the migration if the quorum has taken over.
+    Brokers that are still on ZooKeeper are told nothing any more. Then the operator finds out, and restarts them.
+
+    Stands for: "Completed migration of metadata" in the controller's log, taken for the end.
+    """
+
+    name = "finalise-early"
+    told = "the operator went on to end the migration without {struck}"
+
+    def strike(self, strike: Strike) -> None:
+        """Cross all brokers off the list."""
+        strike.left = [broker for broker in strike.cluster.brokers if strike.cluster.hold_migration(broker, True)]
+        for broker in strike.left:
+            strike.hold(_HELD, broker)
+        if strike.left:
+            strike.record(strike.left)
+        else:
+            strike.skip(_NOBODY)
+
+    def undo(self, strike: Strike) -> None:
+        """Remember those that no other fault has forgotten."""
+        for broker in strike.left:
+            if strike.release(_HELD, broker):
+                strike.cluster.hold_migration(broker, False)
+
+
+@kind
 class RollBack(Kind):
     """The operator of the migration goes back to ZooKeeper, from whatever step but the last: brokers that are in KRaft
     mode already leave it, the controllers end for good, and each broker is restarted without the migration. With

@@ -18,6 +18,8 @@ from steps import (
     Register,
     RemoveAcl,
     SetConfig,
+    SetCredential,
+    SetQuota,
     Step,
 )
 
@@ -32,7 +34,8 @@ _NAMES = {
     records.PartitionChangeRecord: "PartitionChange", records.ConfigRecord: "Config",
     records.ProducerIdsRecord: "ProducerIds", records.AccessControlEntryRecord: "Acl",
     records.RemoveAccessControlEntryRecord: "RemoveAcl", records.ZkBrokerRecord: "ZkBroker",
-    records.ZkMigrationStateRecord: "ZkMigrationState",
+    records.ZkMigrationStateRecord: "ZkMigrationState", records.ClientQuotaRecord: "Quota",
+    records.UserScramCredentialRecord: "Credential", records.RemoveUserScramCredentialRecord: "RemoveCredential",
 }
 _TERMS = {"broker_id": "broker", "broker_epoch": "epoch"}
 _UNCOMPARED = ("incarnation_id", "eligible_leader_replicas", "last_known_elr")
@@ -153,6 +156,13 @@ class ModelController:
     def _setconfig(self, step: SetConfig) -> tuple[str | None, tuple[()]]:
         return self._admin("alter-config", resource_type="topic", resource_name=step.topic, key=step.name,
                            value=step.value)
+
+    def _setquota(self, step: SetQuota) -> tuple[str | None, tuple[()]]:
+        return self._admin("alter-client", resource_type=step.entity_type, resource_name=step.entity_name, key=step.key,
+                           value=step.value)
+
+    def _setcredential(self, step: SetCredential) -> tuple[str | None, tuple[()]]:
+        return self._setquota(SetQuota("user", step.user, "SCRAM-SHA-256", step.salt))
 
     def _addacl(self, step: AddAcl) -> tuple[str | None, tuple[()]]:
         return self._admin("create-acl", **step._asdict())

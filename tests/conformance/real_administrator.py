@@ -12,6 +12,8 @@ from steps import (
     Reassign,
     RemoveAcl,
     SetConfig,
+    SetCredential,
+    SetQuota,
     Step,
 )
 
@@ -22,6 +24,8 @@ _TIMEOUT = timedelta(seconds=60)
 RESOURCE_TYPES = {"topic": 2, "group": 3, "cluster": 4}
 OPERATIONS = {"ALL": 2, "READ": 3}
 PERMISSIONS = {"DENY": 2, "ALLOW": 3}
+ENTITY_TYPES = {"user": "user", "client": "client-id"}
+MECHANISMS = {"SCRAM-SHA-256": 1, "SCRAM-SHA-512": 2}
 _LITERAL = 3
 
 Facts = tuple[tuple[str, object], ...]
@@ -93,6 +97,23 @@ class Administrator:
         return error_name(response.responses[0].error_code), ()
 
     # --- access control ---------------------------------------------------------------------------------------------
+
+    def _setquota(self, step: SetQuota) -> tuple[str | None, Facts]:
+        api = schema("alter_client_quotas", 1)
+        entity = api.EntityData(entity_type=ENTITY_TYPES[step.entity_type], entity_name=step.entity_name or None)
+        change = api.OpData(key=step.key, value=float(step.value or 0), remove=step.value is None)
+        response = self._connection.ask(api.AlterClientQuotasRequest(
+            validate_only=False, entries=(api.EntryData(entity=(entity,), ops=(change,)),)))
+        return error_name(response.entries[0].error_code), ()
+
+    def _setcredential(self, step: SetCredential) -> tuple[str | None, Facts]:
+        api = schema("alter_user_scram_credentials", 0)
+        whose = {"name": step.user, "mechanism": MECHANISMS["SCRAM-SHA-256"]}
+        response = self._connection.ask(api.AlterUserScramCredentialsRequest(
+            deletions=() if step.salt else (api.ScramCredentialDeletion(**whose),),
+            upsertions=(api.ScramCredentialUpsertion(
+                **whose, iterations=4096, salt=step.salt.encode(), salted_password=bytes(32)),) if step.salt else ()))
+        return error_name(response.results[0].error_code), ()
 
     def _addacl(self, step: AddAcl) -> tuple[str | None, Facts]:
         api = schema("create_acls", 3)

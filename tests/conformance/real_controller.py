@@ -8,7 +8,16 @@ from typing import Any
 
 from kio.records.readers import read_batch
 from knowledge import Knowledge
-from real_administrator import OPERATIONS, PERMISSIONS, RESOURCE_TYPES, Administrator, Facts, error_name
+from real_administrator import (
+    ENTITY_TYPES,
+    MECHANISMS,
+    OPERATIONS,
+    PERMISSIONS,
+    RESOURCE_TYPES,
+    Administrator,
+    Facts,
+    error_name,
+)
 from real_kafka import CLUSTER_ID, free_ports, node
 from steps import (
     AllocateProducerIds,
@@ -275,6 +284,14 @@ _RECORDS: dict[str, Any] = {
     "ConfigRecord": lambda f: ("Config", {
         "resource_type": _RESOURCES.get(f["ResourceType"]), "resource_name": f["ResourceName"], "name": f["Name"],
         "value": f["Value"]}),
+    "ClientQuotaRecord": lambda f: ("Quota", {
+        "entity_type": _name(ENTITY_TYPES, f["Entity"][0]["EntityType"]),
+        "entity_name": f["Entity"][0]["EntityName"] or "", "key": f["Key"],
+        "value": None if f["Remove"] else f"{f['Value']:.0f}"}),
+    "UserScramCredentialRecord": lambda f: ("Credential", {
+        "name": f["Name"], "mechanism": _name(MECHANISMS, f["Mechanism"]), "salt": f["Salt"].decode()}),
+    "RemoveUserScramCredentialRecord": lambda f: ("RemoveCredential", {
+        "name": f["Name"], "mechanism": _name(MECHANISMS, f["Mechanism"])}),
     "ProducerIdsRecord": lambda f: ("ProducerIds", {"broker": f["BrokerId"], "next_producer_id": f["NextProducerId"]}),
     "AccessControlEntryRecord": lambda f: ("Acl", {
         "id": f["Id"], "principal": f["Principal"], "operation": _name(OPERATIONS, f["Operation"]),

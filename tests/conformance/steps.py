@@ -82,6 +82,22 @@ class SetConfig(NamedTuple):
     value: str | None
 
 
+class SetQuota(NamedTuple):
+    """AlterClientQuotas of a "user" or "client"; "" is the default, None removes."""
+
+    entity_type: str
+    entity_name: str
+    key: str
+    value: str | None
+
+
+class SetCredential(NamedTuple):
+    """AlterUserScramCredentials for SCRAM-SHA-256; None removes."""
+
+    user: str
+    salt: str | None
+
+
 class AllocateProducerIds(NamedTuple):
     """AllocateProducerIds."""
 
@@ -110,7 +126,7 @@ class RemoveAcl(NamedTuple):
 
 
 Step = (Register | Heartbeat | CreateTopic | DeleteTopic | AddPartition | AlterPartition | Reassign | Elect | SetConfig
-        | AllocateProducerIds | AddAcl | RemoveAcl)
+        | AllocateProducerIds | AddAcl | RemoveAcl | SetQuota | SetCredential)
 
 
 class Answer(NamedTuple):

@@ -58,7 +58,7 @@ class Elsewhere(Site):
     """The site of nodes that are not ours: it has no hosts. leave: called in the end."""
 
     def __init__(self, leave: Callable[[], None]) -> None:
-        self.network = self.why_no_network = None
+        self.network = self.wires = self.why_no_network = None
         self.hosts = {}
         self._leave = leave
 

@@ -10,10 +10,12 @@ from kazoo.exceptions import KazooException
 from fencepost.harness.real.cluster import RealCluster
 from fencepost.harness.real.host import await_all
 from fencepost.harness.real.kafka.cluster import BROKER_PORT, LOGGING, KafkaCluster
+from fencepost.harness.real.kafka.metadata_znodes import metadata_records
 from fencepost.harness.real.site import Site
 from fencepost.harness.real.wall_clock import WallClock
 from fencepost.harness.real.zookeeper.ensemble import Ensemble
 from fencepost.harness.real.zookeeper.session import QUIET
+from fencepost.harness.real.zookeeper.transaction_log import committed_changes
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.shape import Shape
 
@@ -67,6 +69,12 @@ class KafkaOnZooKeeper(KafkaCluster):
         super().look()
         self._ensemble.look()
         self._look_at_controller()
+
+    def look_back(self) -> None:
+        """See `RealCluster`: the committed metadata, from the ensemble's logs."""
+        records = metadata_records(committed_changes([self.host(node).folder for node in self.zookeepers]))
+        self.observe("metadata-applied", self.zookeepers[0], {
+            "end_offset": len(records), "digest": "", "role": "controller", "records": records})
 
     def _look_at_controller(self) -> None:
         """Write down who has claimed /controller, and in which epoch; one transaction writes both."""

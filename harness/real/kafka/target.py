@@ -79,8 +79,7 @@ class KafkaTarget:
         producer = {**known(self._producer, client_fields()), "acks": self._config.producer.acks}
         return {
             "release": release_of(self._class_path), "excuses": True,
-            "observations": [
-                *OBSERVATIONS, "stale-request", "node-started", *([] if self.mode == "zk" else ["metadata-applied"])],
+            "observations": [*OBSERVATIONS, "stale-request", "node-started", "metadata-applied"],
             "voters": list(cluster.controllers), "properties": self._settings, "topic_config": self._topic_config,
             **({"producer_properties": producer} if self._producer else {})}
 

@@ -1,11 +1,11 @@
 """A cluster moves from ZooKeeper to KRaft, one process at a time: the quorum starts, the brokers restart with the
-migration enabled, then in KRaft mode, and the controller without the migration. In between topics, settings, ACLs and
-producer ids change.
+migration enabled, then in KRaft mode, and the controller without the migration. In between topics, settings, ACLs,
+quotas, credentials and producer ids change.
 
 While a broker joins in, the quorum has to wait until all replicas are in sync, so that it copies the same each time.
 """
 
-from steps import AddAcl, CreateTopic, DeleteTopic, SetConfig
+from steps import AddAcl, CreateTopic, DeleteTopic, SetConfig, SetCredential, SetQuota
 from stories.migration_stage import MigrationStage
 
 from fencepost.model.migration.operator import HYBRID, KRAFT
@@ -31,6 +31,10 @@ def _begin(stage: MigrationStage) -> None:
     stage.provide(first, CreateTopic("orders", ((first, second), (second, first))))
     stage.provide(first, SetConfig("orders", "min.insync.replicas", "2"))
     stage.provide(first, AddAcl("User:reader", "READ", "ALLOW", "topic", "orders"))
+    for step in (SetQuota("user", "alice", "producer_byte_rate", "1000"), SetCredential("alice", "first"),
+                 SetQuota("user", "", "consumer_byte_rate", "2000"),
+                 SetQuota("client", "reports", "consumer_byte_rate", "3000")):
+        stage.provide(first, step)
     stage.tell(f"producer id {stage.first_producer_id(second)}")
     stage.await_replicas("orders")
     stage.tell_changes()
@@ -65,7 +69,14 @@ def _change(stage: MigrationStage) -> None:
     stage.await_replicas("orders", "payments")
     stage.await_mirror()
     stage.tell_changes()
-    stage.provide(second, DeleteTopic("payments"))
+    for step in (DeleteTopic("payments"), SetQuota("user", "alice", "producer_byte_rate", "4000"),
+                 SetCredential("alice", "second"), SetCredential("alice", None)):
+        stage.provide(second, step)
+        stage.await_mirror()
+        stage.tell_changes()
+    stage.provide(second, SetQuota("client", "reports", "consumer_byte_rate", None))
+    stage.let_time_pass()
+    stage.provide(second, SetQuota("user", "alice", "producer_byte_rate", "5000"))
     stage.await_mirror()
     stage.tell_changes()
 

@@ -32,12 +32,12 @@ class MigrationNodes(ZkNodes):
     """`ZkNodes` whose processes can be set up anew.
 
     controller_port: where the controller listens. modes: how each node is started next; a controller is `HYBRID` with
-    the migration, `KRAFT` without. zookeeper: a client.
+    the migration, `KRAFT` without. zookeeper: a client. stack: what is closed with the nodes.
     """
 
     def __init__(self, processes: Processes, stack: ExitStack) -> None:
         super().__init__(processes, stack)
-        self._stack = stack
+        self.stack = stack
         (self.controller_port,) = free_ports(1)
         self.modes = {**dict.fromkeys(BROKERS, ZOOKEEPER), CONTROLLER_ID: HYBRID}
         self._logging = processes.folder / "log4j.properties"
@@ -47,8 +47,8 @@ class MigrationNodes(ZkNodes):
         """See `ZkNodes`. The cluster's id is there first, so that the quorum can be formatted with it."""
         super().start_zookeeper()
         self.zookeeper = KazooClient(f"127.0.0.1:{self.zookeeper_port}", logger=QUIET)
-        self._stack.callback(self.zookeeper.close)
-        self._stack.callback(self.zookeeper.stop)
+        self.stack.callback(self.zookeeper.close)
+        self.stack.callback(self.zookeeper.stop)
         self.zookeeper.start(timeout=START_S)
         self.zookeeper.create("/cluster/id", json.dumps({"version": "1", "id": CLUSTER_ID}).encode(), makepath=True)
 

@@ -22,9 +22,10 @@ MODELLED = {
 #: What is told of ZooKeeper: these znodes and all below them.
 TOLD = (
     znodes.CONTROLLER, znodes.CONTROLLER_EPOCH, znodes.MIGRATION, znodes.BROKER_IDS, znodes.TOPICS,
-    znodes.TOPIC_CONFIGS, znodes.BROKER_CONFIGS, znodes.ACLS, znodes.PRODUCER_ID_BLOCK, znodes.DELETE_TOPICS)
+    znodes.TOPIC_CONFIGS, znodes.BROKER_CONFIGS, znodes.ACLS, znodes.PRODUCER_ID_BLOCK, znodes.DELETE_TOPICS,
+    znodes.USER_CONFIGS, znodes.CLIENT_CONFIGS)
 #: Records that have no order among them where they follow each other.
-_WITHOUT_ORDER = ("Topic", "Config", "Partition", "PartitionChange", "ProducerIds", "Acl")
+_WITHOUT_ORDER = ("Topic", "Config", "Partition", "PartitionChange", "ProducerIds", "Acl", "Quota", "Credential")
 
 
 class MigrationStage(Stage):

@@ -2,6 +2,7 @@
 
 import json
 import re
+from base64 import b64decode
 from datetime import timedelta
 from typing import Any
 
@@ -38,7 +39,7 @@ class RealMigrationStage(RealStage, MigrationStage):
         self._nodes.act(act, node)
         if node == self.controller and act == "start":
             self._nodes.await_controller()
-            connection = Connection(self._nodes.controller_port)
+            connection = self._nodes.stack.enter_context(Connection(self._nodes.controller_port))
             if self._log is None:
                 self._log = RealController(connection, self._schemas)
                 self._records += self._log.first_records
@@ -120,7 +121,7 @@ def _data(path: str, data: bytes) -> Any:
     if path.startswith(f"{znodes.BROKER_IDS}/"):
         return znodes.BrokerZnode(int(path.rpartition("/")[2]), "")
     if path.startswith(f"{znodes.CONFIG}/"):
-        return znodes.ConfigZnode(tuple(sorted(held["config"].items())))
+        return znodes.ConfigZnode(tuple(sorted((name, _setting(value)) for name, value in held["config"].items())))
     if path.startswith(f"{znodes.ACLS}/"):
         return znodes.AclZnode(tuple(sorted(
             (acl["principal"], acl["operation"].upper(), acl["permissionType"].upper()) for acl in held["acls"])))
@@ -129,6 +130,12 @@ def _data(path: str, data: bytes) -> Any:
             held["leader"], held["leader_epoch"], held["controller_epoch"], tuple(held["isr"]))
     return znodes.TopicZnode(held["topic_id"], *map(_assignment, (
         held["partitions"], held["adding_replicas"], held["removing_replicas"])))
+
+
+def _setting(value: str) -> str:
+    """Of a credential the model has the salt; the quorum writes quotas as fractions."""
+    salt = re.match("salt=([^,]*)", value)
+    return b64decode(salt[1]).decode() if salt else value.removesuffix(".0")
 
 
 def _assignment(replicas: dict[str, list[int]]) -> tuple[tuple[int, tuple[int, ...]], ...]:

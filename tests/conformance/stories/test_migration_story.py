@@ -31,9 +31,10 @@ def told(stage: MigrationStage) -> list[str]:
 def test_the_migration_goes_alike() -> None:
     schemas = MetadataSchemas(jars_or_skip(VERSION))
     with migration_nodes() as nodes:
-        assert told(RealMigrationStage(nodes, schemas)) == told(ModelMigrationStage())
+        real = told(RealMigrationStage(nodes, schemas))
+        assert real == told(ModelMigrationStage(all_bugs()["MIG-QUOTA-REMOVAL"].patches))
 
 
-@pytest.mark.parametrize("bug", ["KAFKA-15552"])
+@pytest.mark.parametrize("bug", ["KAFKA-15552", "MIG-QUOTA-REMOVAL"])
 def test_a_missing_guard_is_told(bug: str) -> None:
     assert told(ModelMigrationStage(all_bugs()[bug].patches)) != told(ModelMigrationStage())

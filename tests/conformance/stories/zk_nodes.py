@@ -29,11 +29,10 @@ class ZkNodes:
         self.zookeeper_data = processes.folder / "zookeeper.data"
 
     def start_all(self) -> None:
-        """Start ZooKeeper, then the brokers, and wait until they listen."""
+        """Start ZooKeeper, then one broker when the last listens, so that the first is the controller."""
         self.start_zookeeper()
-        for broker in BROKERS:
-            self.act("start", broker)
         for broker, port in self.broker_ports.items():
+            self.act("start", broker)
             await_listener(self._processes, str(broker), port)
 
     def start_zookeeper(self) -> None:

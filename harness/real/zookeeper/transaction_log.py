@@ -1,0 +1,87 @@
+"""What real ZooKeeper servers have committed, read from their transaction logs (FileTxnLog, `zookeeper.jute` of 3.8).
+
+A server logs a transaction before it knows whether that is committed. It is if a majority has logged it.
+"""
+
+import struct
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+_FILE_HEADER, _ENTRY_HEADER, _TXN_HEADER = 16, 12, 32
+_CREATE, _DELETE, _SET_DATA, _MULTI, _CREATE2, _CLOSE_SESSION = 1, 2, 5, 14, 15, -11
+
+
+class ZnodeChange(NamedTuple):
+    """A znode is created (version 0), set, or deleted (data None, version -1)."""
+
+    path: str
+    data: bytes | None
+    version: int
+    zxid: int
+
+
+def committed_changes(data_folders: Sequence[Path]) -> list[ZnodeChange]:
+    """All of an ensemble, in their order. data_folders: the dataDir of each server."""
+    holders: Counter[tuple[int, int, bytes]] = Counter()
+    for folder in data_folders:
+        holders.update({logged for file in folder.glob("version-2/log.*") for logged in _transactions(file)})
+    committed = sorted(logged for logged, servers in holders.items() if 2 * servers > len(data_folders))
+    return [change for zxid, kind, body in committed for change in _changes(zxid, kind, _Reader(body))]
+
+
+def _transactions(file: Path) -> Iterator[tuple[int, int, bytes]]:
+    """(zxid, type, body) of each whole entry; the file is padded with zeros."""
+    content, at = file.read_bytes(), _FILE_HEADER
+    while at + _ENTRY_HEADER <= len(content):
+        (size,) = struct.unpack_from(">i", content, at + 8)
+        begin = at + _ENTRY_HEADER
+        at = begin + size + 1
+        if size < _TXN_HEADER or at > len(content) or content[at - 1:at] != b"B":
+            return
+        zxid, kind = struct.unpack_from(">q8xi", content, begin + 12)
+        yield zxid, kind, content[begin + _TXN_HEADER:begin + size]
+
+
+def _changes(zxid: int, kind: int, reader: "_Reader") -> Iterator[ZnodeChange]:
+    if kind in (_CREATE, _CREATE2):
+        yield ZnodeChange(reader.text(), reader.buffer(), 0, zxid)
+    elif kind == _SET_DATA:
+        yield ZnodeChange(reader.text(), reader.buffer(), reader.number(), zxid)
+    elif kind == _DELETE:
+        yield ZnodeChange(reader.text(), None, -1, zxid)
+    elif kind == _CLOSE_SESSION and reader.is_left():
+        for path in sorted(reader.text() for _ in range(reader.number())):
+            yield ZnodeChange(path, None, -1, zxid)
+    elif kind == _MULTI:
+        for _ in range(reader.number()):
+            part = reader.number()
+            yield from _changes(zxid, part, _Reader(reader.buffer()))
+
+
+class _Reader:
+    """Reads jute's binary encoding."""
+
+    def __init__(self, data: bytes) -> None:
+        self._data = data
+        self._at = 0
+
+    def number(self) -> int:
+        """An int."""
+        self._at += 4
+        return int(struct.unpack_from(">i", self._data, self._at - 4)[0])
+
+    def buffer(self) -> bytes:
+        """Bytes; null is empty."""
+        size = max(self.number(), 0)
+        self._at += size
+        return self._data[self._at - size:self._at]
+
+    def text(self) -> str:
+        """A string."""
+        return self.buffer().decode()
+
+    def is_left(self) -> bool:
+        """Whether there is more."""
+        return self._at < len(self._data)

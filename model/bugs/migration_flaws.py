@@ -1,0 +1,183 @@
+"""Flaws of 3.9's migration that were found here (docs/explanation/flaws-found-in-kafka.md), each over its guard."""
+
+from typing import Any
+
+from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.kernel.connection import Reply
+from fencepost.model.metadata.image import BrokerRegistration
+from fencepost.model.migration.controller import MigratingController
+from fencepost.model.migration.driver import MigrationDriver
+from fencepost.model.migration.guarded_admin import GuardedAdminManager, GuardedProducerIds, GuardedUpdate
+from fencepost.model.migration.hybrid_requests import HybridControlRequests, RolledBackRequests
+from fencepost.model.migration.migration_zk import MigrationZk
+from fencepost.model.migration.propagator import MigrationPropagator
+from fencepost.model.migration.way_back import QuorumRemoval
+from fencepost.model.protocol import zookeeper as zk
+from fencepost.model.zk_broker.control_requests import ControlRequests
+from fencepost.model.zk_controller import znodes
+from fencepost.model.zk_controller.isr_events import IsrEvents
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient
+from fencepost.model.zk_controller.znode_update import ZnodeUpdate
+
+
+class FailsWithoutQuotas(MigrationDriver):
+    """The quotas of a client that has none left are looked up, and the exception ends the whole write."""
+
+    def can_write(self, changes: dict[tuple[str, Any], None]) -> bool:
+        """Not if a client's last quota is removed."""
+        left = [key[:2] for key in self._image.configs]
+        return all(key[:2] in left for table, key in changes if table == "configs" and key[0] == "client")
+
+
+class HandsOutLate(GuardedProducerIds):
+    """A controller on ZooKeeper that was replaced may still hand out a block."""
+
+    def write_block(self, write: zk.SetDataOp, block: znodes.ProducerIdBlockZnode, reply: Reply) -> None:
+        """Whoever is in office."""
+        IsrEvents.write_block(self, write, block, reply)
+
+
+class AddsOne(MigrationZk):
+    """Each claim raises /controller_epoch by one, however far the quorum's epoch is."""
+
+    def next_controller_epoch(self, stored: int, epoch: int) -> int:
+        """One more."""
+        return stored + 1
+
+
+class WritesStatesOnce(MigrationDriver):
+    """Several changes of a partition are written as one."""
+
+    def times_to_write(self, changes: int) -> int:
+        """Once at most."""
+        return min(1, changes)
+
+
+class EndsAllControllers(QuorumRemoval):
+    """The controllers end in any order."""
+
+    def must_wait_for_writes(self) -> bool:
+        """Never."""
+        return False
+
+
+class ObeysUnregistered(HybridControlRequests):
+    """A process without a broker epoch finds none stale."""
+
+    def is_stale_broker_epoch(self, broker_epoch: int) -> bool:
+        """As on ZooKeeper."""
+        return ControlRequests.is_stale_broker_epoch(self, broker_epoch)
+
+
+class KeepsRestartedMembers(MigratingController):
+    """Who is in an ISR in ZooKeeper is in sync."""
+
+    def is_restarted(self, registration: BrokerRegistration, in_sync: dict[int, str]) -> bool:
+        """Nobody looks."""
+        return False
+
+
+class KeepsGoneLeaders(MigratingController):
+    """Who leads in ZooKeeper goes on to lead."""
+
+    def is_gone(self, registration: BrokerRegistration | None) -> bool:
+        """Nobody looks."""
+        return False
+
+
+class KeepsItsVersion(MigrationDriver):
+    """The version of /migration is that of the last answer."""
+
+    def must_learn_version_again(self) -> bool:
+        """Never."""
+        return False
+
+
+class WritesAclsUnguarded(GuardedAdminManager):
+    """ACLs are written whoever has claimed /controller."""
+
+    def update(self, client: KafkaZkClient, path: str, *how: Any) -> ZnodeUpdate:
+        """Only settings are guarded."""
+        return (ZnodeUpdate if path.startswith(znodes.ACLS) else GuardedUpdate)(client, path, *how)
+
+
+class NamesOnlyWhatIs(MigrationPropagator):
+    """A broker that is back hears of its replicas, and not that these are all."""
+
+    def must_name_all_on_return(self) -> bool:
+        """Never."""
+        return False
+
+
+class KeepsDeletedTopics(RolledBackRequests):
+    """A log stays until a controller says otherwise."""
+
+    def may_replace_other_topic(self) -> bool:
+        """Never."""
+        return False
+
+
+BUGS: tuple[KnownBug, ...] = (
+    KnownBug(
+        "MIG-PRODUCER-IDS", "migration",
+        "A controller on ZooKeeper has yet to notice that the quorum has taken over, and hands out producer ids that "
+        "the quorum gives to somebody else.",
+        "KafkaController.processAllocateProducerIds and ZkProducerIdManager in 3.9; no JIRA found",
+        ("WrittenBehind",), (HandsOutLate,)),
+    KnownBug(
+        "MIG-QUOTA-REMOVAL", "migration",
+        "During dual writes the last quota of a client id is removed. The controller fails to write that, and "
+        "ZooKeeper keeps the quota, although /migration says that it has everything.",
+        "KRaftMigrationZkWriter.handleClientQuotasDelta, seen on real nodes of 3.9.1; no JIRA found",
+        ("WrittenUpToOffset", "RolledBackWhole"), (FailsWithoutQuotas,)),
+    KnownBug(
+        "ROLL-BACK-EPOCH", "migration",
+        "After a way back to ZooKeeper, the states of partitions are of a later epoch than the new controller's. It "
+        "leaves them alone, and partitions lose their leaders for good.",
+        "ZkTopicMigrationClient and PartitionStateMachine.doElectLeaderForPartitions in 3.9; no JIRA found",
+        ("LeaderBoundedTime", "EventuallyLeaderElected"), (AddsOne,)),
+    KnownBug(
+        "ROLL-BACK-PARTITION-EPOCH", "migration",
+        "After a way back to ZooKeeper, partitions' epochs are lower than the brokers know them.",
+        "ZkTopicMigrationClient and Partition.makeLeader in 3.9; no JIRA found",
+        ("IsrBoundedTime", "LeaderBoundedTime"), (WritesStatesOnce,)),
+    KnownBug(
+        "ROLL-BACK-UNWRITTEN", "migration",
+        "On the way back to ZooKeeper, the controllers end before they have written the last changes there.",
+        "docs/ops.html of 3.9, \"Reverting to ZooKeeper mode During the Migration\"; no JIRA found",
+        ("RolledBackWhole",), (EndsAllControllers,)),
+    KnownBug(
+        "ROLL-BACK-STRAY", "migration",
+        "The quorum deletes a topic and cannot tell a broker. After the way back to ZooKeeper nobody does, and the log "
+        "is in the way of the next topic of that name.",
+        "the model of 3.9", ("IsrBoundedTime", "LeaderBoundedTime", "IsrEventuallyConverges"), (KeepsDeletedTopics,)),
+    KnownBug(
+        "MIG-STRAY-TOPIC", "migration",
+        "A broker on ZooKeeper is down while the quorum deletes a topic. It keeps the log up to the next fail-over, "
+        "and refuses a new topic of that name.",
+        "MigrationPropagator.sendRPCsToBrokersFromMetadataDelta in 3.9",
+        ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"), (NamesOnlyWhatIs,)),
+    KnownBug(
+        "MIG-EARLY-OBEDIENCE", "migration",
+        "A broker on ZooKeeper has lost records with its power, and obeys what the quorum meant for its last process.",
+        "ZkBrokerEpochManager in 3.9", ("LeaderCompleteness", "NoAckedRecordLost"), (ObeysUnregistered,)),
+    KnownBug(
+        "MIG-UNSEEN-RESTART", "migration",
+        "A broker loses records with its power between the quorum's claim and its copy, and counts as in sync.",
+        "ZkMigrationClient in 3.9", ("UncleanReplicaExcluded", "LeaderCandidateCompleteness"),
+        (KeepsRestartedMembers,)),
+    KnownBug(
+        "MIG-LEADER-GONE", "migration",
+        "The quorum copies leaders and ISRs with a broker that it has fenced already. Nobody is elected in its place.",
+        "ZkMigrationClient in 3.9", ("NoFencedBrokerInIsr", "LeaderBoundedTime"), (KeepsGoneLeaders,)),
+    KnownBug(
+        "MIG-LOST-ANSWER", "migration",
+        "The answer to a write of /migration is lost. The controller takes its own write for another one's, and never "
+        "writes to ZooKeeper again.",
+        "KafkaZkClient.retryMigrationRequestsUntilConnected in 3.9",
+        ("DualWriteBoundedTime", "MigrationEventuallyCompletes"), (KeepsItsVersion,)),
+    KnownBug(
+        "MIG-LATE-ACL", "migration",
+        "A broker writes an ACL to ZooKeeper after the quorum has copied them. It is acknowledged, and lost.",
+        "AclAuthorizer in 3.9", ("AcknowledgedMetadataWrite", "WrittenBehind"), (WritesAclsUnguarded,)),
+)

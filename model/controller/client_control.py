@@ -1,0 +1,40 @@
+"""Quotas and SCRAM credentials (ClientQuotaControlManager, ScramControlManager): they are kept, and have no effect.
+
+Left out: quotas of addresses and of a user's single clients. Kafka refuses to remove a credential that is not there;
+here that succeeds and changes nothing, as it does for a quota.
+"""
+
+from typing import Any
+
+from fencepost.model import errors
+from fencepost.model.controller.result import Result, refused
+from fencepost.model.metadata.image import MetadataImage
+from fencepost.model.metadata.records import CLIENT_ENTITIES, SCRAM_MECHANISMS, setting_record
+from fencepost.model.protocol.controller import AdminResponse
+
+QUOTAS = ("producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate")
+
+
+def client_setting(arguments: dict[str, Any]) -> tuple[str, str, str, str | None] | None:
+    """What `alter-client` asks for: the entity's type and name, the quota or mechanism, and the value. None if there
+    cannot be such a setting."""
+    kind, name, key = arguments["resource_type"], arguments["resource_name"], arguments["key"]
+    value = None if arguments["value"] is None else str(arguments["value"])
+    is_credential = kind == "user" and name != "" and key in SCRAM_MECHANISMS
+    is_quota = kind in CLIENT_ENTITIES and key in QUOTAS and (value is None or (value.isdecimal() and int(value) > 0))
+    return (kind, name, key, value) if is_credential or is_quota else None
+
+
+class ClientControl:
+    """Sets and removes them."""
+
+    def __init__(self, image: MetadataImage) -> None:
+        self._image = image
+
+    def alter(self, arguments: dict[str, Any]) -> Result:
+        """alter-client: no record if it is so already."""
+        setting = client_setting(arguments)
+        if setting is None:
+            return refused(errors.INVALID_REQUEST)
+        is_new = self._image.config(*setting[:3]) != setting[3]
+        return Result([setting_record(*setting)] if is_new else [], AdminResponse(None))

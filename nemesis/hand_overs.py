@@ -1,0 +1,80 @@
+"""Stories of an office that changes hands while its holders cannot tell each other what they have written.
+
+A fail-over takes a session's time, and leaves the former leader out of the ISR. An operator's election takes no time
+and leaves it in, so that most of these stories have one.
+"""
+
+from fencepost.nemesis.faults import Fault, Trigger
+from fencepost.nemesis.rhythm import Rhythm
+from fencepost.nemesis.storylines import HERE, follower_of, leader_of, struck
+from fencepost.nemesis.targets import Draws
+
+
+def troubled_birth(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) -> list[Fault]:
+    """The first controllers of a new cluster lose their quorum as they take office, one after the other."""
+    timeout_us = rhythm.fetch_timeout_us
+    return [
+        Fault("cut-roles", draws.between(timeout_us * 2, timeout_us * 3), None,
+              Trigger("controller.claimed", count + 1, 0), HERE, others=rhythm.quorum)
+        for count in range(draws.between(1, 3))]
+
+
+def there_and_back(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) -> list[Fault]:
+    """A broker restarts, and is cut off from the others once it is in sync. Its partitions are handed back to it, and
+    fall to its heirs again: each side has written what the other has never seen, in epochs that alternate."""
+    name = f"preferred {at_us}"
+    turn_us = rhythm.replica_lag_us // 3
+    cut_us = at_us + rhythm.session_timeout_us * 2
+    leads_us = cut_us + draws.between(turn_us // 2, turn_us)
+    goes_us = leads_us + draws.between(turn_us, turn_us * 2)
+    return [
+        Fault("shutdown", draws.between(500, turn_us // 8), at_us, None, leader_of(partition), name=name),
+        Fault("cut-roles", goes_us - cut_us + turn_us, cut_us, None, struck(name), others="brokers"),
+        *_preferred_elections(rhythm, leads_us),
+        Fault("shutdown", draws.between(500, turn_us), goes_us, None, struck(name)),
+    ]
+
+
+def brief_reign(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) -> list[Fault]:
+    """Operators hand partitions to a broker that then loses the controllers, and believes that it leads when they have
+    gone back. Another broker hears late of each change."""
+    session_us, name = rhythm.session_timeout_us, f"preferred {at_us}"
+    leads_us = at_us + session_us * 3 // 2
+    latency_us = draws.between(rhythm.fetch_timeout_us // 4, rhythm.fetch_timeout_us * 9 // 10)
+    goes_us = leads_us + rhythm.fetch_timeout_us // 2 + draws.below(latency_us * 2)
+    return [
+        Fault("shutdown", draws.between(500, session_us // 8), at_us, None, leader_of(partition), name=name),
+        Fault("slow", session_us * 3, leads_us - latency_us, None, {**follower_of(partition), "but": name},
+              others=rhythm.quorum, direction="in", latency_us=latency_us),
+        *_preferred_elections(rhythm, leads_us),
+        Fault("shutdown", session_us * 3, goes_us, None, struck(name)),
+        Fault("cut-roles", session_us * 2, goes_us + draws.between(400, 3_000), None, struck(name),
+              others=rhythm.quorum),
+    ]
+
+
+def deposed_by_order(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) -> list[Fault]:
+    """A leader is cut off from its followers and writes on. Operators let others lead, and it is back while it still
+    counts as in sync."""
+    turn_us = draws.between(rhythm.replica_lag_us // 6, rhythm.replica_lag_us // 3)
+    return [
+        Fault("cut-roles", turn_us * 2, at_us, None, leader_of(partition), others="brokers"),
+        *(Fault("reassign-partition", 0, at_us, None, {}, partition=each) for each in rhythm.partitions),
+        *_preferred_elections(rhythm, at_us + turn_us)]
+
+
+def lonely_commit(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) -> list[Fault]:
+    """A coordinator is cut off from all servers as it takes a commit. Some clients find its successor, and it is back
+    while the one that has committed still waits."""
+    session_us = rhythm.session_timeout_us
+    cut_us = session_us * 2 + draws.between(0, session_us * 3 // 4)
+    taken, replaced = (Trigger("coordinator.commit-appended", 1, at_us, delay_us) for delay_us in (0, session_us))
+    return [
+        Fault("cut-roles", cut_us, None, taken, HERE, others=rhythm.quorum),
+        Fault("cut-roles", session_us * 4 // 3, None, taken, HERE, others="brokers"),
+        *(Fault("reset", 0, None, replaced, {"role": "client"}, others="brokers") for _ in range(2))]
+
+
+def _preferred_elections(rhythm: Rhythm, at_us: int) -> list[Fault]:
+    return [Fault("elect-leader", 0, at_us, None, {}, partition=partition, election="preferred")
+            for partition in rhythm.partitions]
