@@ -14,6 +14,7 @@ from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer
 from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.kernel.stalls import Stalls
 from fencepost.model.shape import FIRST_CLIENT_ID, Shape
 
 #: The first process id of the operators that the nemesis sends.
@@ -188,6 +189,14 @@ class SimulatedCluster(DiskFaults):
     def reset_connections(self, one: int, other: int) -> None:
         """Break every connection between two nodes."""
         self.network.reset(one, other)
+
+    def stall_threads(self, node_id: int, timer_lag_us: int = 0, full_queues: int = 0) -> None:
+        """Let the process's timers fire so much later, or its requests wait; negative numbers take that back."""
+        node = self.node(node_id)
+        stalls = node.stalls = node.stalls or Stalls()
+        stalls.timer_lag_us += timer_lag_us
+        stalls.full_queues += full_queues
+        node.schedule(0, stalls.drain, node)
 
     def slow_node(self, node_id: int, delay_us: int) -> None:
         """Let the node take so much longer for each message; take it back with a negative number."""

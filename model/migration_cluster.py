@@ -16,7 +16,8 @@ from fencepost.model.migration.controller_node import MigrationControllerNode
 from fencepost.model.migration.guarded_admin import GUARDED
 from fencepost.model.migration.hybrid_broker import HybridKafkaNode
 from fencepost.model.migration.hybrid_requests import RolledBackRequests
-from fencepost.model.migration.operator import HYBRID, KRAFT, ZOOKEEPER, Operator
+from fencepost.model.migration.operator import Operator
+from fencepost.model.migration.steps import HYBRID, KRAFT, ZOOKEEPER
 from fencepost.model.shape import Shape
 from fencepost.model.zk_broker.control_requests import ControlRequests
 from fencepost.model.zk_cluster import ZkCluster

@@ -185,6 +185,9 @@ class Cluster(Protocol):
     def reset_connections(self, one: int, other: int) -> None:
         """Break every connection between two nodes; both ends are told."""
 
+    def stall_threads(self, node_id: int, timer_lag_us: int = 0, full_queues: int = 0) -> None:
+        """Let the process's timers fire so much later, or its requests wait; negative numbers take that back."""
+
     def slow_node(self, node_id: int, delay_us: int) -> None:
         """Let the process take so much longer for each message; a negative number takes that back."""
 

@@ -75,6 +75,21 @@ def lonely_commit(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) -> l
         *(Fault("reset", 0, None, replaced, {"role": "client"}, others="brokers") for _ in range(2))]
 
 
+def slow_witness(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) -> list[Fault]:
+    """One follower of the ensemble is down, and the other one has a slow disk. As something is committed it loses
+    power, the leader dies, and the two followers go on by themselves."""
+    session_us, away, slow = rhythm.session_timeout_us, f"away {at_us}", f"slow {at_us}"
+    committed = Trigger("zookeeper.committed", draws.between(1, 3), at_us + session_us // 8)
+    return [
+        Fault("kill", session_us, at_us, None, {"role": "zookeeper-follower"}, name=away),
+        Fault("slow-fsync", session_us, at_us, None, {"role": "zookeeper-follower", "but": away}, name=slow,
+              delay_us=draws.between(session_us // 100, session_us // 10)),
+        Fault("reassign-partition", 0, committed.from_us, None, {}, partition=partition),
+        Fault("power-loss", session_us // 4, None, committed, struck(slow)),
+        Fault("kill", session_us * 2, None, committed, HERE),
+    ]
+
+
 def _preferred_elections(rhythm: Rhythm, at_us: int) -> list[Fault]:
     return [Fault("elect-leader", 0, at_us, None, {}, partition=partition, election="preferred")
             for partition in rhythm.partitions]

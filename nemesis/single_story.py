@@ -22,7 +22,8 @@ SINGLE_STORIES: dict[str, tuple[tuple[Storyline, int], ...]] = {
     "zookeepers": (
         (hand_overs.there_and_back, 1), (hand_overs.deposed_by_order, 1), (interrupted_changes.changed_mind, 5),
         (interrupted_changes.unheard_change, 2), (interrupted_changes.repeated_order, 2),
-        (stale_senders.unheard_answer, 3), (zk_storylines.deletion_unheard, 1), (zk_storylines.half_synchronised, 1)),
+        (stale_senders.unheard_answer, 3), (zk_storylines.deletion_unheard, 1), (zk_storylines.half_synchronised, 1),
+        (hand_overs.slow_witness, 1)),
 }
 
 

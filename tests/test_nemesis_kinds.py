@@ -26,6 +26,8 @@ LASTING: list[tuple[dict[str, Any], str]] = [
     ({"kind": "restart-loop", "period_us": 2_000, "target": BROKER}, "down"),
     ({"kind": "rolling-restart", "others": "brokers", "period_us": 20_000}, "log"),
     ({"kind": "slow-node", "delay_us": 70, "target": BROKER}, "slowness"),
+    ({"kind": "late-timers", "delay_us": 70, "target": BROKER}, "slowness"),
+    ({"kind": "full-queue", "target": BROKER}, "slowness"),
     ({"kind": "clock-skew", "offset_us": -5_000, "target": BROKER}, "clocks"),
     ({"kind": "clock-drift", "rate_ppm": 10_000, "target": BROKER}, "clocks"),
 ]

@@ -7,7 +7,7 @@ later it leads on, and brokers that reach it take it for a live controller (KAFK
 
 Fetches are seen through `raft-fetch`, which says of each voter at most one each half fetch time-out; so half a fetch
 time-out is added, and a quarter for the time that messages, timers and fsyncs take. A pause, and a fault that holds
-up the disk, begin the time anew when they end, the latter with the fsync that was begun last. A node whose wall clock
+up the disk or the timers, begin the time anew when they end, the latter with the last of these. A node whose wall clock
 is moved is exempt for the rest of its process, for Raft's timers run on that clock, and so is one whose clock is yet to
 be put right. A sole voter has nobody to hear from. Where voters can change, a leader counts by its own last ones, and
 itself only if it is one of them; the time begins anew with each change.
@@ -21,8 +21,8 @@ from fencepost.histories.event import FAULT, Event
 
 RULE = "StaleLeaderBoundedTime"
 
-#: Faults that hold up a node's fsyncs, on which its Raft thread waits, and faults that move its wall clock.
-DISK_FAULTS = frozenset({"stalled-disk", "slow-fsync"})
+#: Faults that hold up a node's fsyncs, on which its Raft thread waits, or its timers; and faults that move its wall clock.
+HOLD_UPS = frozenset({"stalled-disk", "slow-fsync", "late-timers"})
 CLOCK_FAULTS = frozenset({"clock-skew", "clock-jump", "clock-drift"})
 #: The fetch time-out where the header does not say: Kafka's default.
 DEFAULT_FETCH_TIMEOUT_US = 2_000_000
@@ -62,7 +62,7 @@ class StaleLeader(Findings):
     consumes = frozenset({
         "raft-fetch", "node-started", "node-stopped", "node-paused", "node-resumed", "heal", "quiet-end",
         *VoterSets.CONSUMES,
-        *DISK_FAULTS, *CLOCK_FAULTS,
+        *HOLD_UPS, *CLOCK_FAULTS,
     })
 
     def __init__(self, header: dict[str, Any]) -> None:
@@ -125,7 +125,7 @@ class StaleLeader(Findings):
     def _on_fault(self, event: Event) -> None:
         if event.f == "heal":
             self._end_stalls(event.time_us)
-        if event.error is not None or event.f not in DISK_FAULTS | CLOCK_FAULTS:
+        if event.error is not None or event.f not in HOLD_UPS | CLOCK_FAULTS:
             return
         value = event.value or {}
         nodes = value.get("nodes") or ([] if event.node is None else [event.node])

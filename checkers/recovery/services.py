@@ -16,10 +16,11 @@ FINAL_ERRORS = (
     "TOPIC_ALREADY_EXISTS", "SECURITY_DISABLED", "INVALID_PARTITIONS", "INVALID_CONFIG",
 )
 #: What a client hears that knows an old leader or an old generation of its group, or whose connection died with a host
-#: that lost its power: it then asks who leads, joins again, and connects anew.
+#: that lost its power: it then asks who leads, joins again, and connects anew. Coordinators move in a healthy cluster,
+#: too, by preferred elections, and load for a moment.
 STALE = (
     "NOT_LEADER_OR_FOLLOWER", "FENCED_LEADER_EPOCH", "NOT_COORDINATOR", "DISCONNECTED", "ILLEGAL_GENERATION",
-    "UNKNOWN_MEMBER_ID", "REBALANCE_IN_PROGRESS", "FENCED_INSTANCE_ID",
+    "UNKNOWN_MEMBER_ID", "REBALANCE_IN_PROGRESS", "FENCED_INSTANCE_ID", "COORDINATOR_LOAD_IN_PROGRESS",
 )
 
 

@@ -20,7 +20,7 @@ from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig, Ol
 from fencepost.model.initial_topics.ensemble import plant_in_ensemble
 from fencepost.model.initial_topics.topics import striped_topics
 from fencepost.model.migration.driver import BECOME_CONTROLLER, DUAL_WRITE
-from fencepost.model.migration.operator import FINALISE, HYBRID, KRAFT, START
+from fencepost.model.migration.steps import FINALISE, HYBRID, KRAFT, START
 from fencepost.model.migration_cluster import MigrationCluster
 from fencepost.model.shape import Shape
 

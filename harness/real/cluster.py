@@ -39,7 +39,8 @@ class RealCluster:
     #: Kind of fault -> why it cannot be had; a subclass adds its own, or takes some out.
     CANNOT: ClassVar[dict[str, str]] = {
         "torn-tail": _FROM_OUTSIDE, "slow-node": _FROM_OUTSIDE, "slow-controller": _FROM_OUTSIDE,
-        "controller-exception": _FROM_OUTSIDE, "corrupted-record": _FROM_OUTSIDE,
+        "controller-exception": _FROM_OUTSIDE, "corrupted-record": _FROM_OUTSIDE, "late-timers": _FROM_OUTSIDE,
+        "full-queue": _FROM_OUTSIDE,
     }
 
     def __init__(self, site: Site, clock: WallClock, recorder: WallRecorder) -> None:
@@ -319,8 +320,8 @@ class RealCluster:
 
     # --- what `cannot` has refused ------------------------------------------------------------------------------------
 
-    def _refused(self, *_: Any) -> Any:
+    def _refused(self, *_: Any, **__: Any) -> Any:
         raise AssertionError("`cannot` refuses this fault")
 
-    power_off_in_write = slow_node = slow_controller = fail_controller = _refused
+    power_off_in_write = slow_node = slow_controller = fail_controller = stall_threads = _refused
     logs_on = corrupt_record = mend_last_copies = _refused

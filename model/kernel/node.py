@@ -27,6 +27,7 @@ from fencepost.model.kernel.long_poll import OnRested
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.scheduler import ARGS, CALLBACK, Timer
 from fencepost.model.kernel.simulation import Simulation
+from fencepost.model.kernel.stalls import Stalls
 
 #: Within this time a process ends whose disk has failed; answers may still leave the host before.
 HALT_US = 4_000
@@ -58,6 +59,7 @@ class Node:
         #: How long each message takes, and those that wait; None while the node is quick and none does.
         self.message_us = 0
         self.waiting: deque[tuple[Callable[..., None], tuple[Any, ...]]] | None = None
+        self.stalls: Stalls | None = None
         self.backlog: list[Timer] = []
         self.handlers: dict[type, Callable[[Any, Reply], None]] = {}
         self._disk_has_failed = False
@@ -71,12 +73,15 @@ class Node:
         assert not former.running
         self.incarnation, self.powered, self.power_losses = former.incarnation, former.powered, former.power_losses
         self.wall_offset_us, self.message_us, self.waiting = former.wall_offset_us, former.message_us, former.waiting
+        self.stalls = former.stalls
         self.network.node_replaced(former, self)
 
     # --- time -----------------------------------------------------------------------------------------------------
 
     def schedule(self, delay_us: int, callback: Callable[..., None], *args: Any) -> Timer:
         """Run `callback(*args)` in `delay_us`, unless this incarnation has ended by then; cancel with `cancel`."""
+        if self.stalls is not None:
+            delay_us = self.stalls.delayed_us(delay_us)
         return self.scheduler.schedule_for(self, delay_us, callback, args)
 
     @property
@@ -267,6 +272,8 @@ class Node:
 
     def deliver(self, request: Any, reply: Reply) -> None:
         """A request reached this process; one without a handler is refused, as by a listener that is not open yet."""
+        if self.stalls is not None and self.stalls.keeps_waiting(self, request, reply):
+            return
         handler = self.handlers.get(type(request))
         if handler is not None:
             handler(request, reply)

@@ -12,30 +12,28 @@ and then end the controllers for good. The quorum has claimed nothing by then, s
 After that, and before step 5, the way back begins with dual writes: restart the brokers that are in KRaft mode as in
 step 2, take the quorum away (see `way_back`), and restart each broker without the migration.
 
-Processes are restarted one after the other. The next one follows when the last is back and every partition has its ISR
-again, or when that has taken too long. Whoever does not end when asked is killed in the end. A process that a fault has
-ended is set up anew while it is down, and started by whoever starts it anyway.
-
 Between two steps the operator takes a while, until `until_us`; then all that is left is done at once.
 """
 
 from typing import TYPE_CHECKING, Any
 
-from fencepost.model.broker.lifecycle import RUNNING
-from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.composition import Composer
-from fencepost.model.migration.driver import DUAL_WRITE
-from fencepost.model.migration.way_back import QuorumRemoval
+from fencepost.model.migration.steps import (
+    AWAIT,
+    DELETE,
+    FINALISE,
+    HYBRID,
+    KRAFT,
+    REMOVE,
+    REMOVE_ALL,
+    START,
+    ZOOKEEPER,
+    Steps,
+)
 
 if TYPE_CHECKING:
     from fencepost.model.migration_cluster import MigrationCluster
 
-#: How a broker's host is set up.
-ZOOKEEPER, HYBRID, KRAFT = "zookeeper", "hybrid", "kraft"
-
-#: The steps; those of brokers are called as their hosts are to be.
-START, AWAIT, FINALISE = "start-controller", "await-dual-writes", "finalise-controller"
-REMOVE, REMOVE_ALL, DELETE = "remove-controller", "remove-quorum", "delete-znodes"
 PHASES = (START, HYBRID, AWAIT, KRAFT, FINALISE)
 EARLY_WAY_BACK = (ZOOKEEPER, REMOVE)
 LATE_WAY_BACK = (AWAIT, HYBRID, REMOVE_ALL, DELETE, ZOOKEEPER)
@@ -51,34 +49,27 @@ _LOOK_US = 20_000
 _PAUSES = 16
 
 
-class Operator:
+class Operator(Steps):
     """Works through the phases, in each of them node by node."""
 
     def __init__(self, cluster: "MigrationCluster", until_us: int, composer: Composer) -> None:
-        self._cluster = cluster
+        super().__init__(cluster, composer)
         self._until_us = until_us
-        config = cluster.config
-        #: After this time the operator goes on with the next node, however things are.
-        self._patience_us = 2 * config.broker_session_timeout_us + config.replica_lag_time_max_us
         self._stream = cluster.simulation.streams("operator")
         self._phases: tuple[str, ...] = PHASES
         self._phase = 0
         #: The way back, once it is wanted.
         self._way_back: tuple[str, ...] = ()
-        self._removal = composer(QuorumRemoval)(cluster)
-        #: Whose turn it is, for which step, since when, and the incarnation that was asked to end.
+        #: Whose turn it is, and for which step.
         self._node: int | None = None
         self._step = START
-        self._begun_us = 0
-        self._asked = -1
         #: Who has had a turn in this phase.
         self._dealt_with: dict[int, None] = {}
         #: Whom the operator has forgotten; None: takes no further step.
         self._held: dict[int | None, None] = {}
         self._must_look_again = False
-        #: For whom the operator takes step 4 in the place of step 2, and who is in KRaft mode by that mistake.
+        #: For whom the operator takes step 4 in the place of step 2.
         self._rushed: dict[int, None] = {}
-        self._too_early: dict[int, None] = {}
 
     def start(self) -> None:
         """Begin, once the cluster is up."""
@@ -88,10 +79,6 @@ class Operator:
     def is_done(self) -> bool:
         """Whether nothing is left to do."""
         return self._phase == len(self._phases)
-
-    @property
-    def _rolls_back(self) -> bool:
-        return self._phases is not PHASES
 
     def roll_back(self, is_hasty: bool) -> str | None:
         """Go back to ZooKeeper after the step at hand (`is_hasty`: in the wrong order); or why that is not possible."""
@@ -123,10 +110,6 @@ class Operator:
         else:
             self._rushed[broker_id] = None
         return None
-
-    def _mode_of(self, broker_id: int) -> str:
-        """How far a broker has come: one that the quorum refuses has not begun."""
-        return ZOOKEEPER if broker_id in self._too_early else self._cluster.mode_of(broker_id)
 
     def _find_out(self) -> None:
         self._must_look_again = True
@@ -179,6 +162,7 @@ class Operator:
     def _turn_back_if_wanted(self) -> None:
         if self._way_back:
             self._phases, self._phase, self._way_back = self._way_back, 0, ()
+            self._rolls_back = True
             self._dealt_with.clear()
 
     def _begin_next(self) -> None:
@@ -193,7 +177,8 @@ class Operator:
             self._dealt_with.clear()
             return
         self._begun_us, self._asked = cluster.now_us, -1
-        self._step = KRAFT if what == HYBRID and self._node in self._rushed and not self._rolls_back else what
+        self._is_rushed = what == HYBRID and self._node in self._rushed and not self._rolls_back
+        self._step = KRAFT if self._is_rushed else what
         cluster.recorder.observe(
             cluster.now_us, "migration-step", None, None, {"step": self._step, "node": self._node}, None, None)
 
@@ -206,88 +191,3 @@ class Operator:
     def _pause_us(self) -> int:
         longest_us = self._until_us // _PAUSES
         return _LOOK_US + (self._stream.below(longest_us) if self._cluster.now_us < self._until_us else 0)
-
-    # --- the steps ----------------------------------------------------------------------------------------------------
-
-    def _is_finished(self, what: str, node_id: int) -> bool:
-        """Do what there is to do for a step now; whether that is all."""
-        if what == START:
-            self._cluster.start_node(node_id)
-            return True
-        if what == AWAIT:
-            if self._is_quorum_in_control():
-                self._too_early.clear()  # they have no replicas, or the quorum would have waited
-            return self._is_quorum_in_control()
-        if what == REMOVE:
-            return self._is_removed(node_id)
-        if what == REMOVE_ALL:
-            return self._removal.end_controllers()
-        if what == DELETE:
-            return self._removal.delete_znodes()
-        if not self._is_set_up(what, node_id):
-            self._restart(what, node_id)
-            return False
-        return self._is_out_of_patience() or (self._is_up(node_id) and self._is_healthy())
-
-    def _is_quorum_in_control(self) -> bool:
-        return any(
-            not node.is_migration_enabled or (node.driver is not None and node.driver.state == DUAL_WRITE)
-            for node in self._cluster.migration_controllers.values())
-
-    def _is_out_of_patience(self) -> bool:
-        return self._cluster.now_us - self._begun_us > self._patience_us
-
-    def _restart(self, what: str, node_id: int) -> None:
-        """Have the process end, set its host up, and start it again."""
-        cluster, node = self._cluster, self._cluster.node(node_id)
-        if not node.running:
-            was_asked = self._asked == node.incarnation - 1
-            self._set_up(what, node_id)
-            if was_asked:
-                cluster.start_node(node_id)
-        else:
-            self._end(node_id)
-
-    def _end(self, node_id: int) -> None:
-        node = self._cluster.node(node_id)
-        if self._is_out_of_patience():
-            self._asked = node.incarnation
-            self._cluster.kill(node_id)
-        elif self._asked != node.incarnation and not node.paused:
-            self._asked = node.incarnation
-            self._cluster.shut_down(node_id)
-
-    def _is_removed(self, node_id: int) -> bool:
-        """Have the controller end, and never start again."""
-        controller = self._cluster.migration_controllers[node_id]
-        controller.is_removed = True
-        if controller.running:
-            self._end(node_id)
-        return not controller.running
-
-    def _is_set_up(self, what: str, node_id: int) -> bool:
-        if what == FINALISE:
-            return not self._cluster.migration_controllers[node_id].is_migration_enabled
-        return self._cluster.mode_of(node_id) == what or (
-            self._mode_of(node_id) == KRAFT and what == HYBRID and not self._rolls_back)
-
-    def _set_up(self, what: str, node_id: int) -> None:
-        if what == FINALISE:
-            self._cluster.migration_controllers[node_id].is_migration_enabled = False
-        else:
-            self._cluster.set_up(node_id, what)
-            self._too_early.pop(node_id, None)
-            if what == KRAFT and self._phases[self._phase] == HYBRID:
-                self._too_early[node_id] = None
-
-    def _is_up(self, node_id: int) -> bool:
-        node = self._cluster.servers[node_id]
-        broker = getattr(node, "broker", None)
-        return node.running and (broker is None or broker.lifecycle.state == RUNNING)
-
-    def _is_healthy(self) -> bool:
-        """Whether every partition has all its replicas in sync, by its leader."""
-        return all(
-            len(partition.isr) == len(partition.replicas)
-            for broker in self._cluster.running_brokers().values()
-            for partition in broker.replica_manager.partitions.values() if partition.role == LEADER)

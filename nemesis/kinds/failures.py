@@ -1,6 +1,11 @@
 """Failures inside of a step that nothing outside of the process causes; drawn only where somebody names them."""
 
+from typing import Any
+
 from fencepost.nemesis.kinds.kind import Kind, Strike, kind
+from fencepost.nemesis.kinds.process import ProcessKind
+from fencepost.nemesis.rhythm import Rhythm
+from fencepost.nemesis.targets import Draws
 
 
 @kind
@@ -27,3 +32,50 @@ class ControllerException(Kind):
             strike.record(struck)
         else:
             strike.skip("there is no active controller")
+
+
+@kind
+class LateTimers(ProcessKind):
+    """Each timer that the process sets meanwhile fires `delay_us` late. It handles messages as quickly as ever. Drawn
+    only where `--faults` names it.
+
+    Stands for: a scheduler whose thread is busy with another task.
+    """
+
+    name = "late-timers"
+    needs = ("delay_us",)
+    only_if_named = True
+    told = "the timers of {struck} fired {delay_us} late"
+
+    def begin(self, strike: Strike) -> None:
+        """Let them lag."""
+        strike.cluster.stall_threads(strike.target, timer_lag_us=strike.fault.delay_us or 0)
+
+    def undo(self, strike: Strike) -> None:
+        """Those that are set from now on are in time."""
+        strike.cluster.stall_threads(strike.target, timer_lag_us=-(strike.fault.delay_us or 0))
+
+    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+        """See `Kind`."""
+        return {"delay_us": draws.between(rhythm.fetch_timeout_us // 10, rhythm.session_timeout_us)}
+
+
+@kind
+class FullQueue(ProcessKind):
+    """The process takes no request: they wait, and are handled in their order afterwards. Its timers and its own
+    requests go on, so that it seems to be well. Drawn only where `--faults` names it.
+
+    Stands for: request handlers that are all blocked, with `queued.max.requests` reached.
+    """
+
+    name = "full-queue"
+    only_if_named = True
+    told = "the request queue of {struck} was full"
+
+    def begin(self, strike: Strike) -> None:
+        """Fill it."""
+        strike.cluster.stall_threads(strike.target, full_queues=1)
+
+    def undo(self, strike: Strike) -> None:
+        """What has waited is handled."""
+        strike.cluster.stall_threads(strike.target, full_queues=-1)

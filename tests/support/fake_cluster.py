@@ -119,6 +119,9 @@ class FakeCluster:
     def reset_connections(self, one: int, other: int) -> None:
         self.resets.append((one, other))
 
+    def stall_threads(self, node_id: int, timer_lag_us: int = 0, full_queues: int = 0) -> None:
+        _add(self.slowness, node_id, timer_lag_us + full_queues)
+
     def slow_node(self, node_id: int, delay_us: int) -> None:
         _add(self.slowness, node_id, delay_us)
 

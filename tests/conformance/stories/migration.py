@@ -8,7 +8,7 @@ While a broker joins in, the quorum has to wait until all replicas are in sync, 
 from steps import AddAcl, CreateTopic, DeleteTopic, SetConfig, SetCredential, SetQuota
 from stories.migration_stage import MigrationStage
 
-from fencepost.model.migration.operator import HYBRID, KRAFT
+from fencepost.model.migration.steps import HYBRID, KRAFT
 
 
 def play(stage: MigrationStage) -> None:

@@ -12,7 +12,7 @@ from stories.real_nodes import HEAP_MB, SMALL, await_listener
 from stories.zk_nodes import BROKERS, VERSION, ZkNodes
 
 from fencepost.harness.real.zookeeper.session import QUIET
-from fencepost.model.migration.operator import HYBRID, KRAFT, ZOOKEEPER
+from fencepost.model.migration.steps import HYBRID, KRAFT, ZOOKEEPER
 
 CONTROLLER_ID = 101
 _LISTENERS = {"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",

@@ -12,7 +12,7 @@ from fencepost.harness.timing import physics
 from fencepost.histories.recorder import Recorder
 from fencepost.model.composition import Composer
 from fencepost.model.configuration.effective import effective_config
-from fencepost.model.migration.operator import HYBRID
+from fencepost.model.migration.steps import HYBRID
 from fencepost.model.migration_cluster import MigrationCluster
 from fencepost.model.protocol.controller import EnvelopeRequest
 from fencepost.model.protocol.data import InitProducerIdRequest

@@ -1,0 +1,129 @@
+"""The single steps of a migration's operator: what is done to one node, and when that is finished.
+
+Processes are restarted one after the other. The next one follows when the last is back and every partition has its ISR
+again, or when that has taken too long. Whoever does not end when asked is killed in the end. A process that a fault has
+ended is set up anew while it is down, and started by whoever starts it anyway.
+"""
+
+from typing import TYPE_CHECKING
+
+from fencepost.model.broker.lifecycle import RUNNING
+from fencepost.model.broker.partition_core import LEADER
+from fencepost.model.composition import Composer
+from fencepost.model.migration.driver import DUAL_WRITE
+from fencepost.model.migration.way_back import QuorumRemoval
+
+if TYPE_CHECKING:
+    from fencepost.model.migration_cluster import MigrationCluster
+
+#: How a broker's host is set up.
+ZOOKEEPER, HYBRID, KRAFT = "zookeeper", "hybrid", "kraft"
+
+#: The steps; those of brokers are called as their hosts are to be.
+START, AWAIT, FINALISE = "start-controller", "await-dual-writes", "finalise-controller"
+REMOVE, REMOVE_ALL, DELETE = "remove-controller", "remove-quorum", "delete-znodes"
+
+
+class Steps:
+    """The operator's hands; in which order the steps are taken is the business of `Operator`."""
+
+    def __init__(self, cluster: "MigrationCluster", composer: Composer) -> None:
+        self._cluster = cluster
+        config = cluster.config
+        #: After this time the operator goes on with the next node, however things are.
+        self._patience_us = 2 * config.broker_session_timeout_us + config.replica_lag_time_max_us
+        self._removal = composer(QuorumRemoval)(cluster)
+        self._rolls_back = False
+        #: Of the step at hand: when it began, the incarnation that was asked to end, whether it is not due yet.
+        self._begun_us = 0
+        self._asked = -1
+        self._is_rushed = False
+        #: Who is in KRaft mode by such a mistake.
+        self._too_early: dict[int, None] = {}
+
+    def _mode_of(self, broker_id: int) -> str:
+        """How far a broker has come: one that the quorum refuses has not begun."""
+        return ZOOKEEPER if broker_id in self._too_early else self._cluster.mode_of(broker_id)
+
+    def _is_finished(self, what: str, node_id: int) -> bool:
+        """Do what there is to do for a step now; whether that is all."""
+        if what == START:
+            self._cluster.start_node(node_id)
+            return True
+        if what == AWAIT:
+            if self._is_quorum_in_control():
+                self._too_early.clear()  # they have no replicas, or the quorum would have waited
+            return self._is_quorum_in_control()
+        if what == REMOVE:
+            return self._is_removed(node_id)
+        if what == REMOVE_ALL:
+            return self._removal.end_controllers()
+        if what == DELETE:
+            return self._removal.delete_znodes()
+        if not self._is_set_up(what, node_id):
+            self._restart(what, node_id)
+            return False
+        return self._is_out_of_patience() or (self._is_up(node_id) and self._is_healthy())
+
+    def _is_quorum_in_control(self) -> bool:
+        return any(
+            not node.is_migration_enabled or (node.driver is not None and node.driver.state == DUAL_WRITE)
+            for node in self._cluster.migration_controllers.values())
+
+    def _is_out_of_patience(self) -> bool:
+        return self._cluster.now_us - self._begun_us > self._patience_us
+
+    def _restart(self, what: str, node_id: int) -> None:
+        """Have the process end, set its host up, and start it again."""
+        cluster, node = self._cluster, self._cluster.node(node_id)
+        if not node.running:
+            was_asked = self._asked == node.incarnation - 1
+            self._set_up(what, node_id)
+            if was_asked:
+                cluster.start_node(node_id)
+        else:
+            self._end(node_id)
+
+    def _end(self, node_id: int) -> None:
+        node = self._cluster.node(node_id)
+        if self._is_out_of_patience():
+            self._asked = node.incarnation
+            self._cluster.kill(node_id)
+        elif self._asked != node.incarnation and not node.paused:
+            self._asked = node.incarnation
+            self._cluster.shut_down(node_id)
+
+    def _is_removed(self, node_id: int) -> bool:
+        """Have the controller end, and never start again."""
+        controller = self._cluster.migration_controllers[node_id]
+        controller.is_removed = True
+        if controller.running:
+            self._end(node_id)
+        return not controller.running
+
+    def _is_set_up(self, what: str, node_id: int) -> bool:
+        if what == FINALISE:
+            return not self._cluster.migration_controllers[node_id].is_migration_enabled
+        return self._cluster.mode_of(node_id) == what or (
+            self._mode_of(node_id) == KRAFT and what == HYBRID and not self._rolls_back)
+
+    def _set_up(self, what: str, node_id: int) -> None:
+        if what == FINALISE:
+            self._cluster.migration_controllers[node_id].is_migration_enabled = False
+        else:
+            self._cluster.set_up(node_id, what)
+            self._too_early.pop(node_id, None)
+            if self._is_rushed:
+                self._too_early[node_id] = None
+
+    def _is_up(self, node_id: int) -> bool:
+        node = self._cluster.servers[node_id]
+        broker = getattr(node, "broker", None)
+        return node.running and (broker is None or broker.lifecycle.state == RUNNING)
+
+    def _is_healthy(self) -> bool:
+        """Whether every partition has all its replicas in sync, by its leader."""
+        return all(
+            len(partition.isr) == len(partition.replicas)
+            for broker in self._cluster.running_brokers().values()
+            for partition in broker.replica_manager.partitions.values() if partition.role == LEADER)
