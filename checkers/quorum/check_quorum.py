@@ -21,7 +21,8 @@ from fencepost.histories.event import FAULT, Event
 
 RULE = "StaleLeaderBoundedTime"
 
-#: Faults that hold up a node's fsyncs, on which its Raft thread waits, or its timers; and faults that move its wall clock.
+#: Faults that hold up a node's fsyncs, on which its Raft thread waits, or its timers,
+#: and faults that move its wall clock.
 HOLD_UPS = frozenset({"stalled-disk", "slow-fsync", "late-timers"})
 CLOCK_FAULTS = frozenset({"clock-skew", "clock-jump", "clock-drift"})
 #: The fetch time-out where the header does not say: Kafka's default.

@@ -80,11 +80,15 @@ class Operator(Steps):
         """Whether nothing is left to do."""
         return self._phase == len(self._phases)
 
+    @property
+    def _is_finalised(self) -> bool:
+        return any(self._is_set_up(FINALISE, node_id) for node_id in self._cluster.controllers)
+
     def roll_back(self, is_hasty: bool) -> str | None:
         """Go back to ZooKeeper after the step at hand (`is_hasty`: in the wrong order); or why that is not possible."""
         if self._rolls_back or self._way_back:
             return "the migration is rolled back already"
-        if self._phases[self._phase:] in ((), (FINALISE,)):
+        if self._is_finalised or self._phases[self._phase:] in ((), (FINALISE,)):
             return "the migration is over, or about to be"
         is_early = not self._is_quorum_in_control() and any(
             self._mode_of(broker_id) == ZOOKEEPER for broker_id in self._cluster.brokers if broker_id != self._node)
@@ -132,8 +136,7 @@ class Operator(Steps):
         """How a broker is set up that is added now."""
         if self._rolls_back:
             return HYBRID if HYBRID in self._phases[self._phase:] else ZOOKEEPER
-        has_ended = any(self._is_set_up(FINALISE, node_id) for node_id in self._cluster.controllers)
-        if has_ended or any(self._mode_of(broker_id) == KRAFT for broker_id in self._cluster.brokers):
+        if self._is_finalised or any(self._mode_of(broker_id) == KRAFT for broker_id in self._cluster.brokers):
             return KRAFT
         is_early = self._phases[self._phase:self._phase + 1] == (START,) or self._way_back is EARLY_WAY_BACK
         return ZOOKEEPER if is_early else HYBRID
