@@ -2,7 +2,7 @@
 
 The campaign is the one that everybody runs: it does not look at which bug is on, but for kinds of fault that strike
 only where they are named. It goes on, seed after seed, until a rule breaks that must catch the bug; then that failure
-is shrunk. From several first seeds there are as many searches, and the median one counts.
+is shrunk. From several first seeds there are as many searches, and the median one counts (of two, the shorter).
 """
 
 import math
@@ -74,10 +74,11 @@ def hunt(
             if searches[-1].interrupted:
                 break
         ranked = sorted(searches, key=lambda search: _runs_to_find(search) or math.inf)
-        campaign = searches[-1] if searches[-1].interrupted else ranked[len(ranked) // 2]
+        campaign = searches[-1] if searches[-1].interrupted else ranked[(len(ranked) - 1) // 2]
         left_seconds = max(1.0, budget_seconds - (campaign.ended - campaign.started))
         hunted = _hunted(bug, campaign, left_seconds, shrinking if shrinks else None)
-        yield replace(hunted, searches=tuple(map(_runs_to_find, searches)))
+        unstored = dict.fromkeys((*hunted.unstored, *(line for search in searches for line in search.unstored)))
+        yield replace(hunted, unstored=tuple(unstored), searches=tuple(map(_runs_to_find, searches)))
         if hunted.interrupted:
             return
 
@@ -105,11 +106,11 @@ def _hunted(
     return Hunted(bug, mode, runs, cpu_seconds, rule, shrunk, interrupted, tuple(unstored))
 
 
-def medians(hunted: Sequence[Hunted]) -> dict[str, float] | None:
+def medians(hunted: Sequence[Hunted]) -> dict[str, float | None] | None:
     """Over the bugs that were found: runs and CPU time, and the size of what was shrunk; None without any."""
     found = [one for one in hunted if one.rule is not None]
     sizes = [one.shrunk.after for one in found if one.shrunk is not None]
     figures: dict[str, list[float]] = {
         "runs": [one.runs for one in found], "cpu_seconds": [round(one.cpu_seconds, 3) for one in found],
         "faults": [size.faults for size in sizes], "operations": [size.operations for size in sizes]}
-    return {name: median(values) for name, values in figures.items() if values} or None
+    return {name: median(values) if values else None for name, values in figures.items()} if found else None

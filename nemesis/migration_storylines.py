@@ -34,7 +34,7 @@ def draw_migration_faults(draws: Draws, rhythm: Rhythm) -> list[Fault]:
     if draws.chance(1, 20):
         trigger = Trigger(draws.choice(MIGRATION_POINTS), 1, rhythm.begin_us, draws.between(0, rhythm.end_us // 2))
         faults.append(Fault(draws.weighted((("roll-back", 3), ("hasty-roll-back", 1))), 0, None, trigger, {}))
-    for story in (_between_two_steps, _too_early, _first_contact, _last_write):
+    for story in (_between_two_steps, _too_early, _first_contact, _last_write, _long_stay):
         if draws.chance(1, 6):
             faults += story(draws, rhythm)
     return faults
@@ -47,6 +47,14 @@ def _too_early(draws: Draws, rhythm: Rhythm) -> list[Fault]:
         return [Fault("rush-broker", unnoticed_us, rhythm.begin_us, None, {"role": "broker"})]
     taken_over = Trigger("migration.dual-write", 1, rhythm.begin_us, draws.between(0, rhythm.end_us // 10))
     return [Fault("finalise-early", unnoticed_us, None, taken_over)]
+
+
+def _long_stay(draws: Draws, rhythm: Rhythm) -> list[Fault]:
+    """The cluster is left in dual writes, and gets a new topic: no restart mends what its brokers were not told."""
+    taken_over, settled = (Trigger("migration.dual-write", 1, rhythm.begin_us, delay_us)
+                           for delay_us in (0, draws.between(0, rhythm.end_us // 6)))
+    return [Fault("delay-migration", rhythm.end_us, None, taken_over),
+            Fault("create-topic", 0, None, settled, topic=draws.choice(OPERATORS_TOPICS))]
 
 
 def _first_contact(draws: Draws, rhythm: Rhythm) -> list[Fault]:

@@ -64,6 +64,11 @@ def last_order(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) -> list
     return repeated_order(draws, rhythm, partition, max(rhythm.begin_us, ends_us - lasts_us))
 
 
+def long_absence(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) -> list[Fault]:
+    """A broker loses all others up to the heal: whoever still waits for it is not helped by its return."""
+    return [Fault("cut-roles", rhythm.end_us, at_us, None, follower_of(partition), others="brokers")]
+
+
 def missed_change(draws: Draws, rhythm: Rhythm, partition: str, at_us: int) -> list[Fault]:
     """A broker is down while a topic is deleted and created anew, and finds the old one's logs on its disk."""
     topic, step_us = draws.choice(OPERATORS_TOPICS), rhythm.session_timeout_us // 2

@@ -18,7 +18,8 @@ SINGLE_STORIES: dict[str, tuple[tuple[Storyline, int], ...]] = {
         (hand_overs.lonely_commit, 3), (interrupted_changes.sleeping_controller, 3),
         (interrupted_changes.change_in_the_dark, 1), (old_knowledge.emptied_follower, 3),
         (stale_senders.late_news, 1), (stale_senders.replaced_process, 1), (storylines.forgetful_winner, 1),
-        (stale_senders.overtaken_proposal, 1), (old_knowledge.missed_change, 1), (storylines.three_leaders, 1)),
+        (stale_senders.overtaken_proposal, 1), (old_knowledge.missed_change, 1), (storylines.three_leaders, 1),
+        (old_knowledge.long_absence, 2)),
     "zookeepers": (
         (hand_overs.there_and_back, 1), (hand_overs.deposed_by_order, 1), (interrupted_changes.changed_mind, 5),
         (interrupted_changes.unheard_change, 2), (interrupted_changes.repeated_order, 2),

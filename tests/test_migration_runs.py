@@ -192,3 +192,9 @@ def test_only_quotas_and_credentials_that_can_be_are_taken(mode: str) -> None:
     result = run(RunSpec(seed=1, mode=mode, duration_us=2_000_000, faults=[], workload=workload))
     errors = [event.error for event in result.events if event.f == "alter-client" and event.type != "invoke"]
     assert (result.verdict, errors) == ("valid", [None, None, "INVALID_REQUEST", "INVALID_REQUEST"])
+
+
+def test_the_way_back_is_the_short_one_while_the_last_broker_is_rushed() -> None:
+    rush = {"kind": "rush-broker", "at_us": 0, "duration_us": 9_000_000, "target": {"role": "node", "id": 3}}
+    result = run(RunSpec(seed=1, mode="migration", duration_us=10_000_000, faults=[rush, roll_back(4_000_000)]))
+    assert (result.verdict, result.coverage.migrations) == ("valid", {"rolled back (roll-back)": 1})

@@ -299,8 +299,8 @@ class Ledger(Holdings):
     def _metadata_applied(self, event: Event) -> None:
         was_migrated = self.view.is_migrated
         self.changes = changes = self.view.apply(event)
-        if self.view.is_migrated and self.bounced_brokers is not None:
-            self.bounced_brokers.hand_over()
+        handed_over = self.bounced_brokers if self.view.is_migrated else None
+        if handed_over is not None:
             self.bounced_brokers = None
         elif was_migrated and not self.view.is_migrated:
             self._handlers["broker-list"] = self.take_back().take_list
@@ -311,11 +311,9 @@ class Ledger(Holdings):
                 if broker.after is not None:
                     self.bounced_brokers.note_registration(broker.broker, broker.after.broker_epoch)
             elif broker.is_new_incarnation and broker.after is not None:
-                # With the take-over come all registrations that the quorum has ever had, of dead processes too.
-                is_past = self.view.is_migrated and not was_migrated and (
-                    broker.after.incarnation != self._incarnations.get(broker.broker))
-                if not is_past:
-                    self._registered(broker.broker, broker.after.incarnation)
+                self._registered(broker.broker, broker.after.incarnation, handed_over is not None)
+        if handed_over is not None:
+            handed_over.hand_over()
         for change in changes.partitions:
             partition = self.partitions.get(change.partition)
             if partition is None:
@@ -329,12 +327,17 @@ class Ledger(Holdings):
             if partition.pending:
                 self._settle(partition, event)
 
-    def _registered(self, broker: int, incarnation: str) -> None:
+    def _registered(self, broker: int, incarnation: str, is_take_over: bool) -> None:
+        """With a take-over come all registrations that the quorum has ever had, of dead processes too. They tell it
+        nothing of a bounce that the controllers on ZooKeeper have missed."""
+        if is_take_over and incarnation != self._incarnations.get(broker):
+            return
         for partition in self._hosted.get(broker, {}).values():
             state = self.view.partitions.get(partition.name)
             isr = () if state is None else state.isr
             for fault in partition.replica(broker).faults:
-                if fault.isr_at_registration is None and fault.incarnation != incarnation:
+                is_known = not (is_take_over and fault.unseen)
+                if fault.isr_at_registration is None and fault.incarnation != incarnation and is_known:
                     fault.isr_at_registration = isr
                     fault.shields_in_quorum = fault.shields_in_quorum and isr == (broker,)
 

@@ -14,7 +14,8 @@ was deleted, the setting had that value, the ACL existed. Example: a controller 
 is committed and is deposed; no committed record creates the topic.
 
 A write that changes nothing writes no record, and a deposed controller may answer it from an old state; therefore it is
-asked whether what was acknowledged ever was, not whether it is at that time, and deletions of ACLs are not judged.
+asked whether what was acknowledged ever was, not whether it is at that time, and deletions of ACLs, quotas and
+credentials are not judged.
 """
 
 from bisect import bisect_right

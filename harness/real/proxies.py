@@ -3,8 +3,8 @@
 The library inside each server (`hindrances.c`) connects from its host's address, and to the port `PORT_SHIFT` above the
 one that was meant. The proxy there knows both ends by their addresses, so nothing of a server's configuration changes.
 
-A proxy is not a network (see `LIMITS`). What waits at a cut passes as soon as that ends, unless its sender has closed
-the connection by then. What waits at a hold passes all the same.
+A proxy is not a network (see `LIMITS`). What waits at a cut passes as soon as that ends, unless it has waited long and
+its sender has closed the connection. What waits at a hold passes all the same.
 """
 
 import asyncio
@@ -24,7 +24,7 @@ PORT_SHIFT = 10_000
 PORTS = (2181, 2888, 3888, 9092, 9093)
 LIMITS = ("links between servers go through proxies: clients reach every server whatever is cut, and a connection "
           "over a cut link is made and then stays silent")
-_LOOK_S = 0.005
+_LOOK_S, _LONG_S = 0.005, 1.0
 
 
 @dataclass(eq=False)
@@ -120,19 +120,23 @@ class Proxies:
     async def _write(
         self, flow: _Flow, receiver: asyncio.StreamWriter, waiting: asyncio.Queue[tuple[float, bytes]]
     ) -> None:
-        with contextlib.suppress(OSError):
+        try:
             while True:
                 due_s, data = await waiting.get()
                 await asyncio.sleep(due_s - time.monotonic())
                 while flow.is_held or self._closed.get(flow.link):
-                    if flow.has_ended and not flow.is_held:
+                    if flow.is_held:
+                        due_s = time.monotonic()
+                    elif flow.has_ended and time.monotonic() > due_s + _LONG_S:
                         data = b""
                     await asyncio.sleep(_LOOK_S)
-                if not data or receiver.is_closing():
+                if not data:
                     receiver.write_eof()
                     return
                 receiver.write(data)
                 await receiver.drain()
+        except OSError:
+            _break(flow.sender)
 
 
 def _break(end: asyncio.StreamWriter) -> None:

@@ -91,7 +91,8 @@ class Operator(Steps):
         if self._is_finalised or self._phases[self._phase:] in ((), (FINALISE,)):
             return "the migration is over, or about to be"
         is_early = not self._is_quorum_in_control() and any(
-            self._mode_of(broker_id) == ZOOKEEPER for broker_id in self._cluster.brokers if broker_id != self._node)
+            self._mode_of(broker_id) == ZOOKEEPER for broker_id in self._cluster.brokers
+            if broker_id != self._node or self._is_rushed)
         self._way_back = EARLY_WAY_BACK if is_early else HASTY_WAY_BACK if is_hasty else LATE_WAY_BACK
         return None
 

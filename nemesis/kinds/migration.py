@@ -109,7 +109,7 @@ class FinaliseEarly(DelayMigration):
     """
 
     name = "finalise-early"
-    told = "the operator went on to end the migration without {struck}"
+    told = "the operator went on to end the migration before all brokers had come over"
 
     def strike(self, strike: Strike) -> None:
         """Cross all brokers off the list."""
@@ -117,7 +117,7 @@ class FinaliseEarly(DelayMigration):
         for broker in strike.left:
             strike.hold(_HELD, broker)
         if strike.left:
-            strike.record(strike.left)
+            strike.record([])
         else:
             strike.skip(_NOBODY)
 

@@ -18,12 +18,13 @@ def metadata_records(changes: Iterable[ZnodeChange]) -> list[list[Any]]:
     records = [
         record for path, data, version, zxid in changes
         if path.rpartition("/")[0] in (znodes.TOPICS, znodes.TOPIC_CONFIGS)
-        for _, record in known.apply(zxid, SetDataTxn(path, _znode(json.loads(data)) if data else None, version))]
+        for _, record in known.apply(zxid, SetDataTxn(path, _znode(path, data) if data else None, version))]
     return [[offset, type(record).__name__, record._asdict()] for offset, record in enumerate(records)]
 
 
-def _znode(held: dict[str, Any]) -> znodes.TopicZnode | znodes.ConfigZnode:
+def _znode(path: str, data: bytes) -> znodes.TopicZnode | znodes.ConfigZnode:
+    held = json.loads(data)
     if "config" in held:
         return znodes.ConfigZnode(tuple(sorted(held["config"].items())))
     topic_id = held.get("topic_id")  # since 2.8
-    return znodes.TopicZnode(str(uuid.UUID(bytes=urlsafe_b64decode(f"{topic_id}=="))) if topic_id else "", ())
+    return znodes.TopicZnode(str(uuid.UUID(bytes=urlsafe_b64decode(f"{topic_id}=="))) if topic_id else path, ())
