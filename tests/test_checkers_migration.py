@@ -247,8 +247,9 @@ def test_a_broker_on_zookeeper_is_told_what_to_delete(
     for node in (201, 101, 102, 103, 1, 2):
         history.observe("node-started", node)
     history.migrated()
-    history.in_quorum(("RegisterBrokerRecord", {"broker_id": 2, "broker_epoch": 5, "incarnation_id": "2-a"}),
-                      ("ZkBrokerRecord", {"broker_id": 2, "is_migrating": True}))
+    history.in_quorum(
+        ("RegisterBrokerRecord", {"broker_id": 2, "broker_epoch": 5, "incarnation_id": "2-a", "fenced": False}),
+        ("ZkBrokerRecord", {"broker_id": 2, "is_migrating": True}))
     history.observe("log-opened", 2, {"topic_id": "orders@1"}, "orders-0")
     history.state(101, "DUAL_WRITE")
     reassigned = dict.fromkeys(("isr", "adding_replicas", "removing_replicas", "leader_recovery_state"))

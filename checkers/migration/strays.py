@@ -85,11 +85,14 @@ class Strays(Findings):
             not self._view.is_migrated or self._view.on_zookeeper.get(broker, False))
 
     def _look(self, time_us: int) -> None:
-        """Find the replicas that are none, as far as the quorum decides and has not unregistered the broker."""
+        """Find the replicas that are none, as far as the quorum decides; it tells only unfenced brokers."""
         partitions = self._view.partitions if self._view.is_migrated else None
         self._strays = {} if partitions is None else {
             (node, name): self._strays.get((node, name), time_us) for node, name in self._held
-            if node in self._view.brokers and (name not in partitions or node not in partitions[name].replicas)}
+            if self._is_unfenced(node) and (name not in partitions or node not in partitions[name].replicas)}
+
+    def _is_unfenced(self, broker: int) -> bool:
+        return broker in self._view.brokers and not self._view.brokers[broker].fenced
 
     def _judge(self, event: Event, driver: int, since_us: int) -> None:
         for (node, name), stray_us in list(self._strays.items()):
