@@ -126,20 +126,28 @@ class KRaftCluster(SimulatedCluster):
         return True
 
     def last_copy_on(self, node_id: int, log: str | None) -> str | None:
-        """See `DiskFaults`. A controller's metadata, and its vote, are held by all others if each of them follows in
-        the leader's epoch and has synced all that this one ever wrote, without damage."""
+        """See `DiskFaults`."""
         if node_id in self.controllers and log in (None, LOG_FILE):
-            leading = [self.nodes[other].raft for other in self.controllers if other != node_id]
-            leader = next((raft for raft in leading if raft is not None and raft.is_leader), None)
-            own = self.nodes[node_id].disk.log(LOG_FILE)
-            if leader is None or any(
-                raft is None or raft.epoch != leader.epoch or raft.leader_id != leader.node_id
-                or raft.log.synced_end_offset < own.end_offset for raft in leading
-            ) or self.is_damaged_on_others(node_id, LOG_FILE, self.controllers):
-                return f"node {node_id} leads the quorum or may have the last copy of its metadata"
+            why = last_metadata_on(self, self.nodes, node_id)
+            if why is not None:
+                return why
             voters = self.voters()
             left = [voter for voter, directory in voters.items()
                     if voter != node_id and directory == self.directory_of(voter)]
             if voters and log is None and 2 * len(left) <= len(voters):
                 return f"without the voter {node_id} no majority would be left, and nobody could replace it"
         return super().last_copy_on(node_id, log)
+
+
+def last_metadata_on(cluster: SimulatedCluster, nodes: dict[int, KafkaNode], node_id: int) -> str | None:
+    """Why a controller must keep its disk, or None. Its metadata, and its vote, are held by all others if each of them
+    follows in the leader's epoch and has synced all that this one ever wrote, without damage."""
+    leading = [nodes[other].raft for other in cluster.controllers if other != node_id]
+    leader = next((raft for raft in leading if raft is not None and raft.is_leader), None)
+    own = nodes[node_id].disk.log(LOG_FILE)
+    if leader is None or any(
+        raft is None or raft.epoch != leader.epoch or raft.leader_id != leader.node_id
+        or raft.log.synced_end_offset < own.end_offset for raft in leading
+    ) or cluster.is_damaged_on_others(node_id, LOG_FILE, cluster.controllers):
+        return f"node {node_id} leads the quorum or may have the last copy of its metadata"
+    return None

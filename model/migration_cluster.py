@@ -10,7 +10,7 @@ from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.kafka_node import KafkaNode
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Physics
-from fencepost.model.kraft_cluster import KRaftCluster
+from fencepost.model.kraft_cluster import KRaftCluster, last_metadata_on
 from fencepost.model.migration.controller import FencedMayBeReplaced, MigratingController
 from fencepost.model.migration.controller_node import MigrationControllerNode
 from fencepost.model.migration.guarded_admin import GUARDED
@@ -18,6 +18,7 @@ from fencepost.model.migration.hybrid_broker import HybridKafkaNode
 from fencepost.model.migration.hybrid_requests import RolledBackRequests
 from fencepost.model.migration.operator import Operator
 from fencepost.model.migration.steps import HYBRID, KRAFT, ZOOKEEPER
+from fencepost.model.raft.metadata_log import LOG_FILE
 from fencepost.model.shape import Shape
 from fencepost.model.zk_broker.control_requests import ControlRequests
 from fencepost.model.zk_cluster import ZkCluster
@@ -133,6 +134,12 @@ class MigrationCluster(ZkCluster):
         return {
             **roles, "active-controller": deciding or roles["active-controller"],
             "raft-leader": [node.node_id for node in running if node.raft is not None and node.raft.is_leader]}
+
+    def last_copy_on(self, node_id: int, log: str | None) -> str | None:
+        """See `DiskFaults`: of both sides."""
+        if node_id in self.controllers and log in (None, LOG_FILE):
+            return last_metadata_on(self, self.quorum, node_id)
+        return super().last_copy_on(node_id, log)
 
     def describe(self) -> dict[str, Any]:
         """The state of every server, and how far the operator is."""

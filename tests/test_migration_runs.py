@@ -198,3 +198,9 @@ def test_the_way_back_is_the_short_one_while_the_last_broker_is_rushed() -> None
     rush = {"kind": "rush-broker", "at_us": 0, "duration_us": 9_000_000, "target": {"role": "node", "id": 3}}
     result = run(RunSpec(seed=1, mode="migration", duration_us=10_000_000, faults=[rush, roll_back(4_000_000)]))
     assert (result.verdict, result.coverage.migrations) == ("valid", {"rolled back (roll-back)": 1})
+
+
+def test_no_drawn_fault_wipes_the_leader_of_the_quorum() -> None:
+    wipe = {"kind": "wiped-disk", **AT_DUAL_WRITE, "duration_us": 100_000, "target": {"role": "here"}}
+    result = run(RunSpec(seed=1, mode="migration", duration_us=8_000_000, faults=[wipe]))
+    assert "leads the quorum" in next(event.error or "" for event in result.events if event.f == "wiped-disk")

@@ -42,12 +42,3 @@ def test_a_run_with_every_disk_fault_and_all_administration_is_valid_and_replays
     kinds = {str(fault["kind"]) for fault in schedule(mode)}
     assert len(kinds - struck) <= 4, f"skipped: {sorted(kinds - struck)}"
     assert struck >= {"slow-fsync", "stalled-disk", "reassign-partition", "add-broker"}
-
-
-def test_a_wiped_leader_that_hears_that_it_leads_ends_and_is_started_again() -> None:
-    faults = [
-        {"kind": "pause", "at_us": 2_000_002, "duration_us": 1_000_000, "target": {"role": "standby-controller"}},
-        {"kind": "wiped-disk", "at_us": 2_000_001, "duration_us": 500_000, "target": {"role": "active-controller"}}]
-    result = run(RunSpec(seed=1, duration_us=2_900_000, faults=faults))
-    assert result.verdict == "valid"
-    assert "NoIllegalState" in {excuse.rule for each in result.results for excuse in each.excused}

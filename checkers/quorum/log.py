@@ -21,8 +21,7 @@ epochs. It is forgotten at a restart, so it is followed per incarnation.
 *NoTruncationBelowHighWatermark.* No process cuts its log below what it knows to be committed (KAFKA-12460).
 
 *NoIllegalState.* No replica meets what cannot be, such as a leader's request to cut its log below what is committed;
-nor does a controller, such as a committed record that does not fit the metadata before it. A leader whose disk was
-wiped is excused for hearing that it leads.
+nor does a controller, such as a committed record that does not fit the metadata before it.
 
 A loss is excused only as `quorum_log.QuorumLedger` says. Not checked: observers' logs, which nobody counts; what they
 make of them is seen by `metadata.consistency`.
@@ -100,11 +99,7 @@ class RaftLogRules(Findings):
             f"At {seconds(event.time_us)} the {_WHO[event.f]} of node {event.node} stopped its process: "
             f"{event.value['reason']}. A correct quorum never gets there.")
         last = None if self._furthest is None else self._furthest.last
-        wiped = [loss.event for loss in self._ledger.losses if loss.node == event.node and loss.wiped]
-        if wiped and event.value["reason"].startswith(f"replica {event.node} is named as the leader"):
-            why = "its disk was wiped, so that it does not know any more that it led"
-            self.excuse(NO_ILLEGAL_STATE, "quorum-lost-its-disks", f"{message} Excused: {why}.", event, tuple(wiped))
-        elif last is None:
+        if last is None:
             self.violate(NO_ILLEGAL_STATE, message, event)
         else:
             self._judge(NO_ILLEGAL_STATE, message, event, last, ())

@@ -323,12 +323,7 @@ class ReplicaCore:
         """What cannot be has happened: Kafka's fault handler ends the process, and so does this."""
         self.node.observe("raft-fatal", value={"reason": reason}, leader_epoch=self.epoch)
         self.thread.stop()
-        self.node.schedule(0, self._end_process)
-
-    def _end_process(self) -> None:
-        """Its supervisor starts it again: a leader that has lost its disk fails only until it has a successor."""
-        self.node.kill()
-        self.node.start_again_in(self.config.broker_session_timeout_us)
+        self.node.schedule(0, self.node.kill)
 
     # --- what is committed ----------------------------------------------------------------------------------------
 

@@ -4,7 +4,14 @@ mean: the one place that decides between `ok`, `fail` and `info`, for simulated 
 
 from collections.abc import Iterable
 
-from kafka.errors import BrokerResponseError, KafkaConnectionError, KafkaError, KafkaTimeoutError, NodeNotReadyError
+from kafka.errors import (
+    BrokerResponseError,
+    KafkaConnectionError,
+    KafkaError,
+    KafkaTimeoutError,
+    NodeNotReadyError,
+    UnknownBrokerIdError,
+)
 
 from fencepost.model import errors
 
@@ -39,7 +46,7 @@ def name_of(failure: BaseException | type[BaseException]) -> str:
         return _KAFKAS_NAMES.get(name, name)
     if issubclass(kind, KafkaTimeoutError | TimeoutError):
         return errors.TIMED_OUT
-    if issubclass(kind, KafkaConnectionError | NodeNotReadyError | OSError):
+    if issubclass(kind, KafkaConnectionError | NodeNotReadyError | UnknownBrokerIdError | OSError):
         return errors.DISCONNECTED
     return kind.__name__
 
