@@ -170,8 +170,9 @@ def _asked(events: Iterable[Event]) -> _Asked:
         if event.type == INVOKE:
             since_us[event.process] = event.time_us
         elif event.type in COMPLETIONS and _is_client(event) and event.key is not None:
-            what = GROUPS if event.f in _OF_GROUPS else (
-                WRITES if event.f == "produce" and event.value["acks"] == -1 else None)
+            # Other topics come and go: a write to one that is not there waits for no recovery.
+            is_write = event.f == "produce" and event.value["acks"] == -1 and event.key.rpartition("-")[0] in TOPICS
+            what = GROUPS if event.f in _OF_GROUPS else WRITES if is_write else None
             if what is not None:
                 asked.setdefault((what, event.key), []).append(
                     (since_us[event.process], event.time_us, event.type == OK))

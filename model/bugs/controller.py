@@ -112,7 +112,7 @@ BUGS: tuple[KnownBug, ...] = (
         "LATE-ALTER-PARTITION", "any",
         "A leader asks again to take a follower into the ISR, is refused, and commits without it. Then the first copy "
         "arrives and is accepted: the follower may be elected, and acknowledged records are lost.",
-        "ReplicationControlManager.alterPartition, seen on real nodes of 4.1.0; no JIRA found",
+        "ReplicationControlManager.alterPartition, seen on real nodes of 3.9.1 to 4.1.0; no JIRA found",
         ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "NoAckedRecordLost"), (TakesOvertakenProposals,),
         ("StrongIsr", "WeakIsr", "LeaderCompleteness"),
     ),
