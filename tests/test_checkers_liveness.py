@@ -265,6 +265,21 @@ def test_a_client_may_learn_once_where_the_leader_is_or_that_its_connection_is_d
     assert rules(history) == expected
 
 
+@pytest.mark.parametrize(("loaded", "expected"), [
+    ("__consumer_offsets-0", []), ("__consumer_offsets-1", ["CommitEventuallyAccepted"])])
+def test_a_coordinator_may_refuse_during_a_load_that_ends(loaded, expected):
+    history = healed()
+    history.applied(1, 22, "twenty", (20, "TopicRecord", {"name": "__consumer_offsets", "topic_id": "o"}), (
+        21, "PartitionRecord", {
+            "topic_id": "o", "partition": 0, "replicas": REPLICAS, "isr": REPLICAS, "adding_replicas": [],
+            "removing_replicas": [], "leader": 11, "leader_epoch": 0, "partition_epoch": 0}))
+    history.observe("coordinator-loaded", 11, {}, key="__consumer_offsets-0", at_us=15 * SECOND)
+    history.client("invoke", "commit-offsets", "billing", {}, at_us=16 * SECOND)
+    history.client("fail", "commit-offsets", "billing", {}, error="COORDINATOR_LOAD_IN_PROGRESS")
+    history.observe("coordinator-loaded", 12, {}, key=loaded, at_us=17 * SECOND)
+    assert rules(history) == expected
+
+
 def test_a_client_may_learn_both():
     history = healed()
     for error in ("DISCONNECTED", "NOT_LEADER_OR_FOLLOWER"):

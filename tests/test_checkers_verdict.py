@@ -6,6 +6,7 @@ from fencepost.checkers.registry import ENSEMBLE, CheckerSet, build_checkers
 from fencepost.checkers.verdict import INVALID, KEPT_PER_RULE, NOT_APPLICABLE, UNKNOWN, VALID, Findings, merge, seconds
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, FAULT_EVENTS, OBSERVATIONS, OPERATIONS
+from fencepost.nemesis.kinds import KINDS
 
 
 def event(index: int, f: str = "seen") -> Event:
@@ -108,11 +109,10 @@ def test_seconds():
 
 @pytest.mark.parametrize("mode", ["kraft", "zk", ENSEMBLE])
 def test_checkers_want_only_what_the_vocabulary_has(mode):
-    known = {*OBSERVATIONS, *OPERATIONS, *ENSEMBLE_OPERATIONS, *FAULT_EVENTS}
-    faults_to_come = {"stalled-disk", "slow-fsync", "clock-skew", "clock-jump", "clock-drift"}
+    known = {*OBSERVATIONS, *OPERATIONS, *ENSEMBLE_OPERATIONS, *FAULT_EVENTS, *KINDS}
     for checker in build_checkers({"mode": mode, "voters": [1], "brokers": [1]}):
         # None: it wants every fault, whatever its name is.
-        assert (checker.consumes or set()) <= known | faults_to_come, checker.name
+        assert (checker.consumes or set()) <= known, checker.name
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk", ENSEMBLE])

@@ -65,7 +65,7 @@ class Liveness(Findings):
     consumes = frozenset({
         "heal", "recovered", "quiet-end", "metadata-applied", "controller-claimed", "controller-renounced",
         "node-started", "node-stopped", "delete-topic", "unregister-broker", "authorised",
-        "group-generation", "poll", *VoterSets.CONSUMES, *SERVICES,
+        "group-generation", "coordinator-loaded", "poll", *VoterSets.CONSUMES, *SERVICES,
     })
 
     def __init__(self, header: dict[str, Any]) -> None:
@@ -88,6 +88,8 @@ class Liveness(Findings):
         self._outside = RemainingFaults()
         #: broker -> the event that showed it unregistered, since its process was started
         self._forgotten: dict[int, Event] = {}
+        #: partition of the offsets topic -> when a coordinator last finished loading it
+        self._loaded_us: dict[str, int] = {}
         self._operations = LateOperations(max(1, len(header.get("clients") or ())))
         self._ended = False
 
@@ -113,6 +115,8 @@ class Liveness(Findings):
             self._on_end(event)
         elif event.f == "group-generation":
             self._operations.note_generation(event)
+        elif event.f == "coordinator-loaded":
+            self._loaded_us[event.key or ""] = event.time_us
         elif event.f == "authorised":
             self._operations.note_decision(event)
         elif event.node is None:
@@ -163,6 +167,7 @@ class Liveness(Findings):
             rule, about, words = SERVICES[operation]
             place = key if about == "partition" else self._home_of(key) if about == "group" else None
             identity = existing.get(place or "")
+            attempts.excuse_loading(self._loaded_us.get(place or "", -1))
             failed, hanging = attempts.proving(
                 self._created_us.get(identity or "", 0), event.time_us - self._api_timeout_us)
             if not failed + hanging or (about == "partition" and identity is None):

@@ -16,12 +16,13 @@ FINAL_ERRORS = (
     "TOPIC_ALREADY_EXISTS", "SECURITY_DISABLED", "INVALID_PARTITIONS", "INVALID_CONFIG",
 )
 #: What a client hears that knows an old leader or an old generation of its group, or whose connection died with a host
-#: that lost its power: it then asks who leads, joins again, and connects anew. Coordinators move in a healthy cluster,
-#: too, by preferred elections, and load for a moment.
+#: that lost its power: it then asks who leads, joins again, and connects anew.
 STALE = (
     "NOT_LEADER_OR_FOLLOWER", "FENCED_LEADER_EPOCH", "NOT_COORDINATOR", "DISCONNECTED", "ILLEGAL_GENERATION",
-    "UNKNOWN_MEMBER_ID", "REBALANCE_IN_PROGRESS", "FENCED_INSTANCE_ID", "COORDINATOR_LOAD_IN_PROGRESS",
+    "UNKNOWN_MEMBER_ID", "REBALANCE_IN_PROGRESS", "FENCED_INSTANCE_ID",
 )
+#: Coordinators move in a healthy cluster, too, by preferred elections. This is excused only if a load ends afterwards.
+LOADING = "COORDINATOR_LOAD_IN_PROGRESS"
 
 
 class Service(NamedTuple):
@@ -50,15 +51,17 @@ class Attempts:
 
     answered: one succeeded. open: process -> when its one began that has no answer. failed: when those began that have
     an answer that proves something. told: which client has learnt which of the `STALE`. error, event: the last failure.
-    replicas: how many a topic that was to be created would have.
+    replicas: how many a topic that was to be created would have. loading: when those of the failed began that were
+    told `LOADING`.
     """
 
-    __slots__ = ("answered", "error", "event", "failed", "open", "replicas", "told")
+    __slots__ = ("answered", "error", "event", "failed", "loading", "open", "replicas", "told")
 
     def __init__(self) -> None:
         self.answered = False
         self.open: dict[int, int] = {}
         self.failed: list[int] = []
+        self.loading: list[int] = []
         self.told: dict[tuple[int, str], bool] = {}
         self.error: str | None = None
         self.event = 0
@@ -76,6 +79,12 @@ class Attempts:
         else:
             self.failed.append(began_us)
             self.error, self.event = error, event.index
+            if error == LOADING:
+                self.loading.append(began_us)
+
+    def excuse_loading(self, loaded_us: int) -> None:
+        """Forget the refusals for loading of operations that began before a load was over."""
+        self.failed = [began_us for began_us in self.failed if began_us > loaded_us or began_us not in self.loading]
 
     def proving(self, created_us: int, until_us: int) -> tuple[int, int]:
         """How many failed, and how many hang since `until_us` or earlier, of those that began since the creation."""
