@@ -504,7 +504,9 @@ OPERATIONS: dict[str, str] = {
     ),
     "create-topic": "key topic. invoke value {partitions, replication_factor, configs}; ok value {topic_id}.",
     "delete-topic": "key topic. ok value {topic_id}.",
-    "alter-config": "key topic. invoke value {name, value}.",
+    "alter-config": (
+        "key topic. invoke value {name, value}; ok value {repeated: true} if an earlier attempt may yet take effect."
+    ),
     "alter-client": (
         "key user:name or client:name; without a name, the default. invoke value {name: a quota or a SCRAM mechanism, "
         "value: the quota or the credential's salt, null to remove it}."

@@ -196,3 +196,15 @@ def test_a_value_may_be_set_again_by_a_write_without_an_answer() -> None:
         story.altered("orders", value)
         story.add(answer, "alter-config", process=1, key="orders", value={})
     assert story.result().verdict == "valid"
+
+
+@pytest.mark.parametrize(("told", "verdict"), [({"repeated": True}, "valid"), ({}, "invalid")])
+def test_only_a_write_that_was_repeated_may_take_effect_again(told: dict[str, bool], verdict: str) -> None:
+    story = Writes()
+    story.creates("orders")
+    for value in "12":
+        story.begins("alter-config", "orders", name="retention.ms", value=value)
+        story.altered("orders", value)
+        story.add(OK, "alter-config", process=1, key="orders", value=told)
+    story.altered("orders", "1")
+    assert story.result().verdict == verdict

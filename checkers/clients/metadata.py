@@ -175,6 +175,8 @@ class ClientMetadata(Findings):
         ):
             # A setting can be given the same value again, by a write whose outcome its client does not know.
             answered = []
+        if any(_may_come_again(write, record) for write in answered):
+            answered = []
         if len(answered) == 1 and answered[0].answer is not None:
             return answered[0].invocation, answered[0].answer, False
         # What nobody's write can have been is somebody else's work: an operator's, or, with ZooKeeper, a new
@@ -222,6 +224,12 @@ def _may_be(write: _Write, record: _Record) -> bool:
     if write.answer is None:
         return write.invocation.index < record.committed.index
     return bool(write.answer.value["topic_id"] == record.told[0])
+
+
+def _may_come_again(write: _Write, record: _Record) -> bool:
+    """Whether the record may be the work of an attempt that the client gave up, and that another broker still had."""
+    answer = write.answer
+    return answer is not None and "repeated" in (answer.value or {}) and answer.index < record.committed.index
 
 
 def _may_be_first_copy(write: _Write, record: _Record) -> bool:

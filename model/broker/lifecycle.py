@@ -49,8 +49,8 @@ class LifecycleOwner(Protocol):
     def on_registration_timeout(self) -> None:
         """No controller has taken the registration in time."""
 
-    def registered_incarnation(self) -> str | None:
-        """Which incarnation of this broker the applied metadata has; None for none."""
+    def registered_epoch(self) -> int:
+        """Which epoch of this broker the applied metadata has; -1 for none."""
 
 
 class BrokerLifecycle:
@@ -166,8 +166,8 @@ class BrokerLifecycle:
             self._schedule(self._interval_us())
 
     def must_register_again(self) -> bool:
-        """Another incarnation has taken this one's place."""
-        return self._owner.registered_incarnation() not in (None, self.incarnation_id)
+        """A late registration has taken this one's place: of another incarnation, and perhaps its own after that."""
+        return self._owner.registered_epoch() > self.broker_epoch
 
     def _interval_us(self) -> int:
         """10 ms while starting, 50 ms after the first answer to a controlled shutdown: of the 100 ms that profiles

@@ -107,10 +107,10 @@ class BrokerServer(KafkaApis):
         """See `LifecycleOwner`."""
         self._end(UNREGISTERED)
 
-    def registered_incarnation(self) -> str | None:
+    def registered_epoch(self) -> int:
         """See `LifecycleOwner`."""
         registration = self.image.brokers.get(self._node.node_id)
-        return None if registration is None else registration.incarnation_id
+        return -1 if registration is None else registration.broker_epoch
 
     def publish(self, changes: list[tuple[str, Any]]) -> None:
         """See `MetadataPublisher`."""

@@ -4,7 +4,7 @@ from fencepost.model import errors
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.heartbeat_manager import HeartbeatState
-from fencepost.model.controller.late_proposals import LateProposals
+from fencepost.model.controller.late_requests import LateRequests
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.controller.replication_control import ReplicationControl
 from fencepost.model.kernel.connection import Reply
@@ -60,10 +60,18 @@ class RaisesEpochOfSameIncarnation(ClusterControl):
         return False
 
 
-class TakesOvertakenProposals(LateProposals):
+class TakesOvertakenProposals(LateRequests):
     """A proposal counts whenever it arrives."""
 
     def is_overtaken(self, request: AlterPartitionRequest, reply: Reply) -> bool:
+        """Never."""
+        return False
+
+
+class TakesOldHeartbeats(LateRequests):
+    """A heartbeat counts whenever it arrives."""
+
+    def is_from_before_shutdown(self, registration: BrokerRegistration | None, reply: Reply) -> bool:
         """Never."""
         return False
 
@@ -115,6 +123,13 @@ BUGS: tuple[KnownBug, ...] = (
         "ReplicationControlManager.alterPartition, seen on real nodes of 3.9.1 to 4.1.0; no JIRA found",
         ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "NoAckedRecordLost"), (TakesOvertakenProposals,),
         ("StrongIsr", "WeakIsr", "LeaderCompleteness"),
+    ),
+    KnownBug(
+        "LATE-HEARTBEAT", "kraft",
+        "An old heartbeat arrives after its broker has shut down. The broker is unfenced, and elected where nobody "
+        "leads.",
+        "the model of BrokerHeartbeatManager.calculateNextBrokerState", ("NoFencedBrokerInIsr",), (TakesOldHeartbeats,),
+        kafka_config=(("eligible.leader.replicas.enable", "true"),),
     ),
     KnownBug(
         "KAFKA-18106", "kraft",

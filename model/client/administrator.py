@@ -81,7 +81,8 @@ class Administrator:
         if not operation.is_open:
             return
         if response is not None and response.error is None:
-            client.complete(operation, OK, dict(response.result))
+            is_repeated = operation.f == "alter-config" and operation.in_doubt > 1
+            client.complete(operation, OK, {**response.result, **({"repeated": True} if is_repeated else {})})
             return
         error = errors.DISCONNECTED if response is None else str(response.error)
         definite = client.settle(operation, ADMINISTRATION, error)

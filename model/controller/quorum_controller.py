@@ -27,7 +27,7 @@ from fencepost.model.controller.admin_control import AdminControl
 from fencepost.model.controller.client_control import ClientControl
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.configuration_control import ELR_FEATURE, ConfigurationControl
-from fencepost.model.controller.late_proposals import LateProposals
+from fencepost.model.controller.late_requests import LateRequests
 from fencepost.model.controller.optimistic_state import OptimisticState
 from fencepost.model.controller.periodic_tasks import PeriodicTask, PeriodicTasks
 from fencepost.model.controller.replication_control import ReplicationControl
@@ -129,7 +129,7 @@ class QuorumController:
         self._admin = AdminControl(
             config, self.cluster, topics, self.replication, self.configuration,
             composer(AclControl)(self.image), composer(ClientControl)(self.image))
-        self._proposals = composer(LateProposals)()
+        self._late = composer(LateRequests)()
         self._tasks = PeriodicTasks(node, config, self.cluster, self.replication, self._task_is_due)
         self._queue: deque[tuple[Callable[..., None], tuple[Any, ...]]] = deque()
         self._queue_stream = node.simulation.streams(f"controller queue {node.node_id}")
@@ -184,6 +184,8 @@ class QuorumController:
 
     def handle_broker_heartbeat(self, request: BrokerHeartbeatRequest, reply: Reply) -> None:
         """BrokerHeartbeat, which is answered in half an interval or not at all."""
+        if self._late.is_from_before_shutdown(self.image.brokers.get(request.broker_id), reply):
+            return
         now_us = self._node.now_us
         if self.is_active:
             self.cluster.hear(request, now_us)
@@ -192,7 +194,7 @@ class QuorumController:
 
     def handle_alter_partition(self, request: AlterPartitionRequest, reply: Reply) -> None:
         """AlterPartition."""
-        if not self._proposals.is_overtaken(request, reply):
+        if not self._late.is_overtaken(request, reply):
             self._enqueue(self._write, AlterPartitionResponse, reply, self.replication.alter_partition, request)
 
     def handle_allocate_producer_ids(self, request: AllocateProducerIdsRequest, reply: Reply) -> None:

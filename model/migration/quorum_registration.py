@@ -43,7 +43,7 @@ class QuorumRegistration:
     ) -> None:
         self._node = node
         self._offset = -1
-        self._incarnation: str | None = None
+        self._registered_epoch = -1
         self._on_registered = on_registered
         self._on_ended = on_ended
         self.broker_epoch = -1
@@ -83,9 +83,9 @@ class QuorumRegistration:
     def on_registration_timeout(self) -> None:
         """See `LifecycleOwner`: a broker on ZooKeeper can wait for a quorum."""
 
-    def registered_incarnation(self) -> str | None:
+    def registered_epoch(self) -> int:
         """See `LifecycleOwner`."""
-        return self._incarnation
+        return self._registered_epoch
 
     # --- the quorum's listener ----------------------------------------------------------------------------------------
 
@@ -95,14 +95,14 @@ class QuorumRegistration:
             self._offset = batch.end_offset - 1
             for record in batch.records:
                 if isinstance(record, RegisterBrokerRecord) and record.broker_id == self._node.node_id:
-                    self._incarnation = record.incarnation_id
+                    self._registered_epoch = record.broker_epoch
 
     def handle_load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:
         """See `RaftListener`."""
         self._offset = snapshot_id.end_offset - 1
         for table, key, value in entries:
             if table == "brokers" and key == self._node.node_id:
-                self._incarnation = value.incarnation_id
+                self._registered_epoch = value.broker_epoch
 
     def handle_leader_change(self, leader_id: int | None, epoch: int) -> None:
         """See `RaftListener`: whoever wants to know the leader asks."""

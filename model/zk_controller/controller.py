@@ -8,7 +8,7 @@ from typing import Any
 from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.configuration.values import protocol_version
-from fencepost.model.controller.late_proposals import LateProposals
+from fencepost.model.controller.late_requests import LateRequests
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import zookeeper as zk
@@ -59,7 +59,7 @@ class ZkController:
         watch = None if uses_alter_partition(config) else self._on_reassigned_state
         self.parts = parts = ControllerParts(node, config, client, composer, self._on_answer, watch)
         self.brokers = composer(BrokerEvents)(parts)
-        self._proposals = composer(LateProposals)()
+        self._late = composer(LateRequests)()
         self.topics = composer(TopicEvents)(parts)
         self.elections = composer(ElectionEvents)(parts)
         self.isrs = composer(IsrEvents)(parts)
@@ -111,7 +111,7 @@ class ZkController:
     def handle_alter_partition(self, request: AlterPartitionRequest, reply: Reply) -> None:
         """AlterPartition of a leader."""
         failed = partial(_answer_error, reply.send, AlterPartitionResponse)
-        if not self._proposals.is_overtaken(request, reply):
+        if not self._late.is_overtaken(request, reply):
             self.parts.events.put(self.isrs.on_alter_partition, request, reply, failed=failed)
 
     def handle_allocate_producer_ids(self, request: AllocateProducerIdsRequest, reply: Reply) -> None:

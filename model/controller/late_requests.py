@@ -1,15 +1,16 @@
-"""First copies of an AlterPartition that arrive after their repetition, at a controller of either mode.
+"""Brokers' requests that arrive after later ones, at a controller of either mode.
 
-The partition epoch fences such a copy only if the repetition succeeded. If that was refused (INELIGIBLE_REPLICA), the
+The partition epoch fences the first copy of an AlterPartition only if its repetition succeeded. After a refusal the
 epoch is still the same, and the leader has stopped waiting for the replica. Kafka then takes the first copy, and with
 it a replica into the ISR that lacks committed records (see docs/explanation/flaws-found-in-kafka.md).
 """
 
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.metadata.image import BrokerRegistration
 from fencepost.model.protocol.controller import AlterPartitionRequest
 
 
-class LateProposals:
+class LateRequests:
     """Remembers from which partition epoch each partition's last proposal came."""
 
     def __init__(self) -> None:
@@ -22,3 +23,8 @@ class LateProposals:
             return self._last.get(partition) == request.partition_epoch
         self._last[partition] = request.partition_epoch
         return False
+
+    def is_from_before_shutdown(self, registration: BrokerRegistration | None, reply: Reply) -> bool:
+        """The broker has given the heartbeat up, and has shut down since: Kafka unfences it, and lets it lead."""
+        has_shut_down = registration is not None and registration.fenced and registration.in_controlled_shutdown
+        return has_shut_down and reply.is_given_up
