@@ -335,6 +335,12 @@ OBSERVATIONS: dict[str, tuple[str, str, str, str]] = {
         "coordinator_epoch",
         "A broker forgot the groups of this partition.",
     ),
+    "offset-expired": (
+        "group",
+        "of: topic-partition, partition: __consumer_offsets-k, record_offset (of the tombstone)",
+        "coordinator_epoch",
+        "The coordinator deleted a committed offset after `offsets.retention.minutes`.",
+    ),
     "group-generation": (
         "group",
         "members: {member id: instance id or null}, leader, replaced: [member ids no longer in the group]",

@@ -21,7 +21,7 @@ node.id=1
 controller.quorum.voters=1@a:1,2@b:1,3@c:1
 controller.listener.names=CONTROLLER
 min.insync.replicas=2
-offsets.retention.minutes=60
+group.max.size=60
 num.io.threads=8
 """
 
@@ -52,7 +52,7 @@ def test_all_times_are_shortened_by_one_factor_and_nothing_else_is() -> None:
     for one, other in ((whole.kafka, short.kafka), (whole.client, short.client), (whole.zookeeper, short.zookeeper)):
         for item in fields(one):
             value, shortened = getattr(one, item.name), getattr(other, item.name)
-            is_time = item.metadata["unit"] in ("ms", "s") and value is not None and 0 < value < 2**63
+            is_time = item.metadata["unit"] in ("ms", "s", "min") and value is not None and 0 < value < 2**63
             if is_time and item.name != "metadata_max_idle_interval_us":
                 assert value == shortened * 10, item.name
             else:
@@ -141,7 +141,7 @@ def test_what_settings_do_together_is_pointed_out(properties: dict[str, str], br
 
 
 @pytest.mark.parametrize(("name", "value", "matters"), [
-    ("offsets.retention.minutes", "60", True), ("offsets.retention.minutes", "10080", False),
+    ("group.max.size", "60", True), ("group.max.size", "2147483647", False),
     ("log.dirs", "/a,/b", True), ("log.dirs", "/a", False), ("num.io.threads", "8", False)])
 def test_what_is_not_modelled_and_might_matter(name: str, value: str, matters: bool) -> None:
     assert list(may_decide([Property(name, value, "f")], "kraft")) == [name] * matters
@@ -155,7 +155,7 @@ def test_the_command_says_what_it_judges_before_anything_else(command: Command) 
     assert lines[0] == "judged   Kafka 4.0 (KRaft), 3 combined nodes; all times divided by 10"
     assert lines[1] == "         server.properties: min.insync.replicas=2"
     assert lines[4].startswith("note     min.insync.replicas=2 does not help")
-    assert lines[5].startswith("but not  offsets.retention.minutes: committed offsets expire")
+    assert lines[5].startswith("but not  group.max.size: a group that is full refuses members")
     assert lines[6] == "not modelled (accepted, without effect): num.io.threads"
 
 

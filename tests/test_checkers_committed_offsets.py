@@ -68,6 +68,21 @@ def test_a_commit_that_was_refused_in_part_is_not_taken_for_an_older_one() -> No
     assert story.rules() == {}
 
 
+@pytest.mark.parametrize(("has_left", "commits_again", "rules"), [
+    (True, False, {}), (False, False, {"OffsetInUseNeverExpires": 1}), (True, True, {"CommittedOffsetReadable": 1})])
+def test_an_offset_may_expire_when_its_owner_has_left(has_left, commits_again, rules) -> None:
+    story = Offsets()
+    story.assigns(3, m1=[KEY])
+    story.commits(5, 22)
+    if has_left:
+        story.removes("m1")
+    story.observe("offset-expired", 1, GROUP, {"of": KEY, "partition": HOME, "record_offset": 23}, coordinator_epoch=4)
+    if commits_again:
+        story.commits(7, 24, generation=-1)
+    story.fetches(-1)
+    assert story.rules() == rules
+
+
 def test_final_reads_of_offsets_count_as_fetches() -> None:
     story = Offsets()
     story.commits(7, 31)

@@ -203,7 +203,7 @@ def test_the_last_member_that_goes_leaves_an_empty_group_in_the_log() -> None:
     broker = loaded_broker()
     members = broker.form_group(None)
     broker.run(SESSION_US)
-    assert broker.log.records[-1].value == GroupValue(2, None, ())
+    assert broker.log.records[-1].value == GroupValue(2, None, (), broker.wall_us)
     assert broker.heartbeat(members[0], 2).error == errors.UNKNOWN_MEMBER_ID
 
 

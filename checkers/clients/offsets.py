@@ -16,9 +16,9 @@ A commit whose outcome the client does not know is resolved by the coordinator's
 one that it never accepted is left out, one that it accepted may or may not have become visible; a note counts both.
 Offsets in ZooKeeper have no coordinator and are not judged here.
 
-The offsets of a topic that somebody asked to delete may vanish, and a fetch that does not ask for stable offsets may be
-answered an older one until the high watermark covers what was loaded. An epoch in which the group's partition was
-loaded more than once is not judged.
+Offsets may vanish if they expire, or if somebody asked to delete their topic. A fetch that does not ask for stable
+offsets may be answered an older one until the high watermark covers what was loaded. An epoch in which the group's
+partition was loaded more than once is not judged.
 """
 
 from dataclasses import dataclass
@@ -42,7 +42,7 @@ _NOT_YET_SEEN = "what was loaded"
 class CoordinatedOffset(ConsumerOffset):
     """A `ConsumerOffset` whose first generation and offset nobody knows; the first answers tell them.
 
-    A deletion of the partition's topic (`forget`) takes the offset away.
+    A deletion of the partition's topic or an expiry (`forget`) takes the offset away.
     """
 
     name: str = "coordinated-offset"
@@ -86,7 +86,7 @@ class ClientOffsets(Findings):
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded", "group-generation"})
     consumes = frozenset({
         "offset-commit-accepted", "coordinator-loaded", "group-generation", "commit-offsets", "delete-topic",
-        *_FETCHES})
+        "offset-expired", *_FETCHES})
 
     def __init__(self, header: dict[str, Any]) -> None:
         super().__init__(header)
@@ -97,6 +97,7 @@ class ClientOffsets(Findings):
         self._joins: dict[tuple[str, int], list[Event]] = {}
         self._fetched: dict[tuple[str, int], list[tuple[Event, Event]]] = {}
         self._deletions: dict[str, list[Event]] = {}
+        self._expired: dict[tuple[str, int], list[Event]] = {}
         self._loads: dict[tuple[str, int], int] = {}
         self._partition_of: dict[str, str] = {}
         self._unknown = 0
@@ -126,6 +127,8 @@ class ClientOffsets(Findings):
             self._loads[key, epoch] = self._loads.get((key, epoch), 0) + 1
         elif event.f == "group-generation":
             self._joins.setdefault((key, epoch), []).append(event)
+        elif event.f == "offset-expired":
+            self._expired.setdefault((key, epoch), []).append(event)
         else:
             records = event.value.get("record_offsets") or {}
             self._partition_of[key] = event.value.get("partition", "")
@@ -170,9 +173,10 @@ class ClientOffsets(Findings):
         fetches = _settled(fetches, commits)
         for partition in dict.fromkeys(name for _, event in fetches for name in _offsets(event)):
             operations = [*_commits(commits, partition), *_fetches(fetches, partition)]
+            expired = [event for event in self._expired.get((group, epoch), ()) if event.value["of"] == partition]
             operations += [
                 Operation(event.time_us, None, "forget", None, None, event.process)
-                for event in self._deletions.get(partition.rpartition("-")[0], ())]
+                for event in (*self._deletions.get(partition.rpartition("-")[0], ()), *expired)]
             for _, death in linearizable(operations, _MODEL).deaths:
                 self._report(OFFSETS, group, epoch, f"answered about {partition}", death, end)
 

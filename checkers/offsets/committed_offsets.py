@@ -6,7 +6,7 @@ __consumer_offsets (one whose outcome nobody knows included). Example: a commit 
 4, its record at offset 31; a later fetch, answered at epoch 5, returns 5, whose record is at offset 22.
 An older coordinator may be stale, but what it returns was committed at its epoch or before. Exempt are fetches without
 requireStable until the high watermark covers what the coordinator loaded, and the disappearance of the offsets of a
-topic that somebody deleted, or of a commit whose record's loss is itself excused.
+topic that somebody deleted, or of a commit whose record's loss is itself excused. An expiry is a commit of none.
 No fetch is needed where a commit is answered ok whose record the coordinator has cut from its log, and no leader has
 ever committed (KAFKA-20634): the next commit would hide that.
 
@@ -14,15 +14,6 @@ Offsets in ZooKeeper (before Kafka 0.9) are judged by the same words: the zxid t
 and that of the server's last transaction the place of the epoch at which a fetch is answered. A server may be behind,
 but not behind itself. Example: the commit of offset 7 is transaction 0x100000031, and a server that has come to
 0x100000040 answers 5. With dual commit each of the two stores is judged for itself.
-
-*CommittedOffsetNeverOverwrittenByStaleGeneration.* A coordinator accepts no commit from a member or generation that it
-had already replaced. What it had replaced is judged by the order in which it did things, never by the number alone: a
-generation is persisted only when it is assigned, so that numbers recur after a fail-over. Example: member m1 of
-generation 3 was removed at 5.0 s, generation 4 began without it, and at 6.0 s its commit under generation 3 is
-accepted.
-
-*AtMostOnceOwner.* In one generation a partition has one owner: no assignment gives it to two members, and the
-coordinator accepts no commit for it from a member while it is assigned to another one.
 """
 
 from bisect import insort
@@ -31,12 +22,11 @@ from typing import Any
 from fencepost.checkers.ledgers.partition_ledger import PartitionLedger
 from fencepost.checkers.ledgers.records import Ledger
 from fencepost.checkers.ledgers.replica_logs import Entry
-from fencepost.checkers.verdict import Findings, seconds
+from fencepost.checkers.offsets.generations import Generations
+from fencepost.checkers.verdict import seconds
 from fencepost.histories.event import INVOKE, OBSERVE, OK, Event
 
 READABLE = "CommittedOffsetReadable"
-STALE = "CommittedOffsetNeverOverwrittenByStaleGeneration"
-OWNER = "AtMostOnceOwner"
 
 #: What a fetch returns where no offset is committed.
 NONE_COMMITTED = -1
@@ -67,27 +57,13 @@ class _Commit:
         return _entry_at(self.log, node, self.position[1]) is self.entry
 
 
-class _Coordination:
-    """What one coordinator, in one coordinator epoch, has decided about a group."""
-
-    __slots__ = ("assigned", "generation", "members", "removed")
-
-    def __init__(self) -> None:
-        self.generation: int | None = None
-        self.members: dict[str, str | None] = {}
-        self.removed: dict[str, Event] = {}
-        #: topic-partition -> (member, generation)
-        self.assigned: dict[str, tuple[str, int]] = {}
-
-
-class CommittedOffsets(Findings):
+class CommittedOffsets(Generations):
     """Checks the rules above. A fetch costs the commits since the last acknowledged one."""
 
-    name = "committed-offsets"
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded"})
     consumes = frozenset({
         "offset-commit-accepted", "coordinator-loaded", "high-watermark", "group-generation", "group-assignment",
-        "group-member-removed", "node-started", "commit-offsets", "fetch-offsets", "final-offsets",
+        "group-member-removed", "node-started", "commit-offsets", "fetch-offsets", "final-offsets", "offset-expired",
     })
 
     def __init__(self, header: dict[str, Any], ledger: Ledger) -> None:
@@ -102,7 +78,6 @@ class CommittedOffsets(Findings):
         #: __consumer_offsets-k -> the commits whose records have not been below a leader's high watermark
         self._unreplicated: dict[str, list[_Commit]] = {}
         self._invoked: dict[int, Event] = {}
-        self._groups: dict[tuple[str, int | None, int], _Coordination] = {}
         self._partition_of: dict[str, str] = {}
         #: (__consumer_offsets-k, coordinator epoch) -> the end of what was loaded
         self._loaded: dict[tuple[str, int], int] = {}
@@ -112,7 +87,7 @@ class CommittedOffsets(Findings):
             "offset-commit-accepted": self._accepted, "coordinator-loaded": self._coordinator_loaded,
             "high-watermark": self._high_watermark, "group-generation": self._generation,
             "group-assignment": self._assignment, "group-member-removed": self._member_removed,
-            "node-started": self._started,
+            "node-started": self._started, "offset-expired": self._expired,
         }
 
     def feed(self, event: Event) -> None:
@@ -147,6 +122,12 @@ class CommittedOffsets(Findings):
             self._records.setdefault((group, record_offset), []).append(together)
         self._unreplicated.setdefault(key, []).extend(commit for commit in together if not commit.was_replicated)
         self._check_membership(event, value, epochs)
+
+    def _expired(self, event: Event) -> None:
+        position = (event.epochs or {}).get("coordinator_epoch", -1), event.value["record_offset"]
+        commits = self._commits.setdefault((KAFKA, event.key or "", event.value["of"]), [])
+        insort(commits, _Commit(position, NONE_COMMITTED, event, None, None), key=_position)
+        self._check_unused(event)
 
     def _operation(self, event: Event, process: int) -> None:
         if event.type == INVOKE:
@@ -287,77 +268,6 @@ class CommittedOffsets(Findings):
         loaded_to = self._loaded.get(key)
         if loaded_to is not None and key not in self._stable and event.value["high_watermark"] >= loaded_to:
             self._stable[key] = event.index
-
-    # --- groups ---------------------------------------------------------------------------------------------------
-
-    def _group(self, event: Event) -> _Coordination:
-        """Keyed by who decides: a new coordinator begins with what was persisted, not with what the old one knew."""
-        key = (event.key or "", event.node, (event.epochs or {}).get("coordinator_epoch", -1))
-        group = self._groups.get(key)
-        if group is None:
-            group = self._groups[key] = _Coordination()
-        return group
-
-    def _started(self, event: Event) -> None:
-        """A process that is back knows nothing of what it had decided; with ZooKeeper it may coordinate in its old
-        epoch, if nobody noticed that it was away."""
-        self._groups = {key: group for key, group in self._groups.items() if key[1] != event.node}
-
-    def _generation(self, event: Event) -> None:
-        group, value = self._group(event), event.value
-        group.generation = (event.epochs or {}).get("generation")
-        members = dict(value.get("members") or {})
-        for member in [*group.members, *(value.get("replaced") or ())]:
-            if member not in members:
-                group.removed.setdefault(member, event)
-        for member in members:
-            group.removed.pop(member, None)
-        group.members = members
-        group.assigned = {}
-
-    def _member_removed(self, event: Event) -> None:
-        group, member = self._group(event), event.value["member"]
-        group.removed.setdefault(member, event)
-        group.members.pop(member, None)
-        if event.value.get("why") == "replaced":
-            # Static membership: the instance's new member takes over what the old one owned.
-            group.assigned = {key: owner for key, owner in group.assigned.items() if owner[0] != member}
-
-    def _assignment(self, event: Event) -> None:
-        group, generation = self._group(event), (event.epochs or {}).get("generation", -1)
-        owners: dict[str, str] = {}
-        for member, partitions in sorted((event.value.get("assignment") or {}).items()):
-            for partition in partitions:
-                other = owners.setdefault(partition, member)
-                if other != member:
-                    self.violate(
-                        OWNER, f"generation {generation} of group {event.key} gives {partition} to both {other} and "
-                        f"{member} at {seconds(event.time_us)}", event)
-        group.assigned = {partition: (member, generation) for partition, member in owners.items()}
-
-    def _check_membership(self, event: Event, value: dict[str, Any], epochs: dict[str, int]) -> None:
-        group, member = self._group(event), value.get("member")
-        generation = epochs.get("generation", -1)
-        current = epochs.get("current_generation")
-        if generation < 0:
-            return
-        words = (f"the coordinator of group {event.key}, broker {event.node} in coordinator epoch "
-                 f"{epochs.get('coordinator_epoch')}, accepted a commit of member {member} in generation "
-                 f"{generation} at {seconds(event.time_us)}")
-        of_instance = value.get("current_member_of_instance")
-        removed = group.removed.get(member or "")
-        if removed is not None:
-            self.violate(STALE, f"{words}, but it had removed that member at {seconds(removed.time_us)}", event,
-                         (removed.index,))
-        elif of_instance is not None and of_instance != member:
-            self.violate(STALE, f"{words}, but instance {value.get('instance')} is now member {of_instance}", event)
-        elif current is not None and generation != current:
-            self.violate(STALE, f"{words}, but the group's generation was {current}", event)
-        for partition in value.get("offsets") or {}:
-            owner = group.assigned.get(partition)
-            if owner is not None and owner[1] == generation and owner[0] != member:
-                self.violate(OWNER, f"{words} for {partition}, which is assigned to member {owner[0]} in that "
-                             "generation", event)
 
 
 def _position(commit: _Commit) -> tuple[int, int]:

@@ -18,7 +18,8 @@ such a setting costs.
 
 from typing import Any
 
-from fencepost.checkers.offsets.committed_offsets import KAFKA, STALE, ZOOKEEPER
+from fencepost.checkers.offsets.committed_offsets import KAFKA, ZOOKEEPER
+from fencepost.checkers.offsets.generations import STALE
 from fencepost.checkers.verdict import Checker, Findings, seconds
 from fencepost.histories.event import INVOKE, OBSERVE, OK, Event
 

@@ -71,6 +71,7 @@ _OBSERVED = {
     "coordinator-unloaded": "{who} is the coordinator of the groups of {key} no more",
     "group-generation": "group {key} began generation {generation}, by {who}",
     "group-assignment": "group {key} shared out its partitions in generation {generation}, by {who}",
+    "offset-expired": "group {key}'s offset of {of} expired at {who}",
     "group-member-removed": "group {key} lost the member {member} ({why}), by {who}",
     "offset-commit-accepted": "{who} accepted a commit of group {key}",
     "offset-commit-refused": "{who} refused a commit of group {key}",

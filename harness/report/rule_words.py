@@ -24,5 +24,7 @@ def rule_words(rule: str) -> str | None:
 def _module_texts() -> tuple[str, ...]:
     headers: list[dict[str, Any]] = [
         {"mode": mode, "controllers": [], "zookeepers": []} for mode in ("kraft", "zk", "migration", ENSEMBLE)]
-    modules = {type(checker).__module__: None for header in headers for checker in build_checkers(header)}
+    modules = {
+        part.__module__: None
+        for header in headers for checker in build_checkers(header) for part in type(checker).__mro__}
     return tuple(sys.modules[name].__doc__ or "" for name in modules)

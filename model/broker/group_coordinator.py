@@ -9,10 +9,10 @@ from typing import Any
 from fencepost.model import errors
 from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.group_membership import GroupMembership
-from fencepost.model.broker.group_offsets import GroupOffsets
 from fencepost.model.broker.group_partition import GroupPartition
 from fencepost.model.broker.group_records import OFFSETS_TOPIC
 from fencepost.model.broker.group_state import Group, Member
+from fencepost.model.broker.offset_expiry import OffsetExpiry
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
@@ -31,7 +31,7 @@ from fencepost.model.protocol.group import (
 )
 
 
-class GroupCoordinator(GroupOffsets):
+class GroupCoordinator(OffsetExpiry):
     """All groups that one broker coordinates. `image` is the broker's live image."""
 
     def __init__(
@@ -102,6 +102,7 @@ class GroupCoordinator(GroupOffsets):
     def on_loaded(self, home: GroupPartition) -> None:
         """See `GroupLoader`."""
         self.membership.on_loaded(home)
+        super().on_loaded(home)
 
     def on_unloaded(self, home: GroupPartition) -> None:
         """See `GroupLoader`."""

@@ -4,7 +4,7 @@ A commit is appended with acks=all and answered when it is committed. It shows t
 append on: these wait until the high watermark covers what they saw. Other fetches read what is committed. An error
 after the append says nothing about the commit's fate: the record is in the log, and so is the offset in memory.
 
-Left out: transactional commits, metadata strings, the expiry and the deletion of offsets.
+Left out: transactional commits, metadata strings, OffsetDelete.
 """
 
 from fencepost.model import errors
@@ -184,9 +184,14 @@ class GroupOffsets(GroupLoader):
     def on_topic_deleted(self, topic: str) -> None:
         """Write tombstones for every offset of a deleted topic, where groups are served; nobody waits for them."""
         for home in list(self._homes.values()):
-            tombstones: list[KeyValue] = [
-                (OffsetKey(group, partition), None) for group, partition in home.latest if partition[0] == topic]
-            if home.loaded and tombstones:
-                write = self.append(home, tombstones)
-                if not write.refused:
-                    self._take_offsets(home, write, tombstones)
+            keys = [OffsetKey(group, partition) for group, partition in home.latest if partition[0] == topic]
+            if home.loaded and keys:
+                self.delete_offsets(home, keys)
+
+    def delete_offsets(self, home: GroupPartition, keys: list[OffsetKey]) -> Write:
+        """Append their tombstones."""
+        tombstones: list[KeyValue] = [(key, None) for key in keys]
+        write = self.append(home, tombstones)
+        if not write.refused:
+            self._take_offsets(home, write, tombstones)
+        return write

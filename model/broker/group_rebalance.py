@@ -166,7 +166,7 @@ class GroupRebalance:
             self._begin_generation(home, group, [member.member_id for member in replaced])
         else:
             self._observe_expelled(home, group, replaced)
-            group.state = EMPTY
+            group.state, group.emptied_us = EMPTY, self._node.wall_us
             # The record may be refused or lost: the members that it forgets would expire again after a fail-over.
             self._log.append(home, [(GroupKey(group.group_id), group.persisted({}))])
         self._node.at_point("coordinator.rebalanced")

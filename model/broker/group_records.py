@@ -60,11 +60,15 @@ class MemberValue(NamedTuple):
 
 
 class GroupValue(NamedTuple):
-    """A group as it is persisted: its generation, leader and members with their assignments."""
+    """A group as it is persisted: its generation, leader and members with their assignments.
+
+    emptied_us: when it last lost its last member, by its coordinator's wall clock.
+    """
 
     generation: int
     leader_id: str | None
     members: tuple[MemberValue, ...]
+    emptied_us: int | None = None
 
     def __str__(self) -> str:
         members = ",".join(

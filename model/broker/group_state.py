@@ -5,7 +5,7 @@ and to Empty when the last member has gone. Dead: the coordinator has unloaded t
 nothing. Nothing here decides or answers anything: `GroupMembership` does.
 
 Left out: protocols to choose from (all members share one, so it never forces a rebalance), group.max.size, and the
-deletion and expiry of groups and offsets: no checked property speaks of them.
+deletion of groups: no checked property speaks of them.
 """
 
 from fencepost.model.broker.group_records import GroupValue, MemberValue
@@ -63,13 +63,14 @@ class Group:
     """
 
     __slots__ = (
-        "generation", "group_id", "initial_delay", "initial_delay_left_us", "join_timer", "leader_id", "members",
-        "new_member_added", "state", "static_members",
+        "emptied_us", "generation", "group_id", "initial_delay", "initial_delay_left_us", "join_timer", "leader_id",
+        "members", "new_member_added", "state", "static_members",
     )
 
     def __init__(self, group_id: str) -> None:
         self.group_id = group_id
         self.state = EMPTY
+        self.emptied_us: int | None = None
         self.generation = 0
         self.leader_id: str | None = None
         self.members: dict[str, Member] = {}
@@ -126,11 +127,13 @@ class Group:
     def persisted(self, assignment: dict[str, tuple[TopicPartition, ...]]) -> GroupValue:
         """The group with that assignment, as it is written to the log."""
         return GroupValue(self.generation, self.leader_id, tuple(
-            member.persisted(assignment.get(member.member_id, ())) for member in self.members.values()))
+            member.persisted(assignment.get(member.member_id, ())) for member in self.members.values()),
+            self.emptied_us)
 
     def restore(self, value: GroupValue) -> None:
         """Become what was persisted: stable, or empty when it has no members."""
         self.generation = value.generation
+        self.emptied_us = value.emptied_us
         self.leader_id = None
         self.members.clear()
         self.static_members.clear()

@@ -170,7 +170,7 @@ def _producer_values(profile: str, values: Mapping[str, Any], given: Mapping[str
 
 def _shortened(item: "Field[Any]", value: Any) -> Any:
     """The value, or a tenth of it if it is a time; not of one that stands for none, or for never."""
-    is_time = item.metadata["unit"] in ("ms", "s") and item.metadata["property"] not in _NOT_SHORTENED
+    is_time = item.metadata["unit"] in ("ms", "s", "min") and item.metadata["property"] not in _NOT_SHORTENED
     if not is_time or value is None or value < 0 or value >= NEVER:
         return value
     return value // SHORTENED_BY

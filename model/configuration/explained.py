@@ -30,7 +30,6 @@ _MAY_DECIDE: Mapping[str, str] = {
     "isolation.level": "transactions",
     "log.dirs": "a broker with several goes on when one fails",
     "offsets.commit.required.acks": "offsets are acknowledged before they are replicated",
-    "offsets.retention.minutes": "committed offsets expire",
     "producer.id.expiration.ms": "a producer that was away for longer can write duplicates",
     "remote.log.storage.system.enable": "old records are kept elsewhere",
     "transaction.state.log.min.isr": "transactions",

@@ -121,6 +121,8 @@ class KafkaConfig:
     offsets_topic_num_partitions: int = _number("offsets.topic.num.partitions", 50, 3, low=1)
     offsets_topic_replication_factor: int = _number("offsets.topic.replication.factor", 3, low=1)
     offsets_commit_timeout_us: int = _ms("offsets.commit.timeout.ms", 5000, 500, low=1)
+    offsets_retention_us: int = _property("offsets.retention.minutes", "min", 10_080, 1008, 1, 60_000_000)
+    offsets_retention_check_interval_us: int = _ms("offsets.retention.check.interval.ms", 600_000, 60_000, low=1)
     offsets_load_buffer_size: int = _number("offsets.load.buffer.size", 5_242_880, 16 * BYTES_PER_RECORD, low=1)
     group_min_session_timeout_us: int = _ms("group.min.session.timeout.ms", 6000, 600)
     group_max_session_timeout_us: int = _ms("group.max.session.timeout.ms", 1_800_000, 180_000)

@@ -124,7 +124,7 @@ def check_number(item: Property, metadata: Mapping[str, Any], highest: int) -> i
 
 
 def _unit_words(unit: str) -> str:
-    return {"ms": " (milliseconds)", "s": " (seconds)"}.get(unit, "")
+    return {"ms": " (milliseconds)", "s": " (seconds)", "min": " (minutes)"}.get(unit, "")
 
 
 def _check_text(item: Property) -> str:

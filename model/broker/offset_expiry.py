@@ -1,0 +1,51 @@
+"""The expiry of committed offsets that nobody uses (KIP-211, KIP-496; GroupMetadata.removeExpiredOffsets).
+
+A group's offsets go when it has been empty for `offsets.retention.minutes`. Where a group never had members, or none of
+them reads the topic, that time counts from each commit. It is the coordinator's wall clock that counts.
+
+Left out: the deletion of an empty group with its last offset, after which its generations would begin anew.
+"""
+
+from fencepost.model.broker.group_offsets import GroupOffsets
+from fencepost.model.broker.group_partition import GroupPartition
+from fencepost.model.broker.group_records import OFFSETS_TOPIC, OffsetKey, OffsetValue
+from fencepost.model.broker.group_state import EMPTY, STABLE, Group
+from fencepost.model.protocol.group import partition_name
+
+
+class OffsetExpiry(GroupOffsets):
+    """Looks through each served partition every `offsets.retention.check.interval.ms`."""
+
+    def on_loaded(self, home: GroupPartition) -> None:
+        """See `GroupLoader`."""
+        self._expire_later(home)
+
+    def unused_since_us(self, group: Group, topic: str, commit: OffsetValue) -> int | None:
+        """When an offset's retention began; None while it is in use, however old it is (KAFKA-4682)."""
+        if group.state == EMPTY:
+            return commit.commit_us if group.emptied_us is None else group.emptied_us
+        if group.state == STABLE and not any(topic in member.topics for member in group.members.values()):
+            return commit.commit_us
+        return None
+
+    def _expire_later(self, home: GroupPartition) -> None:
+        self._node.schedule(self._config.offsets_retention_check_interval_us, self._expire, home)
+
+    def _expire(self, home: GroupPartition) -> None:
+        if self._homes.get(home.index) is not home:
+            return
+        self._expire_later(home)
+        expired = [OffsetKey(*place) for place in home.latest if self._has_expired(home, OffsetKey(*place))]
+        if not expired or (write := self.delete_offsets(home, expired)).refused:
+            return
+        for record_offset, key in enumerate(expired, write.base_offset):
+            value = {"of": partition_name(key.partition), "partition": f"{OFFSETS_TOPIC}-{home.index}",
+                     "record_offset": record_offset}
+            self._node.observe("offset-expired", key=key.group, value=value, coordinator_epoch=home.epoch)
+
+    def _has_expired(self, home: GroupPartition, key: OffsetKey) -> bool:
+        commit = home.latest[key]
+        if home.stable.get(key) is not commit:
+            return False  # it still waits for its replicas
+        since_us = self.unused_since_us(home.groups[key.group], key.partition[0], commit)
+        return since_us is not None and self._node.wall_us - since_us >= self._config.offsets_retention_us
