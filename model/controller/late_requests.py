@@ -15,12 +15,17 @@ class LateRequests:
 
     def __init__(self) -> None:
         self._last: dict[tuple[str, int], int] = {}
+        self._claims = 0
+
+    def note_claim(self) -> None:
+        """The controller takes office. If it has held that before, another one may have refused anything meanwhile."""
+        self._claims += 1
 
     def is_overtaken(self, request: AlterPartitionRequest, reply: Reply) -> bool:
-        """The leader has given the request up, and another one from the same state came first: Kafka does not look."""
+        """The leader has given the request up, and its repetition may have come first: Kafka does not look."""
         partition = (request.topic_id, request.partition)
         if reply.is_given_up:
-            return self._last.get(partition) == request.partition_epoch
+            return self._claims > 1 or self._last.get(partition) == request.partition_epoch
         self._last[partition] = request.partition_epoch
         return False
 

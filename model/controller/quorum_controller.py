@@ -404,6 +404,7 @@ class QuorumController:
         self._has_way_back = True
         self.next_write_offset = self._raft.next_offset
         self.cluster.activate(self._node.now_us)
+        self._late.note_claim()
         led_epoch, epoch_start_offset = self._leader_change
         value = {
             "next_offset": self.image.next_offset,

@@ -204,6 +204,7 @@ class ZkController:
         """Plan: everything a new controller does, in order (onControllerFailover)."""
         store, events, parts = self.parts.zk, self.parts.events, self.parts
         self.fail_overs += 1
+        self._late.note_claim()
         store.ask([zk.GetDataOp(znodes.FEATURE)], self._ensure_feature)
         if self.must_register_handlers():
             events.do(self.register_handlers)
