@@ -33,7 +33,8 @@ class Order:
     sought: the rules of which `until_failure` waits for one; empty: any.
     guided: seeds are given schedules near to those that reached rare states, too (see `guide`).
     not_modelled, may_decide: the user's properties that have no effect, and what those do that might matter.
-    reports: each failure gets its page at once, which costs as much as its run.
+    search_only: nothing is asked but which seed breaks a rule that is sought. That run ends there. Valid runs get no
+        digest, failures no page, and the campaign no summary.
     """
 
     spec: RunSpec
@@ -47,7 +48,7 @@ class Order:
     sought: tuple[str, ...] = ()
     guided: bool = False
     may_decide: dict[str, str] = field(default_factory=dict)
-    reports: bool = True
+    search_only: bool = False
 
 
 #: What a worker runs: a seed of an order, with this schedule if a guide has planned it.
@@ -215,7 +216,7 @@ def run_campaign(order: Order, progress: Progress, deadline: float | None = None
     finally:
         outcomes.close()  # type: ignore[attr-defined]
         campaign.ended = time.monotonic()
-    if campaign.outcomes:
+    if campaign.outcomes and not order.search_only:
         try:
             campaign.summary = store_campaign(campaign)
         except StoreError as error:
@@ -289,11 +290,16 @@ def run_seed(item: Item) -> SeedOutcome:
 
 def _run_seed(order: Order, seed: int, faults: list[dict[str, Any]] | None) -> SeedOutcome:
     from fencepost.harness.report.writing import report_failure
-    from fencepost.harness.run import report, run, store_run
+    from fencepost.harness.run import report, run, run_seeking, store_run
     from fencepost.harness.states import states
 
     started = time.process_time()
-    result = run(replace(order.spec, seed=seed, faults=order.spec.faults if faults is None else faults))
+    spec = replace(order.spec, seed=seed, faults=order.spec.faults if faults is None else faults)
+    result = run_seeking(spec, order.sought) if order.search_only else run(spec)
+    learned = (result.spec.faults, states(result.events)) if order.guided else (None, ())
+    if order.search_only and result.verdict == "valid":
+        return SeedOutcome(
+            seed, result.verdict, cpu_seconds=time.process_time() - started, faults=learned[0], states=learned[1])
     run_directory = unstored = None
     if result.verdict != "valid" or order.keep == "all":
         try:
@@ -301,15 +307,14 @@ def _run_seed(order: Order, seed: int, faults: list[dict[str, Any]] | None) -> S
         except StoreError as error:
             unstored = str(error)
     data = report(result, order.not_modelled)
-    if order.reports:
+    if not order.search_only:
         unstored = unstored or report_failure(result, data)
     unknown = [f"{checker['checker']}: {'; '.join(checker['notes']) or 'unknown'}"
                for checker in data["checkers"] if checker["verdict"] == "unknown"]
     return SeedOutcome(
         seed, result.verdict, result.digest, data["violations"], data["excused"], result.coverage, run_directory,
         result.crash.words() if result.crash is not None else unknown[0] if unknown else None,
-        time.process_time() - started, result.kernel_events, result.end_us,
-        *((result.spec.faults, states(result.events)) if order.guided else (None, ())),
+        time.process_time() - started, result.kernel_events, result.end_us, *learned,
         unstored, result.spec if unstored is not None and data["violations"] else None, result.away,
     )
 

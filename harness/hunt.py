@@ -68,8 +68,8 @@ def hunt(
                        draws_cluster=True, draw_from=",".join((ALL, *bug.faults)))
         searches: list[Campaign] = []
         for first in first_seeds:
-            order = Order(
-                spec, first, most_runs or _MAX_SEEDS, jobs, store, True, sought=bug.rules, guided=guided, reports=False)
+            order = Order(spec, first, most_runs or _MAX_SEEDS, jobs, store, True, sought=bug.rules, guided=guided,
+                          search_only=True)
             searches.append(run_campaign(order, searching(bug), deadline=time.monotonic() + budget_seconds))
             if searches[-1].interrupted:
                 break

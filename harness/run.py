@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fencepost.checkers.registry import CheckerSet, build_checkers, run_checkers
+from fencepost.checkers.registry import run_checkers
 from fencepost.checkers.verdict import Result, merge
 from fencepost.harness.collector import unhurried_collector
 from fencepost.harness.coverage import Coverage, coverage
@@ -15,6 +15,7 @@ from fencepost.harness.fingerprint import written_by
 from fencepost.harness.outages.measurement import outages
 from fencepost.harness.outages.totals import Away
 from fencepost.harness.skips import skipped_faults
+from fencepost.harness.stopper import Stopper
 from fencepost.harness.watch import NOBODY, Watch
 from fencepost.harness.words import seconds
 from fencepost.histories.errors import InputError
@@ -26,6 +27,9 @@ if TYPE_CHECKING:
 
     from fencepost.harness.spec import RunSpec
     from fencepost.histories.event import Event
+
+#: Model and checkers are both slower where they take turns at every event.
+_SEEKING_BATCH_EVENTS = 512
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,6 +98,15 @@ def run(
         return _run(spec, until_failure, until_rules, watch)
 
 
+def run_seeking(spec: "RunSpec", rules: "Collection[str]") -> RunResult:
+    """As `run` with `until_rules`, for runs of which few break them: it is faster, and ends a little later."""
+    with unhurried_collector():
+        execution = Execution(spec)
+        stopper = Stopper(execution, rules, _SEEKING_BATCH_EVENTS)
+        crash = _drive(execution)
+        return _result(execution, stopper.results(), crash, stopper)
+
+
 def run_until_broken(spec: "RunSpec", rule: str, until_us: int | None = None) -> RunResult | None:
     """Run a spec up to where it breaks the rule; None if it does not, or the model itself fails.
 
@@ -102,11 +115,11 @@ def run_until_broken(spec: "RunSpec", rule: str, until_us: int | None = None) ->
     """
     with unhurried_collector():
         execution = Execution(spec)
-        stopper = _Stopper(execution, (rule,))
+        stopper = Stopper(execution, (rule,))
         crash = _drive(execution, until_us)
         if crash is not None or not (stopper.failed or execution.finished):
             return None
-        results = stopper.checkers.finish()
+        results = stopper.results()
         if not any(violation.rule == rule for result in results for violation in result.violations):
             return None
         return _result(execution, results, None, stopper)
@@ -114,10 +127,9 @@ def run_until_broken(spec: "RunSpec", rule: str, until_us: int | None = None) ->
 
 def _run(spec: "RunSpec", until_failure: bool, until_rules: "Collection[str]", watch: Watch) -> RunResult:
     execution = Execution(spec).watched(watch)
-    stopper = _Stopper(execution, until_rules) if until_failure or until_rules else None
+    stopper = Stopper(execution, until_rules) if until_failure or until_rules else None
     crash = _drive(execution)
-    results = judged(execution.header, execution.recorder.events, watch) if stopper is None else (
-        stopper.checkers.finish())
+    results = judged(execution.header, execution.recorder.events, watch) if stopper is None else stopper.results()
     return _result(execution, results, crash, stopper)
 
 
@@ -144,7 +156,7 @@ def _drive(execution: Execution, until_us: int | None = None) -> Crash | None:
     return None
 
 
-def _result(execution: Execution, results: list[Result], crash: Crash | None, stopper: "_Stopper | None") -> RunResult:
+def _result(execution: Execution, results: list[Result], crash: Crash | None, stopper: Stopper | None) -> RunResult:
     events = execution.recorder.events
     verdict = merge(result.verdict for result in results)
     return RunResult(
@@ -238,25 +250,6 @@ def verdict_report(
     ]
     return {"verdict": verdict, "digest": digest_, "events": len(events), "violations": violations,
             "excused": excused, "checkers": checkers}
-
-
-class _Stopper:
-    """Feeds the checkers while the run goes on and stops it at the first violation (of one of the rules, if any)."""
-
-    def __init__(self, execution: Execution, rules: "Collection[str]") -> None:
-        self._execution = execution
-        self._rules = rules
-        self.checkers = CheckerSet(build_checkers(execution.header))
-        self.failed = False
-        execution.recorder.subscribe(self._feed)
-
-    def _feed(self, event: "Event") -> None:
-        if self.failed:
-            return
-        self.checkers.feed(event)
-        if self.checkers.violated(self._rules):
-            self.failed = True
-            self._execution.stop()
 
 
 def _crash(error: Exception, time_us: int) -> Crash:

@@ -14,7 +14,7 @@ from typing import IO, Any
 
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
-from fencepost.histories.recorder import digest, event_line
+from fencepost.histories.recorder import digest
 from fencepost.histories.text import encoding_of
 
 #: The version of the format, in the header's `format`.
@@ -43,9 +43,8 @@ class History:
 def write_history(file: IO[str], header: dict[str, Any], events: Sequence[Event]) -> None:
     """Write a whole history to an open text file. Raises OSError as the file does."""
     file.write(_line({"header": {"format": FORMAT, **header}}))
-    for event in events:
-        file.write(event_line(event) + "\n")
-    file.write(_line({"end": {"events": len(events), "digest": digest(events)}}))
+    written = digest(events, file.write)
+    file.write(_line({"end": {"events": len(events), "digest": written}}))
 
 
 def read_history(path: Path) -> History:

@@ -21,12 +21,17 @@ def event_line(event: Event) -> str:
     return _encode({name: value for name, value in zip(Event._fields, event, strict=True) if value is not None})
 
 
-def digest(events: Iterable[Event]) -> str:
-    """The SHA-256 of the events' canonical lines, in hexadecimal. Equal digests mean equal histories."""
+def digest(events: Iterable[Event], write: Callable[[str], object] | None = None) -> str:
+    """The SHA-256 of the events' canonical lines, in hexadecimal. Equal digests mean equal histories.
+
+    write: is given each line with its newline, so that who stores them need not make them again.
+    """
     hasher = hashlib.sha256()
     for event in events:
-        hasher.update(event_line(event).encode("ascii"))
-        hasher.update(b"\n")
+        line = event_line(event) + "\n"
+        hasher.update(line.encode("ascii"))
+        if write is not None:
+            write(line)
     return hasher.hexdigest()
 
 
