@@ -1,0 +1,64 @@
+"""Runs and CPU time to find known bugs, with those of another commit beside them where it is given.
+
+    python -m benchmarks.bugs [--beside PYTHON] [--jobs N] ID ...
+
+PYTHON has the other commit installed. The two search for each bug one after the other (see `bug_search`), so that a
+machine whose speed changes treats them alike. Prints a table in Markdown, a row as soon as it is known.
+"""
+
+import argparse
+import json
+import math
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from statistics import median
+from typing import Any
+
+from fencepost.model.bugs.catalogue import all_bugs
+
+_MOST_RUNS = 300
+#: The other commit's search is given up then, and counts as if it had found the bug.
+_MOST_CPU_SECONDS_BESIDE = 25
+
+
+def _search(python: str, bug_id: str, most_cpu_seconds: float) -> Any:
+    script = Path(__file__).with_name("bug_search.py")
+    return json.loads(subprocess.check_output([python, script, bug_id, str(_MOST_RUNS), str(most_cpu_seconds)]))
+
+
+def _cells(search: dict[str, Any] | None) -> str:
+    if search is None:
+        return "|"
+    more = "" if search["rule"] else "> "
+    return f"{more}{search['runs']} | {more}{search['cpu_seconds']:.1f}"
+
+
+def main() -> None:
+    """Search for the bugs that the command line names."""
+    parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
+    parser.add_argument("bug_ids", nargs="+", metavar="ID", choices=all_bugs())
+    parser.add_argument("--beside", metavar="PYTHON")
+    parser.add_argument("--jobs", type=int, default=1)
+    options = parser.parse_args()
+
+    def both(bug_id: str) -> tuple[str, Any, Any]:
+        ours = _search(sys.executable, bug_id, math.inf)
+        return bug_id, ours, options.beside and _search(options.beside, bug_id, _MOST_CPU_SECONDS_BESIDE)
+
+    print("| bug | mode | rule | runs | CPU s | runs beside | CPU s beside |\n| --- | --- | --- |" + " ---: |" * 4)
+    pairs = []
+    with ThreadPoolExecutor(options.jobs) as threads:
+        for bug_id, ours, theirs in threads.map(both, options.bug_ids):
+            rule = ours["rule"] or "not found"
+            print(f"| {bug_id} | {ours['mode']} | {rule} | {_cells(ours)} | {_cells(theirs)} |", flush=True)
+            if theirs:
+                pairs.append((ours["cpu_seconds"] if ours["rule"] else math.inf, theirs["cpu_seconds"]))
+    if pairs:
+        here, beside = map(median, zip(*pairs, strict=True))
+        print(f"\nMedian of {len(pairs)} common bugs: {here:.1f} s beside {beside:.1f} s, {here / beside:.2f} of it.")
+
+
+if __name__ == "__main__":
+    main()
