@@ -46,6 +46,17 @@ def test_a_leader_writes_its_isr_under_the_version_that_it_knows():
     assert leader.world.state().isr == (2, 3)
 
 
+@pytest.mark.parametrize("knows_the_partition", [True, False])
+def test_a_server_that_lags_does_not_refuse_the_version_of_a_leader_that_is_right(knows_the_partition):
+    leader = Leader()
+    read = zk.GetDataOp(znodes.state_path("orders", 0))
+    stale = leader.world.tree.operate(read) if knows_the_partition else zk.ZkResult(zk.NONODE)
+    leader.change(2, 3)
+    leader.world[2].session.stale_reads[read] = stale
+    assert leader.change(2).error is None
+    assert leader.change(2, 3, partition_epoch=9).error == "INVALID_UPDATE_VERSION"
+
+
 def test_an_answer_that_got_lost_is_recognised():
     leader = Leader()
     leader.world[2].session.losing_answers = True

@@ -44,8 +44,13 @@ class ZkIsrManager:
         self, outcomes: list[Outcome], request: AlterPartitionRequest, callback: Callable[..., None],
         context: tuple[Any, ...],
     ) -> None:
-        result = outcomes[0].result
-        if result.error == zk.NONODE:
+        read, result = outcomes[-1].operation, outcomes[-1].result
+        assert isinstance(read, zk.GetDataOp)
+        may_lag = result.stat.version < request.partition_epoch if result.stat else result.error == zk.NONODE
+        if may_lag and len(outcomes) == 1:
+            # Kafka writes without reading, so the ensemble's leader compares the versions, not a server that lags.
+            self._client.request_all([zk.SyncOp(read.path), read], self._on_read, request, callback, context)
+        elif result.error == zk.NONODE:
             callback(AlterPartitionResponse(errors.UNKNOWN_TOPIC_OR_PARTITION), *context)
         elif result.stat is None:
             callback(None, *context)
@@ -55,8 +60,7 @@ class ZkIsrManager:
             wanted = result.value._replace(
                 isr=tuple(member for member, _ in request.new_isr),
                 leader_recovery_state=request.leader_recovery_state)
-            assert isinstance(outcomes[0].operation, zk.GetDataOp)
-            write = zk.SetDataOp(outcomes[0].operation.path, wanted, result.stat.version)
+            write = zk.SetDataOp(read.path, wanted, result.stat.version)
             self._client.request_all([write], self._on_written, request, wanted, callback, context)
 
     def is_stale_version(self, request: AlterPartitionRequest, version: int) -> bool:

@@ -69,6 +69,9 @@ class ZkSession(Protocol):
     def multi(self, operations: tuple[zk.MultiPart, ...], callback: Callable[..., None], *context: Any) -> None:
         """All or nothing."""
 
+    def sync(self, path: str, callback: Callable[..., None], *context: Any) -> None:
+        """Let the server catch up with the leader before it serves what comes next."""
+
 
 class SessionListener(Protocol):
     """Somebody who has to start over with a new session (StateChangeHandler)."""
@@ -187,6 +190,8 @@ class KafkaZkClient:
                 session.exists(path, back, batch, index, session, watch=path in self.change_handlers)
             case zk.GetChildrenOp(path):
                 session.get_children(path, back, batch, index, session, watch=path in self.child_handlers)
+            case zk.SyncOp(path):
+                session.sync(path, back, batch, index, session)
             case zk.MultiOp(operations):
                 session.multi(operations, back, batch, index, session)
             case _:

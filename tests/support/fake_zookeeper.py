@@ -154,6 +154,7 @@ class FakeSession:
 
     connected: the way to the tree; without it requests are answered CONNECTIONLOSS.
     losing_answers: True, or a path: the next write (there) is done, and its answer lost with the connection.
+    stale_reads: what a server that lags answers, until a sync.
     """
 
     def __init__(self, tree: FakeZooKeeper, node: Node, listener: Any) -> None:
@@ -165,6 +166,7 @@ class FakeSession:
         self.over = False
         self.connected = True
         self.losing_answers: bool | str = False
+        self.stale_reads: dict[zk.Operation, zk.ZkResult] = {}
         self.data_watches: dict[str, None] = {}
         self.child_watches: dict[str, None] = {}
 
@@ -212,6 +214,10 @@ class FakeSession:
     def multi(self, operations: tuple[zk.MultiPart, ...], callback: Any, *context: Any) -> None:
         self._send(zk.MultiOp(operations), callback, context)
 
+    def sync(self, path: str, callback: Any, *context: Any) -> None:
+        self.stale_reads.clear()
+        self.deliver(callback, zk.ZkResult(None), *context)
+
     def _send(self, operation: zk.Operation, callback: Any, context: tuple[Any, ...]) -> None:
         self.tree.simulation.scheduler.schedule(LATENCY_US, self._arrive, operation, callback, context)
 
@@ -219,7 +225,8 @@ class FakeSession:
         if self.over or not self.connected:
             self.deliver(callback, zk.ZkResult(zk.CONNECTIONLOSS), *context)
             return
-        result = self.tree.apply(operation, self)
+        stale = self.stale_reads.get(operation) if isinstance(operation, zk.GetDataOp) else None
+        result = stale or self.tree.apply(operation, self)
         is_read = isinstance(operation, zk.GetDataOp | zk.ExistsOp | zk.GetChildrenOp)
         if not is_read and self.losing_answers in (True, getattr(operation, "path", None)):
             self.losing_answers = False
