@@ -7,8 +7,8 @@ even odds (swarm testing, as in `drawing`). A list of kinds gives schedules of t
 
 One seed of four of `all` has requests whose senders are not what they were any more (`stale_senders`), one of four has
 changes whose makers lose touch with one another (`interrupted_changes`), and one of three has nodes that act by what
-was so a moment ago (`old_knowledge`). In one of 16 a new quorum is struck as it elects its first controllers. Every
-fourth seed has a single story in the place of all this (`single_story`).
+was so a moment ago (`old_knowledge`). In one of 16 a new quorum is struck as it elects its first controllers. On
+ZooKeeper one of two opens with `zombies`. Every fourth seed has a `single_story` in the place of all this.
 
 `beyond`, alone or behind others, adds faults beyond what the protocol promises to survive (`beyond`).
 
@@ -35,6 +35,7 @@ from fencepost.nemesis.single_story import draw_single_story
 from fencepost.nemesis.stale_senders import STALE_SENDERS
 from fencepost.nemesis.storylines import draw_stories
 from fencepost.nemesis.targets import Draws
+from fencepost.nemesis.zombies import draw_zombies
 
 CORE, ALL = "core", "all"
 #: Kinds that can outlast the heal.
@@ -127,6 +128,8 @@ def _draw(streams: Callable[[str], Draws], rhythm: Rhythm, selection: str) -> li
         more += draw_stories(streams("old knowledge"), rhythm.in_order(), knowledge, 3, 3)
         if mode == "kraft":
             more += draw_stories(streams("birth"), rhythm.in_order(), (troubled_birth,), 1, 16)
+        if mode == "zk" and not rhythm.is_migration:
+            more += draw_zombies(streams("zombies"), rhythm.in_order())
         if rhythm.is_migration:
             more += draw_migration_faults(streams("migration faults"), rhythm.in_order())
     return [*drawn, *more]

@@ -20,6 +20,7 @@ from fencepost.nemesis.selection import draw_schedule, selected_kinds
 from fencepost.nemesis.single_story import SINGLE_STORIES
 from fencepost.nemesis.stale_senders import STALE_SENDERS
 from fencepost.nemesis.storylines import draw_stories
+from fencepost.nemesis.zombies import draw_zombies
 
 SEEDS = range(300)
 RHYTHMS = {
@@ -51,9 +52,10 @@ def test_the_core_is_what_it_always_was(mode: str) -> None:
 def test_all_leaves_many_seeds_alone_and_adds_to_the_others(mode: str) -> None:
     core, wide = drawn(mode, "core"), drawn(mode, "all")
     alike = sum(one == other for one, other in zip(core, wide, strict=True))
-    assert len(SEEDS) // 10 < alike < len(SEEDS) * 3 // 10
+    assert len(SEEDS) // (20 if mode == "zk" else 10) < alike < len(SEEDS) * 3 // 10
     for seed, one, other in zip(SEEDS, core, wide, strict=True):
         stories = [
+            *draw_zombies(Stream(seed, "zombies"), RHYTHMS[mode].in_order()),
             *draw_stories(Stream(seed, "birth"), RHYTHMS[mode].in_order(), (troubled_birth,), 1, 16),
             *draw_stories(Stream(seed, "stale senders"), RHYTHMS[mode].in_order(), STALE_SENDERS, 3),
             *draw_stories(Stream(seed, "interrupted changes"), RHYTHMS[mode].in_order(), INTERRUPTED_CHANGES, 2),
@@ -79,10 +81,9 @@ def test_in_some_seeds_a_server_or_one_of_each_role_stays_away(mode: str) -> Non
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_all_reaches_every_kind_and_leaves_each_off_in_many_seeds(mode: str) -> None:
-    added = [faults for faults in drawn(mode, "all") if any(fault.kind not in core_kinds(mode) for fault in faults)]
     for kind in set(kinds_of(mode)) - set(core_kinds(mode)):
-        using = sum(any(fault.kind == kind for fault in faults) for faults in added)
-        assert 0 < using < len(added) * 3 // 4, f"{kind} is in {using} of {len(added)} schedules"
+        using = sum(any(fault.kind == kind for fault in faults) for faults in drawn(mode, "all"))
+        assert 0 < using < len(SEEDS) * 3 // 4, f"{kind} is in {using} of {len(SEEDS)} schedules"
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
