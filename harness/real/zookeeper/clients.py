@@ -125,8 +125,8 @@ class _Client:
         """Work in a new session, if there is one to be had; what the work gives, or False."""
         with Session(servers, self._process, self._ensemble.recorder) as session:
             is_done = False
-            if session.connect(self.ended.is_set):
-                self._ensemble.sessions[self._host.node_id] = session.credentials
+            if credentials := session.connect(self.ended.is_set):
+                self._ensemble.sessions[self._host.node_id] = credentials
                 is_done = work(session)
             if session.lost.is_set():
                 self._expired[session.id] = None

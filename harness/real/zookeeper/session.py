@@ -7,10 +7,11 @@ because the connection was lost or no answer came in time, is `info`, and the cl
 import logging
 import threading
 from collections.abc import Callable
+from concurrent.futures import Future, wait
 from typing import Any, NamedTuple
 
 from kazoo.client import KazooClient, KazooState
-from kazoo.exceptions import BadVersionError, KazooException, NodeExistsError, NoNodeError
+from kazoo.exceptions import BadVersionError, KazooException, NodeExistsError, NoNodeError, SessionExpiredError
 from kazoo.handlers.threading import SequentialThreadingHandler
 from kazoo.protocol.states import ZnodeStat
 from kazoo.retry import KazooRetry
@@ -41,7 +42,7 @@ class _Threads(SequentialThreadingHandler):  # type: ignore[misc]
         def work() -> None:
             try:
                 func(*args, **named)
-            except RuntimeError as error:
+            except (RuntimeError, IndexError) as error:
                 QUIET.warning("a connection ended: %s", error)
 
         return super().spawn(work)  # type: ignore[no-any-return]
@@ -95,22 +96,17 @@ class Session:
         if state == KazooState.LOST:
             self.lost.set()
 
-    def connect(self, gives_up: Callable[[], bool]) -> bool:
-        """Wait for a server that lets the client in; whether one did."""
+    def connect(self, gives_up: Callable[[], bool]) -> Credentials | None:
+        """Wait for a server that lets the client in; gives by what somebody else can end the session, if one did."""
         self._note(INVOKE, "connect", None)
-        connected = self._kazoo.start_async()
-        while not connected.wait(0.1):
+        first = _first_session(self._kazoo)
+        while not wait([first], 0.1).done:
             if gives_up():
                 self._note(FAIL, "connect", None, error="no server")
-                return False
-        self.id = self._kazoo.client_id[0]
+                return None
+        self.id = first.result()[0]
         self._note(OK, "connect", None, epochs={"session": self.id})
-        return True
-
-    @property
-    def credentials(self) -> Credentials:
-        """By which somebody else can go on with the session, or end it."""
-        return self._kazoo.client_id  # type: ignore[no-any-return]
+        return first.result()
 
     # --- what can be asked --------------------------------------------------------------------------------------------
 
@@ -173,6 +169,9 @@ class Session:
         try:
             answer = call().get(timeout=_ANSWER_S)
         except (KazooException, RuntimeError, self._kazoo.handler.timeout_exception) as error:
+            if isinstance(error, SessionExpiredError):
+                # Kazoo looks only when it connects, and a server may keep the connection of a session that is over.
+                self.lost.set()
             refusal = _REFUSALS.get(type(error))
             in_doubt = changes and refusal is None
             self._note(INFO if in_doubt else FAIL, f, path, error=refusal or type(error).__name__, epochs=self._own())
@@ -208,24 +207,37 @@ def _stat(answer: Any) -> ZnodeStat | None:
 
 
 def end_session(servers: str, credentials: Credentials) -> bool:
-    """Close a session in its owner's place, who learns of it as of an expiry; whether there was one to close.
+    """Close a session in its owner's place, who learns of it as of an expiry; whether there was one, and it is over.
 
-    The owner may take it back before the request to close it is sent: it is over when nobody gets it any more.
+    The owner may take it back at any moment before the request to close it is sent. So it is over only when a server
+    hands out another session in its place.
     """
     was_open = False
-    while _close(servers, credentials):
+    while (given := _take_and_close(servers, credentials)) == credentials:
         was_open = True
-    return was_open
+    return was_open and given is not None
 
 
-def _close(servers: str, credentials: Credentials) -> bool:
-    """Take a session and ask for its end; whether it could be had."""
+def _take_and_close(servers: str, credentials: Credentials) -> Credentials | None:
+    """Ask for a session, and for the end of the one that is given; which that was, None if no server gave any."""
     kazoo = KazooClient(servers, client_id=credentials, timeout=TIMEOUT_S, logger=QUIET, handler=_Threads())
     try:
-        kazoo.start(timeout=TIMEOUT_S)
-        return bool(kazoo.client_id == credentials)
-    except kazoo.handler.timeout_exception:
-        return False
+        return _first_session(kazoo).result(TIMEOUT_S)
+    except TimeoutError:
+        return None
     finally:
         kazoo.stop()
         kazoo.close()
+
+
+def _first_session(kazoo: KazooClient) -> Future[Credentials]:
+    """Begin to connect. The session is noted as it is given: kazoo tells it only while the connection lasts."""
+    first: Future[Credentials] = Future()
+
+    def note(state: str) -> None:
+        if state == KazooState.CONNECTED and not first.done():
+            first.set_result(kazoo.client_id)
+
+    kazoo.add_listener(note)
+    kazoo.start_async()
+    return first

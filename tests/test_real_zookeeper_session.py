@@ -1,0 +1,61 @@
+"""The races at the end of a session of real ZooKeeper, which real servers show once in some hundred times."""
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+pytest.importorskip("kazoo")
+
+from kazoo.client import KazooState
+from kazoo.exceptions import ConnectionLoss, SessionExpiredError
+
+from fencepost.harness.real.zookeeper import session as sessions
+from fencepost.harness.real.zookeeper.session import Process, Session, end_session
+from fencepost.histories.recorder import Recorder
+
+OWN, OTHER = (1, b"own"), (2, b"other")
+
+
+def give(monkeypatch: pytest.MonkeyPatch, given: list[Any], error: type[Exception] = ConnectionLoss) -> None:
+    """Each client gets the next of these sessions, and loses its connection at once. Writes end with the error."""
+    class Kazoo:
+        handler = sessions._Threads
+
+        def __init__(self, *_: object, **__: object) -> None:
+            self.listeners: list[Callable[[str], None]] = []
+            self.add_listener = self.listeners.append
+            self.stop = self.close = lambda: None
+
+        def start_async(self) -> None:
+            self.client_id = given.pop(0)
+            for listener in self.listeners:
+                listener(KazooState.CONNECTED)
+            self.client_id = None
+
+        def set_async(self, *_: object) -> None:
+            raise error
+
+    monkeypatch.setattr(sessions, "KazooClient", Kazoo)
+
+
+@pytest.mark.parametrize(("given", "was_open"), [([OWN, OWN, OWN, OTHER], True), ([OTHER], False)])
+def test_a_session_is_closed_until_another_one_is_given_for_it(
+    monkeypatch: pytest.MonkeyPatch, given: list[Any], was_open: bool
+) -> None:
+    left = list(given)
+    give(monkeypatch, left)
+    assert end_session("", OWN) == was_open
+    assert not left
+
+
+@pytest.mark.parametrize(("error", "is_over"), [(SessionExpiredError, True), (ConnectionLoss, False)])
+def test_an_answer_can_tell_that_the_session_is_over(
+    monkeypatch: pytest.MonkeyPatch, error: type[Exception], is_over: bool
+) -> None:
+    give(monkeypatch, [OWN], error)
+    recorder = Recorder()
+    with Session("", Process(0, 1), recorder) as session:
+        assert session.connect(lambda: False) == OWN
+        assert session.write("/a", 1) is None
+    assert any(event.f == "close" for event in recorder.events) == is_over
