@@ -69,7 +69,7 @@ class KRaftCluster(SimulatedCluster):
         controller = self.nodes[node_id].controller if node_id in self.nodes else None
         if controller is None:
             return False
-        controller.delay_us = delay_us
+        controller.queue.delay_us = delay_us
         return True
 
     def add_controller(self) -> int:

@@ -27,6 +27,7 @@ from fencepost.model.controller.admin_control import AdminControl
 from fencepost.model.controller.client_control import ClientControl
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.configuration_control import ELR_FEATURE, ConfigurationControl
+from fencepost.model.controller.event_queue import EventQueue
 from fencepost.model.controller.late_requests import LateRequests
 from fencepost.model.controller.optimistic_state import OptimisticState
 from fencepost.model.controller.periodic_tasks import PeriodicTask, PeriodicTasks
@@ -110,7 +111,6 @@ class QuorumController:
     image: the optimistic state while active, the committed one otherwise.
     controller_epoch: the claimed epoch, NOT_ACTIVE on standbys.
     next_write_offset: where this controller's next append goes, by its own count.
-    delay_us: what a slow thread adds before each event; set by the nemesis.
     """
 
     def __init__(self, node: Node, config: KafkaConfig, raft: MetadataQuorum, composer: Composer) -> None:
@@ -131,14 +131,11 @@ class QuorumController:
             composer(AclControl)(self.image), composer(ClientControl)(self.image))
         self._late = composer(LateRequests)()
         self._tasks = PeriodicTasks(node, config, self.cluster, self.replication, self._task_is_due)
-        self._queue: deque[tuple[Callable[..., None], tuple[Any, ...]]] = deque()
-        self._queue_stream = node.simulation.streams(f"controller queue {node.node_id}")
+        self.queue = EventQueue(node)
         self._deferred: deque[Deferred] = deque()
         self.controller_epoch = NOT_ACTIVE
         self.next_write_offset = -1
-        self.delay_us = 0
         self._leader_change = (NOT_ACTIVE, -1)
-        self._working = False
         self._fails_next = False
         self._has_way_back = True
         self._snapshots = SnapshotSchedule(node, config, raft)
@@ -180,7 +177,7 @@ class QuorumController:
 
     def handle_broker_registration(self, request: BrokerRegistrationRequest, reply: Reply) -> None:
         """BrokerRegistration."""
-        self._enqueue(self._write, BrokerRegistrationResponse, reply, self._register_broker, request)
+        self.queue.append(self._write, BrokerRegistrationResponse, reply, self._register_broker, request)
 
     def handle_broker_heartbeat(self, request: BrokerHeartbeatRequest, reply: Reply) -> None:
         """BrokerHeartbeat, which is answered in half an interval or not at all."""
@@ -190,23 +187,23 @@ class QuorumController:
         if self.is_active:
             self.cluster.hear(request, now_us)
         deadline_us = now_us + self._config.broker_heartbeat_interval_us // 2
-        self._enqueue(self._write, BrokerHeartbeatResponse, reply, self._process_heartbeat, request, deadline_us)
+        self.queue.append(self._write, BrokerHeartbeatResponse, reply, self._process_heartbeat, request, deadline_us)
 
     def handle_alter_partition(self, request: AlterPartitionRequest, reply: Reply) -> None:
         """AlterPartition."""
         if not self._late.is_overtaken(request, reply):
-            self._enqueue(self._write, AlterPartitionResponse, reply, self.replication.alter_partition, request)
+            self.queue.append(self._write, AlterPartitionResponse, reply, self.replication.alter_partition, request)
 
     def handle_allocate_producer_ids(self, request: AllocateProducerIdsRequest, reply: Reply) -> None:
         """AllocateProducerIds."""
-        self._enqueue(self._write, AllocateProducerIdsResponse, reply, self.cluster.allocate_producer_ids, request)
+        self.queue.append(self._write, AllocateProducerIdsResponse, reply, self.cluster.allocate_producer_ids, request)
 
     def handle_admin(self, request: AdminRequest, reply: Reply) -> None:
         """An administration request that came directly."""
         if request.operation in _OF_THE_QUORUM and self._admin.is_super_user(request):
             self._ask_quorum(request, reply)
         else:
-            self._enqueue(self._write, AdminResponse, reply, self._admin.direct, request)
+            self.queue.append(self._write, AdminResponse, reply, self._admin.direct, request)
 
     def handle_envelope(self, request: EnvelopeRequest, reply: Reply) -> None:
         """An administration request that a broker authorised and forwards."""
@@ -215,7 +212,7 @@ class QuorumController:
         if request.request.operation in _OF_THE_QUORUM:
             self._ask_quorum(request.request, reply)
         else:
-            self._enqueue(self._write, AdminResponse, reply, self._admin.forwarded, request.request)
+            self.queue.append(self._write, AdminResponse, reply, self._admin.forwarded, request.request)
 
     def _ask_quorum(self, request: AdminRequest, reply: Reply) -> None:
         """The quorum's business, which does not pass the controller's queue (ControllerApis.handleRaftRequest).
@@ -246,59 +243,21 @@ class QuorumController:
         return self.cluster.process_heartbeat(request, self._node.now_us)
 
     def _task_is_due(self, task: PeriodicTask) -> None:
-        self._enqueue(self._run_task, task, self.controller_epoch)
+        self.queue.append(self._run_task, task, self.controller_epoch)
 
     # --- on the Raft thread -----------------------------------------------------------------------------------------
 
     def handle_commit(self, batches: tuple[Batch, ...]) -> None:
         """See `RaftListener`."""
-        self._enqueue(self._on_commit, batches)
+        self.queue.append(self._on_commit, batches)
 
     def handle_load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:
         """See `RaftListener`."""
-        self._enqueue(self._on_load_snapshot, snapshot_id, entries)
+        self.queue.append(self._on_load_snapshot, snapshot_id, entries)
 
     def handle_leader_change(self, leader_id: int | None, epoch: int) -> None:
         """See `RaftListener`."""
-        self._enqueue(self._on_leader_change, leader_id, epoch)
-
-    # --- the event queue ----------------------------------------------------------------------------------------------
-
-    def _enqueue(self, event: Callable[..., None], *args: Any) -> None:
-        self._queue.append((event, args))
-        if len(self._queue) == 1:
-            physics = self._node.simulation.physics
-            latency_us = physics.drawn_us(physics.queue_latency_us, self._queue_stream)
-            self._node.schedule(latency_us + self.delay_us, self._run_events)
-
-    def _run_events(self) -> None:
-        """Run what is queued, in order; an event leaves the queue once it has run."""
-        queue = self._queue
-        while queue:
-            event, args = queue[0]
-            event(*args)
-            if self._node.incarnation != self._incarnation or self._working:
-                return
-            queue.popleft()
-            if self.delay_us and queue:
-                self._node.schedule(self.delay_us, self._run_events)
-                return
-
-    def _work_for(self, records: int, step: Callable[..., None], *args: Any) -> None:
-        """Go on with `step` when the thread has worked out so many records; it ends the event under way."""
-        work_us = self._config.partition_metadata_work_us * records
-        if work_us:
-            self._working = True
-            self._node.schedule(work_us, self._go_on, step, args)
-        else:
-            step(*args)
-
-    def _go_on(self, step: Callable[..., None], args: tuple[Any, ...]) -> None:
-        self._working = False
-        step(*args)
-        if self._node.incarnation == self._incarnation:
-            self._queue.popleft()
-            self._run_events()
+        self.queue.append(self._on_leader_change, leader_id, epoch)
 
     # --- operations -----------------------------------------------------------------------------------------------
 
@@ -320,7 +279,10 @@ class QuorumController:
             self._observe_all(refusal.evidence)
             _answer(reply, response_type(refusal.error))
             return
-        self._work_for(len(result.records), self._finish_write, result, reply, response_type)
+        self.queue.work(self._work_us(result), self._finish_write, result, reply, response_type)
+
+    def _work_us(self, result: Result) -> int:
+        return self._config.partition_metadata_work_us * len(result.records)
 
     def fail_next_request(self) -> None:
         """Let the next operation end in an exception that is no answer to it, as a bug would: nobody knows what is left
@@ -377,7 +339,7 @@ class QuorumController:
         if not self.is_active or controller_epoch != self.controller_epoch:
             return
         result = task.operation()
-        self._work_for(len(result.records), self._finish_task, task, result)
+        self.queue.work(self._work_us(result), self._finish_task, task, result)
 
     def _finish_task(self, task: PeriodicTask, result: Result) -> None:
         self._tasks.schedule(task, more_to_do=bool(result.response))

@@ -108,7 +108,7 @@ class MigratingController(QuorumController):
     ) -> None:
         """Write what ZooKeeper held, and that it counts from now on; `callback(response)` follows once that is
         committed, or refused. in_sync: broker -> the incarnation that its ISRs mean."""
-        self._enqueue(self._write, AdminResponse, _Callback(callback), self._take_over, records, in_sync)
+        self.queue.append(self._write, AdminResponse, _Callback(callback), self._take_over, records, in_sync)
 
     def _take_over(self, records: list[Any], in_sync: dict[int, str]) -> Result:
         if self.migration_state != PRE_MIGRATION:

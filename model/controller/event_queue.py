@@ -1,0 +1,58 @@
+"""The controller's one thread (KafkaEventQueue): events run in the order of their arrival, and never overlap."""
+
+from collections import deque
+from collections.abc import Callable
+from typing import Any
+
+from fencepost.model.kernel.node import Node
+
+
+class EventQueue:
+    """Of one process: when an event ends that, no other one runs.
+
+    delay_us: what a slow thread adds before each event; set by the nemesis.
+    """
+
+    def __init__(self, node: Node) -> None:
+        self._node = node
+        self._incarnation = node.incarnation
+        self._stream = node.simulation.streams(f"controller queue {node.node_id}")
+        self._events: deque[tuple[Callable[..., None], tuple[Any, ...]]] = deque()
+        self._working = False
+        self.delay_us = 0
+
+    def append(self, event: Callable[..., None], *args: Any) -> None:
+        """`event(*args)` when its turn has come."""
+        self._events.append((event, args))
+        if len(self._events) == 1:
+            physics = self._node.simulation.physics
+            latency_us = physics.drawn_us(physics.queue_latency_us, self._stream)
+            self._node.schedule(latency_us + self.delay_us, self._run)
+
+    def work(self, work_us: int, step: Callable[..., None], *args: Any) -> None:
+        """The event under way takes that long, and ends with `step(*args)`."""
+        if work_us:
+            self._working = True
+            self._node.schedule(work_us, self._go_on, step, args)
+        else:
+            step(*args)
+
+    def _run(self) -> None:
+        """An event leaves the queue once it has run."""
+        events = self._events
+        while events:
+            event, args = events[0]
+            event(*args)
+            if self._node.incarnation != self._incarnation or self._working:
+                return
+            events.popleft()
+            if self.delay_us and events:
+                self._node.schedule(self.delay_us, self._run)
+                return
+
+    def _go_on(self, step: Callable[..., None], args: tuple[Any, ...]) -> None:
+        self._working = False
+        step(*args)
+        if self._node.incarnation == self._incarnation:
+            self._events.popleft()
+            self._run()
