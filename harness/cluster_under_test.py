@@ -9,12 +9,12 @@ from dataclasses import asdict, dataclass
 from pathlib import PurePath
 from typing import Any
 
-from fencepost.harness.drawn_cluster import BROKERS_WORDS, DRAWN
+from fencepost.harness.drawn_cluster import BROKERS_WORDS, DRAWN, release_of
 from fencepost.harness.spec import RunSpec, config_of
 from fencepost.harness.words import shape_words
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, SHORTENED_BY
 from fencepost.model.configuration.explained import OWN_PRODUCERS, Setting, explained, surprises
-from fencepost.model.configuration.known import KAFKAS_DEFAULT, RELEASE_OF_MODE
+from fencepost.model.configuration.known import KAFKAS_DEFAULT
 from fencepost.model.configuration.modelled import NEVER
 
 _MODE_WORDS = {"kraft": "KRaft", "zk": "ZooKeeper", "migration": "from ZooKeeper to KRaft"}
@@ -65,7 +65,7 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
         drawn.insert(0, f"{BROKERS_WORDS}, and some time-outs and features" if spec.draws_cluster else
                      f"{spec.shape.brokers} brokers")
     return ClusterUnderTest(
-        spec.mode, RELEASE_OF_MODE[spec.mode], shape_words(spec.mode, spec.shape), is_own,
+        spec.mode, release_of(spec), shape_words(spec.mode, spec.shape), is_own,
         SHORTENED_BY if spec.profile == SHORTENED else 1, tuple(settings),
         tuple(surprises(config, spec.properties, spec.shape.brokers)), tuple(drawn))
 

@@ -10,11 +10,15 @@ from dataclasses import replace
 
 from fencepost.harness.spec import RunSpec
 from fencepost.model.bugs.catalogue import kafka_config_with
+from fencepost.model.configuration.known import RELEASE_OF_MODE
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.shape import Shape
 
 #: The source of a drawn setting.
 DRAWN = "drawn from the seed"
+
+#: What Kafka 4.1 does otherwise than 4.0 by default, of all that is modelled (KIP-966).
+_OF_4_1 = "eligible.leader.replicas.enable"
 
 #: Other values than the campaign's that lose nothing, in the order in which they are drawn: it must stay.
 _SETTINGS: dict[str, tuple[str, ...]] = {
@@ -27,7 +31,7 @@ _SETTINGS: dict[str, tuple[str, ...]] = {
     "replica.socket.timeout.ms": ("1000",),
 }
 _OF_MODE: dict[str, dict[str, tuple[str, ...]]] = {
-    "kraft": {"broker.session.timeout.ms": ("2000",), "eligible.leader.replicas.enable": ("true",)},
+    "kraft": {"broker.session.timeout.ms": ("2000",), _OF_4_1: ("true",)},
     "zk": {"zookeeper.session.timeout.ms": ("900", "3600"), "inter.broker.protocol.version": ("2.6",),
            "request.timeout.ms": ("500", "1000")},
     "migration": {"broker.session.timeout.ms": ("2000",), "zookeeper.session.timeout.ms": ("900", "3600")},
@@ -42,6 +46,11 @@ _WAITS: tuple[dict[str, str], ...] = (
 _BROKERS = ((3, 6), (4, 2), (5, 1), (6, 1))
 #: How many brokers a seed may have.
 BROKERS_WORDS = "3 to 6 brokers"
+
+
+def release_of(spec: RunSpec) -> str:
+    """The release of Kafka that a run is about: that of its mode, unless its seed has drawn 4.1."""
+    return "4.1" if spec.sources.get(_OF_4_1) == DRAWN else RELEASE_OF_MODE[spec.mode]
 
 
 def with_drawn_cluster(spec: RunSpec) -> RunSpec:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.registry import run_checkers
 from fencepost.checkers.verdict import Result, merge
+from fencepost.harness.cluster_under_test import cluster_under_test
 from fencepost.harness.collector import unhurried_collector
 from fencepost.harness.coverage import Coverage, coverage
 from fencepost.harness.execution import Execution
@@ -83,6 +84,10 @@ class RunResult:
     run_directory: Path | None = None
     away: Away = field(default_factory=Away)
     digest: HistoryDigest = HistoryDigest()
+
+    def under_test(self) -> dict[str, Any]:
+        """The cluster that was judged, as plain data."""
+        return cluster_under_test(self.spec).to_data()
 
 
 def run(
@@ -206,7 +211,7 @@ def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, A
         "coverage": result.coverage.to_data(), "away": result.away.to_data(), "skipped": _skipped(result),
         "fenced": fenced_orders(result.header, result.events),
         "not_modelled": list(not_modelled), "virtual_us": result.end_us, "kernel_events": result.kernel_events,
-        "written_by": written_by(),
+        "judged": result.under_test(), "written_by": written_by(),
     }
     if result.stopped_at is not None:
         data["stopped_at"] = result.stopped_at

@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import replace
+from itertools import filterfalse
 from pathlib import Path
 
 import pytest
@@ -66,3 +67,15 @@ def test_who_says_something_of_the_cluster_says_all(
     _, out, _ = fencepost("run", "--seed", 3, "--duration", "1s", "--store", tmp_path, "--json", *options)
     told = json.loads(out)["judged"]["drawn"]
     assert bool(told) == drawn
+
+
+def test_a_failure_of_a_campaign_says_its_release_and_what_was_drawn(fencepost: Command, tmp_path: Path) -> None:
+    def has_drawn(seed: int) -> bool:
+        return "eligible.leader.replicas.enable" in with_drawn_cluster(RunSpec(seed, draws_cluster=True)).properties
+
+    for release, seed in (("4.1", next(filter(has_drawn, SEEDS))), ("4.0", next(filterfalse(has_drawn, SEEDS)))):
+        fencepost("campaign", "--bug", "KAFKA-13959", "--first", seed, "--seeds", 1, "--duration", "1s", "--no-shrink",
+                  "--jobs", 1, "--store", tmp_path)
+        page = (tmp_path / f"kraft-KAFKA-13959-{seed}" / "report.html").read_text()
+        assert f"Kafka {release}, " in page
+        assert ("eligible.leader.replicas.enable=true" in page) == (release == "4.1")

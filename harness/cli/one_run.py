@@ -24,14 +24,12 @@ def run_and_tell(asked: "Asked", store: Path, as_json: bool, verbose: bool) -> i
 
     spec, not_modelled = asked.spec, asked.not_modelled
     check_store(store)
-    what = cluster_under_test(replace(with_drawn_cluster(spec), draws_cluster=False))
     if not as_json:
-        output.print_judged(what, asked)
+        output.print_judged(cluster_under_test(replace(with_drawn_cluster(spec), draws_cluster=False)), asked)
     with Progress() as watch:
         result = runs.run(spec, watch=watch)
     data = {
-        **runs.report(result, not_modelled), "judged": what.to_data(), "may_decide": asked.may_decide,
-        "run_directory": None, "unstored": None}
+        **runs.report(result, not_modelled), "may_decide": asked.may_decide, "run_directory": None, "unstored": None}
     try:
         data["run_directory"] = str(runs.store_run(result, store, not_modelled))
         data["replay"] = output.replay_line(data["run_directory"])

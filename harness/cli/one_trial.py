@@ -100,8 +100,8 @@ def _stored(target: Target, cluster: "RealCluster", result: "TrialResult", store
     from fencepost.harness.real.trial import keep_logs
     from fencepost.harness.report.writing import report_failure
 
-    data = {**runs.report(result), "judged": {"release": result.header["release"], "times_divided_by": 1},
-            "figures": target.figures(result.header, result.events), "run_directory": None, "unstored": None}
+    data = {**runs.report(result), "figures": target.figures(result.header, result.events), "run_directory": None,
+            "unstored": None}
     try:
         data["run_directory"] = str(runs.store_run(result, store))
         data["replay"] = f"{result.spec.replay_command} {shlex.quote(data['run_directory'])}"

@@ -26,6 +26,10 @@ class TrialResult(RunResult):
 
     spec: TrialSpec  # type: ignore[assignment]  # it has what stored runs and their reports look at
 
+    def under_test(self) -> dict[str, Any]:
+        """See `RunResult`."""
+        return {"release": self.header["release"], "times_divided_by": 1}
+
 
 class Clients(Protocol):
     """Those who use the cluster, each on a host of its own, and write down what they were answered."""

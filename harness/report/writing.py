@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.verdict import INVALID
 from fencepost.harness.debugger.causes import Cause
+from fencepost.harness.drawn_cluster import DRAWN
 from fencepost.harness.replay import stored_results
 from fencepost.harness.report.page import packed, page
 from fencepost.harness.report.picture import picture
@@ -186,9 +187,19 @@ def _facts(run: Judged) -> str:
     bugs = results["bugs"] if isinstance(results.get("bugs"), list) else []
     return " · ".join([
         f"{run.header.get('mode', 'history')}, seed {results.get('seed', '?')}",
+        *_cluster_words(results.get("judged")),
         *([f"with the known bug {joined(bugs)}"] if bugs else []),
         f"{duration(end_us)}, {count(len(run.events), 'event')}",
         f"fencepost {'check' if 'target' in run.header else 'replay'} {_shown(run.directory)}"])
+
+
+def _cluster_words(judged: Any) -> list[str]:
+    """The release, the nodes, and the settings that the seed drew; results of real clusters and old ones lack them."""
+    if not isinstance(judged, dict) or not isinstance(judged.get("drawn"), list | tuple):
+        return []
+    settings = [str(words) for words in judged["drawn"] if "=" in str(words)]
+    return [f"Kafka {judged.get('release')}, {judged.get('nodes')}",
+            *([f"{DRAWN}: {', '.join(settings)}"] if settings else [])]
 
 
 def _shown(directory: Path) -> str:
