@@ -11,7 +11,7 @@ import json
 import math
 import subprocess
 import sys
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 from statistics import median
 from typing import Any
@@ -50,7 +50,8 @@ def main() -> None:
     print("| bug | mode | rule | runs | CPU s | runs beside | CPU s beside |\n| --- | --- | --- |" + " ---: |" * 4)
     pairs = []
     with ThreadPoolExecutor(options.jobs) as threads:
-        for bug_id, ours, theirs in threads.map(both, options.bug_ids):
+        for search in as_completed([threads.submit(both, bug_id) for bug_id in options.bug_ids]):
+            bug_id, ours, theirs = search.result()
             rule = ours["rule"] or "not found"
             print(f"| {bug_id} | {ours['mode']} | {rule} | {_cells(ours)} | {_cells(theirs)} |", flush=True)
             if theirs:
