@@ -39,7 +39,8 @@ def draw_schedule(seed: int, rhythm: Rhythm, kinds: Sequence[str]) -> list[Fault
     drawing = Additions(draws, rhythm.in_order(), kinds)
     for begin_us in range(rhythm.begin_us, rhythm.end_us, _EPISODE_US):
         drawing.episode(draws.between(begin_us, min(begin_us + _EPISODE_US, rhythm.end_us) - 1))
-    return in_order([replace(_timed(fault), draws=place) for place, fault in enumerate(drawing.faults)])
+    return in_order([replace(_timed(fault), draws=place) for place, fault in enumerate(drawing.faults)
+                     if fault.begin_us < rhythm.end_us])
 
 
 def _timed(fault: Fault) -> Fault:
