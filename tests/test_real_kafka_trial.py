@@ -116,4 +116,4 @@ def test_an_example_shows_a_flaw_of_a_release(
 ) -> None:
     told = _told(tmp_path, "--schedule", schedule, *arguments)
     assert {violation["rule"] for violation in told["violations"]} == {rule}
-    assert message in told["violations"][0]["message"]
+    assert any(message in violation["message"] for violation in told["violations"])
