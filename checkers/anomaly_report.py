@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from inspect import signature
 from typing import Any, NamedTuple
 
-from fencepost.checkers.verdict import INVALID, UNKNOWN, VALID
+from fencepost.checkers.decision import Evidence, decide
 from fencepost.histories.errors import InputError
 from fencepost.histories.pairing import Call
 from fencepost.histories.suggestions import did_you_mean
@@ -57,6 +57,7 @@ class AnomalyReport:
     notes: what a reader should know of how the verdict came about.
     impossible_models: the consistency models that the anomalies rule out, each before the models that imply it.
     weakest_impossible: those of them that imply no other of them: the most that can be said in the fewest words.
+    evidence: what was checked, what was left out, and why the verdict cannot be `valid`.
     """
 
     verdict: str
@@ -65,6 +66,7 @@ class AnomalyReport:
     notes: list[str] = field(default_factory=list)
     impossible_models: list[str] = field(default_factory=list)
     weakest_impossible: list[str] = field(default_factory=list)
+    evidence: Evidence = field(default_factory=Evidence)
 
     @property
     def kinds(self) -> list[str]:
@@ -88,7 +90,8 @@ class AnomalyReport:
         return {
             "verdict": self.verdict, "anomalies": [anomaly.to_json() for anomaly in self.anomalies],
             "counts": dict(self.counts), "notes": list(self.notes),
-            "impossible_models": list(self.impossible_models), "weakest_impossible": list(self.weakest_impossible)}
+            "impossible_models": list(self.impossible_models), "weakest_impossible": list(self.weakest_impossible),
+            "evidence": self.evidence.to_json()}
 
 
 class AnomalyModel(NamedTuple):
@@ -108,9 +111,9 @@ class AnomalyModel(NamedTuple):
     def read_options(self, given: Iterable[str]) -> dict[str, Any]:
         """The keyword options of `analyse` that these texts, "name=value", stand for.
 
-        Those that may be true or false take "yes" or "no", and "yes" may be left out; those that are numbers take one;
-        the others take names with commas between them. `initial` has an option of its own at the command line. Raises
-        InputError for an unknown option or a value that it cannot have.
+        Those that may be true or false take "yes", "no", "true" or "false", and "yes" may be left out; those that are
+        numbers take one; the others take names with commas between them. `initial` has an option of its own at the
+        command line. Raises InputError for an unknown option or a value that it cannot have.
         """
         options: dict[str, Any] = {}
         for text in given:
@@ -125,8 +128,8 @@ class AnomalyModel(NamedTuple):
                 options[name] = _whole_number(text, value)
             elif not isinstance(parameter.default, bool):
                 options[name] = tuple(part.strip() for part in value.split(",") if part.strip())
-            elif value in ("", "yes", "no"):
-                options[name] = value != "no"
+            elif value.strip().lower() in ("", "yes", "no", "true", "false"):
+                options[name] = value.strip().lower() not in ("no", "false")
             else:
                 raise InputError(f"--option {text}: must be {name}=yes or {name}=no")
         return options
@@ -139,19 +142,25 @@ def _whole_number(text: str, value: str) -> int:
         raise InputError(f"--option {text}: a whole number is expected, not {value!r}") from None
 
 
-def report(anomalies: Iterable[Anomaly], undecidable: Sequence[str] = (), notes: Sequence[str] = ()) -> AnomalyReport:
+def report(
+    anomalies: Iterable[Anomaly], undecidable: Sequence[str] = (), notes: Sequence[str] = (), *,
+    evidence: Evidence | None = None,
+) -> AnomalyReport:
     """The report on these anomalies.
 
     undecidable: why nothing can be inferred from the history, or from a part of it, in words: without an anomaly that
         counts, the verdict is then `unknown`.
+    evidence: what the analysis checked and left out.
     """
+    evidence = Evidence({"histories": 1}) if evidence is None else evidence
+    evidence.gap(*undecidable)
     found = list(anomalies)
     counts: dict[str, int] = {}
     for anomaly in found:
         counts[anomaly.kind] = counts.get(anomaly.kind, 0) + 1
     counting = any(anomaly.allowed is None for anomaly in found)
-    verdict = INVALID if counting else UNKNOWN if undecidable else VALID
-    return AnomalyReport(verdict, found, counts, [*undecidable, *notes])
+    reasons = evidence.gaps if counting else evidence.reasons
+    return AnomalyReport(decide(counting, evidence), found, counts, [*reasons, *notes], evidence=evidence)
 
 
 def completed_value(call: Call) -> Any:

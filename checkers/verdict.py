@@ -10,9 +10,12 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
+from fencepost.checkers.decision import INVALID as INVALID
+from fencepost.checkers.decision import UNKNOWN as UNKNOWN
+from fencepost.checkers.decision import VALID as VALID
 from fencepost.histories.event import Event
 
-VALID, INVALID, UNKNOWN, NOT_APPLICABLE = "valid", "invalid", "unknown", "not-applicable"
+NOT_APPLICABLE = "not-applicable"
 
 #: Findings of one rule that are kept with their explanation; the rest is only counted.
 KEPT_PER_RULE = 20
