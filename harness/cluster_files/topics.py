@@ -1,0 +1,87 @@
+"""A user's topics: their own settings, the placement of their replicas, and the spec that simulates one of them."""
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from fencepost.harness.spec import RunSpec
+
+OFFSETS_TOPIC = "__consumer_offsets"
+#: Topics that only Kafka's coordinators write to.
+INTERNAL_TOPICS = (OFFSETS_TOPIC, "__transaction_state", "__share_group_state")
+MIN_ISR = "min.insync.replicas"
+_REPLICATION = "default.replication.factor"
+_UNCLEAN = "unclean.leader.election.enable"
+
+
+@dataclass(frozen=True, slots=True)
+class Partition:
+    """Where the replicas of one partition are, by broker id. leader: None while the partition is offline."""
+
+    number: int
+    replicas: tuple[int, ...]
+    isr: tuple[int, ...]
+    leader: int | None
+
+
+@dataclass(frozen=True, slots=True)
+class Topic:
+    """One topic of the user's cluster.
+
+    partitions, replicas: None where the brokers' default applies. If partitions differ, `replicas` is what most have.
+    settings: (name, value) pairs, sorted by name, of the topic's own settings that the model uses
+    (`known.TOPIC_PROPERTIES`). Values are normalized, so equal settings compare equal.
+    placement: its partitions; empty unless a running cluster or `kafka-topics --describe` showed them.
+    origin: where the topic is described, such as "topics.txt line 3".
+    """
+
+    name: str
+    partitions: int | None = None
+    replicas: int | None = None
+    settings: tuple[tuple[str, str], ...] = ()
+    placement: tuple[Partition, ...] = ()
+    origin: str = "given"
+
+
+def usual_replicas(placement: Iterable[Partition]) -> int | None:
+    """The number of replicas that most partitions have, the higher one in a tie; None without partitions."""
+    counts = Counter(len(partition.replicas) for partition in placement)
+    return max(counts, key=lambda replicas: (counts[replicas], replicas), default=None)
+
+
+def with_topic(spec: "RunSpec", topic: Topic) -> "RunSpec":
+    """The spec whose topics all have the replicas and settings of this one. The spec's own `topic_config` wins.
+
+    A minimum above the number of replicas is lowered to it, as Kafka does since 3.7 (KIP-966).
+    """
+    from fencepost.harness.spec import config_of
+
+    if topic.replicas is not None:
+        spec = replace(spec, properties={**spec.properties, _REPLICATION: str(topic.replicas)},
+                       sources={**spec.sources, _REPLICATION: topic.origin})
+    settings = {**dict(topic.settings), **spec.topic_config}
+    if MIN_ISR in settings:
+        settings[MIN_ISR] = str(min(int(settings[MIN_ISR]), config_of(spec).kafka.default_replication_factor))
+    return replace(spec, topic_config=settings)
+
+
+def weakest(spec: "RunSpec", topics: Sequence[Topic]) -> Topic:
+    """The topic that loses data most easily on the spec's cluster, the first of equals.
+
+    One replica is weakest. Then the lower minimum counts, then unclean elections, then fewer replicas, then no flushes.
+    """
+    from fencepost.harness.spec import config_of
+
+    kafka = config_of(spec).kafka
+
+    def strength(topic: Topic) -> tuple[bool, int, bool, int, bool]:
+        settings = {**dict(topic.settings), **spec.topic_config}
+        replicas = topic.replicas or kafka.default_replication_factor
+        is_unclean = settings[_UNCLEAN].lower() == "true" if _UNCLEAN in settings else (
+            kafka.unclean_leader_election_enable)
+        minimum = min(replicas, int(settings.get(MIN_ISR, kafka.min_insync_replicas)))
+        return replicas > 1, minimum, not is_unclean, replicas, settings.get("flush.messages") == "1"
+
+    return min(topics, key=strength)
