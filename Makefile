@@ -11,9 +11,9 @@ unexport PYTHONDONTWRITEBYTECODE
 
 help:
 	@echo "make campaign   install into $(VENV) and run the default campaign ($(SEEDS) seeds, under a minute)"
-	@echo "make test       lint, then all tests"
+	@echo "make test       lint, then the tests, with one short run each of real Kafka and ZooKeeper"
 	@echo "make test-latest  all tests with the newest releases of what Fencepost needs, then with the oldest it allows"
-	@echo "make conformance  500 drawn sequences of requests, and all stories, against real Kafka nodes"
+	@echo "make conformance  all other tests that need a JVM: 500 request sequences, all scenarios, runs of real clusters"
 	@echo "make lint       ruff, mypy --strict, import walls, docstrings, determinism"
 	@echo "make soak       $(SOAK_EXAMPLES) small histories judged by every engine, then $(SOAK_SEEDS) seeds of each mode that were never run before, of 5 s, 30 s and 120 s"
 	@echo "make bench      what runs cost, in events of the bare kernel, and the history checker beside others"
@@ -28,8 +28,7 @@ test: lint
 	$(BIN)/python -m pytest -n auto --dist loadfile --no-loadscope-reorder -q -rs
 
 conformance: $(VENV)/.installed-dev
-	FENCEPOST_CONFORMANCE=500 $(BIN)/python -m pytest -q tests/conformance tests/test_zookeeper_against_real.py \
-	  tests/test_real_kafka_trial.py
+	FENCEPOST_CONFORMANCE=500 $(BIN)/python -m pytest -q -rs -m conformance
 
 lint: $(VENV)/.installed-dev
 	$(BIN)/ruff check .

@@ -41,8 +41,6 @@ def _missing() -> str | None:
 
 _reason = _missing()
 pytestmark = pytest.mark.skipif(_reason is not None, reason=_reason or "")
-more = pytest.mark.skipif(
-    "FENCEPOST_CONFORMANCE" not in os.environ, reason="more runs on real nodes come with make conformance")
 
 
 def _trial(folder: Path, schedule: list[dict[str, Any]], *arguments: str, duration: str = "24s") -> dict[str, Any]:
@@ -78,13 +76,13 @@ def test_acks_1_loses_what_only_a_deposed_leader_had(tmp_path: Path) -> None:
     assert {"raft-elections", "told-leaders", "stale-requests", "client-metadata", "services"} < set(verdicts)
 
 
-@more
+@pytest.mark.conformance
 def test_acks_all_loses_nothing_there(tmp_path: Path) -> None:
     told = _trial(tmp_path, _CUT_OFF, "--combined")
     assert told["violations"] == []
 
 
-@more
+@pytest.mark.conformance
 def test_an_unclean_election_loses_what_was_acknowledged_to_everybody(tmp_path: Path) -> None:
     (tmp_path / "server.properties").write_text("unclean.leader.election.enable=true\nmin.insync.replicas=1\n")
     told = _trial(tmp_path, _LAST_IN_SYNC, "--controllers", "1", "--server-properties", "server.properties",
@@ -94,7 +92,7 @@ def test_an_unclean_election_loses_what_was_acknowledged_to_everybody(tmp_path: 
     assert lost[0].startswith("The setting unclean.leader.election.enable=true permits this loss.")
 
 
-@more
+@pytest.mark.conformance
 @pytest.mark.parametrize("arguments", [("--combined",), ("--mode", "zk", "--kafka-version", "3.9.1")])
 def test_a_sound_cluster_is_valid_under_all_that_can_be_done_to_it(tmp_path: Path, arguments: tuple[str, ...]) -> None:
     schedule = [
@@ -104,7 +102,7 @@ def test_a_sound_cluster_is_valid_under_all_that_can_be_done_to_it(tmp_path: Pat
     assert _trial(tmp_path, schedule, *arguments, duration="27s")["violations"] == []
 
 
-@more
+@pytest.mark.conformance
 @pytest.mark.parametrize(("schedule", "arguments", "rule", "message"), [
     ("changed-minimum", (), "EventuallyWriteAcked", "no acks=all produce to orders-0 succeeded"),
     ("changed-reassignment", ("--brokers", "4"), "EventuallyWriteAcked", "no acks=all produce to orders-0 succeeded"),

@@ -122,6 +122,7 @@ def test_one_answer_that_cannot_be_is_found(trial: tuple[Path, dict[str, Any]]) 
     assert "SessionOrder" in rules
 
 
+@pytest.mark.conformance
 @pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGKILL])
 def test_nothing_is_left_of_a_run_that_is_ended(tmp_path: Path, how: signal.Signals) -> None:
     (tmp_path / "temporary").mkdir()

@@ -144,6 +144,7 @@ ALWAYS = (
 )
 
 
+@pytest.mark.conformance
 @example(ALWAYS[0])
 @example(ALWAYS[1])
 @example(ALWAYS[2])

@@ -20,7 +20,7 @@ LONG = _WANTED is not None
 
 
 def drawn(few: int) -> settings:
-    """Draw `few` sequences in `make test`, and as many as are asked for in `make conformance`."""
+    """Draw `few` sequences with `pytest -m conformance`, and as many as are asked for in `make conformance`."""
     return settings(
         max_examples=int(_WANTED or few), derandomize=not LONG, deadline=None, database=None, print_blob=False,
         suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow])

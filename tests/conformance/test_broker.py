@@ -69,6 +69,7 @@ def _isr_in_order(field: Any) -> Any:
     return (field[0], tuple(sorted(field[1]))) if isinstance(field, tuple) and field[0] == "isr" and field[1] else field
 
 
+@pytest.mark.conformance
 @drawn(15)
 @given(steps=SEQUENCES)
 def test_the_model_answers_as_kafka_does(real: RealBroker, version: str, steps: tuple[Step | DataStep, ...]) -> None:
@@ -84,6 +85,7 @@ MISSING_GUARDS: dict[str, tuple[Step | DataStep, ...]] = {
 }
 
 
+@pytest.mark.conformance
 @pytest.mark.parametrize("bug", MISSING_GUARDS)
 def test_a_missing_guard_is_found(real: RealBroker, version: str, bug: str) -> None:
     steps = MISSING_GUARDS[bug]
@@ -124,6 +126,7 @@ READ: dict[str, tuple[tuple[Step | DataStep, ...], Any]] = {
 }
 
 
+@pytest.mark.conformance
 @pytest.mark.parametrize("fact", READ)
 def test_what_was_read_is_so(real: RealBroker, version: str, fact: str) -> None:
     steps, expected = READ[fact]
@@ -141,6 +144,7 @@ def test_the_model_forgets_followers_where_kafka_remembers_them() -> None:
     assert model.standing() == (2, 3)
 
 
+@pytest.mark.conformance
 def test_consumers_may_read_from_followers(real: RealBroker, version: str) -> None:
     """From version 11 of Fetch on (KIP-392); the model's consumers ask the leader."""
     assert difference(real, ModelBroker(PATIENT, patches_of(version)), _TAKEN_OVER) is None
@@ -148,6 +152,7 @@ def test_consumers_may_read_from_followers(real: RealBroker, version: str) -> No
     assert real.consume("orders", 11) is None
 
 
+@pytest.mark.conformance
 def test_a_commit_counts_once_it_is_replicated(real: RealBroker, version: str) -> None:
     with RealCoordinator(real) as coordinator:
         kafka = told(coordinator)

@@ -54,6 +54,7 @@ def real(version: str, files: list[Path] | None = None) -> list:
         pytest.skip(str(error))
 
 
+@pytest.mark.conformance
 @pytest.mark.parametrize("release", RELEASES)
 def test_no_name_is_unknown_and_no_default_differs(release):
     for scope, name, kind, default, valid in real(RELEASES[release]):
@@ -67,6 +68,7 @@ def test_no_name_is_unknown_and_no_default_differs(release):
             assert default in ("", ours, f"{ours}-IV0")
 
 
+@pytest.mark.conformance
 @pytest.mark.parametrize("mode", BASES)
 def test_the_same_files_are_refused(mode, tmp_path):
     files = []

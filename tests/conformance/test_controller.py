@@ -27,6 +27,7 @@ def real(request: pytest.FixtureRequest) -> Iterator[RealController]:
         yield controller
 
 
+@pytest.mark.conformance
 @drawn(25)
 @given(steps=SEQUENCES)
 def test_the_model_answers_as_kafka_does(real: RealController, steps: tuple[Step, ...]) -> None:
@@ -55,6 +56,7 @@ MISSING_GUARDS: dict[str, tuple[Step, ...]] = {
 PATCHES: dict[str, tuple[type, ...]] = {"an entry is written once": (ForgetsItsEntries,)}
 
 
+@pytest.mark.conformance
 @pytest.mark.parametrize("bug", MISSING_GUARDS)
 def test_a_missing_guard_is_found(real: RealController, bug: str) -> None:
     steps = MISSING_GUARDS[bug]

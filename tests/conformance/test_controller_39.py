@@ -28,6 +28,7 @@ def model(patches: tuple[type, ...]) -> ModelController:
     return ModelController(ControllerWorld(PATIENT, patches))
 
 
+@pytest.mark.conformance
 @drawn(15)
 @given(steps=SEQUENCES)
 def test_the_model_answers_as_kafka_does(real: RealController, steps: tuple[Step, ...]) -> None:
@@ -41,6 +42,7 @@ CHANGES: dict[str, tuple[Step, ...]] = {
 }
 
 
+@pytest.mark.conformance
 @pytest.mark.parametrize("change", CHANGES)
 def test_the_two_releases_can_be_told_apart(real: RealController, change: str) -> None:
     assert difference(real, model(PATCHES), CHANGES[change]) is None

@@ -73,6 +73,7 @@ def _names(address: str) -> list[str]:
         client.close()
 
 
+@pytest.mark.conformance
 def test_a_node_that_runs_already_is_valid_and_as_it_was(address: str, tmp_path: Path) -> None:
     with _start(tmp_path, address, "6s") as process:
         out, err = process.communicate()
@@ -84,6 +85,7 @@ def test_a_node_that_runs_already_is_valid_and_as_it_was(address: str, tmp_path:
     assert _names(address) == []
 
 
+@pytest.mark.conformance
 def test_nothing_stays_after_an_interruption(address: str, tmp_path: Path) -> None:
     with _start(tmp_path, address, "10m") as process:
         assert process.stderr is not None

@@ -63,6 +63,7 @@ def _but_for_the_leader(answers: tuple[GroupAnswer, ...]) -> list[tuple[object, 
             for answer in answers]
 
 
+@pytest.mark.conformance
 @drawn(60)
 @given(steps=SEQUENCES)
 def test_the_model_answers_as_kafka_does(real: RealGroups, version: str, steps: tuple[GroupStep, ...]) -> None:
@@ -79,6 +80,7 @@ MISSING_GUARDS: dict[str, tuple[GroupStep, ...]] = {
 }
 
 
+@pytest.mark.conformance
 @pytest.mark.parametrize("bug", MISSING_GUARDS)
 def test_a_missing_guard_is_found(real: RealGroups, version: str, bug: str) -> None:
     steps = MISSING_GUARDS[bug]
@@ -99,6 +101,7 @@ READ: dict[str, tuple[tuple[GroupStep, ...], str | None, tuple[tuple[str, object
 }
 
 
+@pytest.mark.conformance
 @pytest.mark.parametrize("fact", READ)
 def test_what_was_read_is_so(real: RealGroups, version: str, fact: str) -> None:
     steps, error, facts = READ[fact]
@@ -108,6 +111,7 @@ def test_what_was_read_is_so(real: RealGroups, version: str, fact: str) -> None:
     assert answers[-1] == (GroupAnswer(len(steps) - 1, error, facts),)
 
 
+@pytest.mark.conformance
 def test_the_newest_commit_says_that_there_is_no_such_group(real: RealGroups, version: str) -> None:
     """Version 9 of OffsetCommit, of which the new coordinator makes use; the model's clients send version 8."""
     assert real.commit_of_unknown_group(8) == "ILLEGAL_GENERATION"

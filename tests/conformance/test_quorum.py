@@ -58,6 +58,7 @@ def difference(real: RealQuorum, model: ModelQuorum, steps: tuple[QuorumStep, ..
     return None
 
 
+@pytest.mark.conformance
 @drawn(12)
 @given(data=st.data())
 def test_the_model_answers_as_kafka_does(real: RealQuorum, version: str, data: st.DataObject) -> None:
@@ -90,6 +91,7 @@ MISSING_GUARDS: dict[str, tuple[tuple[type, ...], tuple[QuorumStep, ...]]] = {
 }
 
 
+@pytest.mark.conformance
 @pytest.mark.parametrize("guard", MISSING_GUARDS)
 def test_a_missing_guard_is_found(real: RealQuorum, version: str, guard: str) -> None:
     patches, steps = MISSING_GUARDS[guard]
@@ -101,6 +103,7 @@ def test_a_missing_guard_is_found(real: RealQuorum, version: str, guard: str) ->
     assert answers[0] != answers[1]
 
 
+@pytest.mark.conformance
 def test_another_clusters_voter_is_refused(real: RealQuorum) -> None:
     """The model has no cluster ids: no network of its connects two clusters."""
     real.start_afresh()

@@ -26,10 +26,8 @@ else:
         listening = socket.create_server(("127.0.0.1", int(properties["port"])))
     time.sleep(600)
 """
-#: Whoever is started in the background may have been told to ignore Ctrl-C.
 _TEST = """
-import signal, sys, time
-signal.signal(signal.SIGINT, signal.default_int_handler)
+import sys, time
 from real_kafka import free_ports, node
 (port,) = free_ports(1)
 with node("0", {"node.id": "7", **({"port": str(port)} if sys.argv[1] == "it answers" else {})}, port):

@@ -9,7 +9,7 @@ pytest.importorskip("kio", reason="kio is not installed, so nothing can be asked
 
 from real_kafka import VERSIONS
 from real_voters import RealVoters
-from sequences import LONG, jars_or_skip
+from sequences import jars_or_skip
 from stories.processes import Processes
 from voter_steps import FETCH_TIMEOUT_S, FIRST, SECOND, STORY, Change, Standing
 
@@ -153,7 +153,7 @@ def lock_out(quorum: Voters) -> bool:
 FLAWS = ("ONLY-VOTER-AWAY", "REMOVED-LEADER-STAYS", "REMOVED-LEADER-NEEDED")
 
 
-@pytest.mark.skipif(not LONG, reason="played by `make conformance`")
+@pytest.mark.conformance
 @pytest.mark.parametrize("version", VERSIONS)
 def test_voters_come_and_go_alike(version: str) -> None:
     jars_or_skip(version)

@@ -59,6 +59,7 @@ def told(story: Story, stage: KRaftStage) -> list[str]:
     return stage.told
 
 
+@pytest.mark.conformance
 @pytest.mark.parametrize("version", EVERY_VERSION if LONG else VERSIONS[:1])
 def test_controllers_and_brokers_act_alike(version: str) -> None:
     schemas = MetadataSchemas(jars_or_skip(version))
@@ -67,7 +68,7 @@ def test_controllers_and_brokers_act_alike(version: str) -> None:
             assert told(story, RealKRaftStage(nodes, schemas)) == told(story, model(version, ISOLATED, PAIR))
 
 
-@pytest.mark.skipif(not LONG, reason="played by `make conformance`")
+@pytest.mark.conformance
 @pytest.mark.parametrize("version", EVERY_VERSION)
 def test_combined_nodes_act_alike(version: str) -> None:
     schemas = MetadataSchemas(jars_or_skip(version))

@@ -10,7 +10,7 @@ pytest.importorskip("kio", reason="kio is not installed, so nothing can be asked
 pytest.importorskip("kazoo", reason="kazoo is not installed, so nothing can be asked of a real ZooKeeper")
 
 from release_39 import VERSION
-from sequences import LONG, jars_or_skip
+from sequences import jars_or_skip
 from stories import migration
 from stories.migration_nodes import migration_nodes
 from stories.migration_stage import MigrationStage
@@ -27,7 +27,7 @@ def told(stage: MigrationStage) -> list[str]:
     return stage.told
 
 
-@pytest.mark.skipif(not LONG, reason="played by `make conformance`")
+@pytest.mark.conformance
 def test_the_migration_goes_alike() -> None:
     schemas = MetadataSchemas(jars_or_skip(VERSION))
     with migration_nodes() as nodes:

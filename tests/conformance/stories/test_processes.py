@@ -11,10 +11,8 @@ from pathlib import Path
 import pytest
 from stories.processes import Processes
 
-#: Whoever is started in the background may have been told to ignore Ctrl-C.
 _TEST = """
-import signal, sys, time
-signal.signal(signal.SIGINT, signal.default_int_handler)
+import sys, time
 from stories.processes import Processes
 with Processes() as processes:
     for name in ("runs", "paused"):

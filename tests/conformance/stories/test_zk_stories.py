@@ -43,6 +43,7 @@ def told(story: Story, stage: ZkStage) -> list[str]:
     return stage.told
 
 
+@pytest.mark.conformance
 def test_brokers_act_alike() -> None:
     jars_or_skip(VERSION)
     with zk_nodes() as nodes:
