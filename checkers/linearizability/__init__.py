@@ -15,6 +15,7 @@ from fencepost.checkers.linearizability.analysis import Analysis, Findings, Unde
 from fencepost.checkers.linearizability.budget import Budget, Exhausted, Unlimited, WorkBudget
 from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.counterexample import Death, Frontier
+from fencepost.checkers.linearizability.evidence import evidence_of
 from fencepost.checkers.linearizability.operation import (
     Columns,
     Inconsistent,
@@ -25,4 +26,4 @@ from fencepost.checkers.linearizability.operation import (
 
 __all__ = [
     "Analysis", "Budget", "Columns", "Death", "Exhausted", "Findings", "Frontier", "Inconsistent", "Model",
-    "Operation", "PartOutcome", "Undecided", "Unlimited", "WorkBudget", "linearizable", "models"]
+    "Operation", "PartOutcome", "Undecided", "Unlimited", "WorkBudget", "evidence_of", "linearizable", "models"]

@@ -93,8 +93,8 @@ class VersionedRegister(SequentialModel):
         return versions.decide(operations, self.version, self.value, spend) if type(self) is VersionedRegister else None
 
     def tells(self, operation: Operation) -> bool:
-        """Whatever told a version or a value."""
-        return not operation.crashed and operation.result not in (None, (None, None))
+        """Compare-and-sets, and whatever returned a version or a value."""
+        return not operation.crashed and (operation.f == "cas" or operation.result not in (None, (None, None)))
 
     def readonly(self, operation: Operation) -> bool:
         """What was refused, and readings that cannot be the first to tell the initial value."""

@@ -77,6 +77,10 @@ class Znode(SequentialModel):
         owned = "" if owner is None else f", owned by session {owner!r}"
         return f"the znode holds {value!r} at version {version}{owned}"
 
+    def tells(self, operation: Operation) -> bool:
+        """All but the end of a session, which is always possible."""
+        return operation.f != "close" and not operation.crashed
+
     def readonly(self, operation: Operation) -> bool:
         """Gets and refusals."""
         return operation.f == "get" or operation.result in REFUSALS
