@@ -162,3 +162,74 @@ def test_in_a_migration_the_controller_is_that_of_the_side_that_decides(story: S
     found = story.outages(mode="migration", controllers=[101, 102, 103], zookeepers=[201])
     assert [each[:4] for each in found] == [
         ("controller", None, 3, 4), ("controller", None, 5, 8), ("controller", None, 10, 12)]
+
+
+def test_a_deposed_coordinator_that_wakes_up_does_not_hide_its_successor(story: Story) -> None:
+    offsets = "__consumer_offsets-0"
+    story.recorder.client(0, INVOKE, "subscribe", 0, "billing", {"topics": []})
+    story.leads(1, 1, 3, [1, 2, 3], offsets)
+    story.says(1, "coordinator-loaded", 1, offsets, {}, coordinator_epoch=3)
+    story.leads(5, 2, 1, [1, 2, 3], offsets)
+    story.says(5, "coordinator-loaded", 2, offsets, {}, coordinator_epoch=1)
+    story.says(6, "follower-start", 2, offsets, {"leader": 1}, leader_epoch=3)
+    story.says(6, "coordinator-unloaded", 2, offsets, {}, coordinator_epoch=1)
+    assert story.outages() == []
+
+
+def test_a_deposed_leader_serves_reads_but_commits_nothing(story: Story) -> None:
+    story.leads(1, 1, 0, [1, 2, 3])
+    story.leads(2, 2, 1, [2, 3])
+    story.says(2, "follower-start", 3, "orders-0", {"leader": 2}, leader_epoch=1)
+    story.kills(5, 2)
+    story.says(6, "node-started", 2)
+    story.says(8, "follower-start", 1, "orders-0", {"leader": 3}, leader_epoch=2)
+    story.leads(9, 3, 2, [3])
+    assert [each[:4] for each in story.outages()] == [("leader", "orders-0", 8, 9), ("writes", "orders-0", 5, 9)]
+
+
+def test_clients_that_are_down_or_partitioned_are_no_outage_while_one_is_served(story: Story) -> None:
+    story.leads(1, 1, 0, [1, 2, 3])
+    story.kills(5, 1001)
+    story.strikes(6, "isolate", [1002], 9, links=[[1002, 1], [1, 1002]])
+    story.strikes(10, "cut-roles", [1], 2, links=[[1001, 1], [1002, 1], [1003, 1]])
+    assert [each[:4] for each in story.outages(clients=[1001, 1002, 1003])] == [
+        ("leader", "orders-0", 10, 12), ("writes", "orders-0", 10, 12)]
+
+
+def test_a_hold_blocks_writes_until_a_new_connection_has_carried_one(story: Story) -> None:
+    story.leads(1, 1, 0, [1, 2])
+    story.strikes(5, "hold", [2], 20, links=[[1, 2], [2, 1]])
+    story.says(6, "log-append", 1, "orders-0", {"base_offset": 4, "role": "leader"})
+    story.says(7, "high-watermark", 1, "orders-0", {"high_watermark": 4, "isr": [1, 2], "role": "leader"})
+    story.says(8, "high-watermark", 1, "orders-0", {"high_watermark": 5, "isr": [1, 2], "role": "leader"})
+    assert [each[:5] for each in story.outages()] == [
+        ("writes", "orders-0", 5, 7, "hold"), ("writes", "orders-0", 7, 8, "hold")]
+
+
+def test_a_hold_does_not_stop_a_controller_that_commits(story: Story) -> None:
+    story.says(1, "controller-claimed", 101, controller_epoch=1)
+    story.strikes(5, "hold", [101], 20, links=[[102, 101], [103, 101]])
+    story.says(6, "raft-high-watermark", 101, value={"high_watermark": 9, "state": "leader"})
+    assert [each[:5] for each in story.outages()] == [("controller", None, 5, 6, "hold")]
+
+
+def test_the_majority_is_that_of_the_current_voters(story: Story) -> None:
+    story.says(1, "controller-claimed", 101, controller_epoch=1)
+    story.says(2, "raft-voters", 101, value={"voters": [[101, "a", ""]]})
+    story.kills(5, 102)
+    story.kills(5, 103)
+    assert story.outages() == []
+
+
+def test_a_partitioned_ensemble_serves_no_controller(story: Story) -> None:
+    story.says(1, "controller-claimed", 1, controller_epoch=1)
+    story.strikes(5, "cut-roles", [201], 3, links=[[201, 202], [201, 203], [202, 203]])
+    assert [each[:4] for each in story.outages(mode="zk", zookeepers=[201, 202, 203])] == [("controller", None, 5, 8)]
+
+
+def test_a_short_fault_does_not_hide_a_long_one_as_the_cause(story: Story) -> None:
+    story.leads(1, 1, 0, [1, 2], min_isr=2)
+    story.strikes(2, "cut-roles", [2], 30, links=[[2, 101]])
+    story.strikes(3, "link", [2], 1, links=[[2, 3]])
+    story.says(9, "isr-changed", 1, "orders-0", {"isr": [1]})
+    assert [each[4] for each in story.outages()] == ["cut-roles"]

@@ -1,17 +1,20 @@
-"""How long a cluster was away: what a history tells of the times in which something that clients need was not there.
+"""Outages in a history: the intervals in which a service that clients need was unavailable.
 
     for outage in outages(header, events):
         print(outage.what, outage.key, outage.until_us - outage.from_us, outage.fault, outage.setting)
 
-Four things are looked for, each from when it was there for the first time:
+Four services are measured, each from the moment when it was first available:
 
-- `controller`: the active controller runs, is not paused, and reaches a majority of the quorum (of the ensemble).
-- `leader`, of each partition: the same of its leader and most clients. Without it nothing is read or written.
+- `controller`: the active controller runs, is not paused, and reaches a majority of the current voters (in ZooKeeper
+  mode: a server that is part of a quorum).
+- `leader`, of each partition: a broker acts as its leader, is not paused, and a client can reach it.
 - `writes`, to each partition with acks=all: there is a leader, its ISR has `min.insync.replicas` members, and all of
-  them answer it. Example: a follower dies, and writes wait until it has left the ISR.
-- `coordinator`, of each partition of __consumer_offsets that holds a group: a broker that has loaded it.
+  them fetch from it. Example: a follower dies, and writes wait until it has left the ISR.
+- `coordinator`, of each partition of __consumer_offsets that holds a group: a broker has loaded it, is not paused, and
+  a client can reach it.
 
-Who reaches whom is told by `reach`. What lasted less than `SHORTEST_US` (an ordered hand-over) is left out.
+Roles are tracked for each broker, because a deposed leader or coordinator answers clients until it learns of its
+successor, and says nothing about that successor. Outages shorter than `SHORTEST_US` (an orderly handover) are left out.
 """
 
 from collections.abc import Callable, Iterable
@@ -61,17 +64,33 @@ def outages(header: dict[str, Any], events: Iterable[Event]) -> list[Outage]:
 
 
 @dataclass(slots=True)
-class _Partition:
-    """What its last leader said. leader: None since it leads no more. coordinator: who has loaded it, if it is of the
-    offsets topic. stopped: whose processes have ended, and do not follow again so far."""
+class _Leadership:
+    """One broker's view of a partition that it leads.
+
+    appends: base offset and time of its uncommitted appends; kept only while a `hold` is active.
+    """
 
     epoch: int = -1
-    leader: int | None = None
-    led: int | None = None
     isr: tuple[int, ...] = ()
     replicas: tuple[int, ...] = ()
     min_isr: int = 1
-    coordinator: int | None = None
+    appends: list[tuple[int, int]] = field(default_factory=list)
+
+
+@dataclass(slots=True)
+class _Partition:
+    """The roles that brokers have for one partition.
+
+    leaders: the brokers that act as its leader. latest: the leadership with the highest epoch, even if it has ended.
+    led: the last leader that served clients. coordinators: the brokers that have loaded its groups.
+    epochs: the leader epoch of each replica. stopped: replicas whose process ended and that do not follow again yet.
+    """
+
+    leaders: dict[int, _Leadership] = field(default_factory=dict)
+    latest: _Leadership = field(default_factory=_Leadership)
+    led: int | None = None
+    coordinators: dict[int, None] = field(default_factory=dict)
+    epochs: dict[int, int] = field(default_factory=dict)
     stopped: dict[int, None] = field(default_factory=dict)
 
 
@@ -92,6 +111,11 @@ class _Observer:
         self._times: int = header.get("times_divided_by", 1)
         self._reach = Reach()
         self._controller: tuple[int, int | None] = (-1, None)
+        #: The voters as each controller knows them, where they can change.
+        self._voters: dict[int | None, tuple[int, ...]] = {}
+        #: When messages last passed between the active controller and a majority, and between (leader, follower).
+        self._quorum_passed_us = 0
+        self._fetch_passed_us: dict[tuple[int, int], int] = {}
         self._partitions: dict[str, _Partition] = {}
         #: Partitions of the offsets topic to which somebody's group belongs.
         self._homes: dict[str, None] = {}
@@ -105,6 +129,8 @@ class _Observer:
             "controller-claimed": self._claimed, "controller-renounced": self._renounced,
             "leader-start": self._leads, "follower-start": self._leads_no_more, "replica-stopped": self._leads_no_more,
             "isr-changed": self._isr, "coordinator-loaded": self._loaded, "coordinator-unloaded": self._unloaded,
+            "raft-voters": self._voters_changed, "raft-high-watermark": self._quorum_committed,
+            "log-append": self._appended, "high-watermark": self._committed,
             "subscribe": self._joins, "delete-topic": self._deleted}
 
     def feed(self, event: Event) -> None:
@@ -147,12 +173,13 @@ class _Observer:
             self._later_controller = (-1, None)
         for partition in self._partitions.values():
             partition.stopped[node] = None
-            partition.leader = None if partition.leader == node else partition.leader
-            partition.coordinator = None if partition.coordinator == node else partition.coordinator
+            partition.leaders.pop(node, None)
+            partition.coordinators.pop(node, None)
 
-    def _serves(self, node: int | None) -> bool:
-        """Whether a broker runs, and most clients reach it."""
-        return node is not None and self._reach.runs(node) and self._reach.answers_most(node, self._clients)
+    def _serves(self, node: int) -> bool:
+        """Whether a broker runs and a client can reach it. A client that is down or paused is no outage."""
+        return self._reach.runs(node) and (
+            not self._clients or not all(self._reach.is_cut(node, client) for client in self._clients))
 
     # --- who serves what ------------------------------------------------------------------------------------------
 
@@ -161,7 +188,16 @@ class _Observer:
         if event.node in self._later:
             self._later_controller = (epoch, event.node)
         elif epoch >= self._controller[0]:
-            self._controller = (epoch, event.node)
+            self._controller, self._quorum_passed_us = (epoch, event.node), event.time_us
+            self._look_at_controller()
+
+    def _voters_changed(self, event: Event) -> None:
+        self._voters[event.node] = tuple(voter[0] for voter in event.value["voters"])
+        self._look_at_controller()
+
+    def _quorum_committed(self, event: Event) -> None:
+        if self._reach.has_holds and event.node == self._controller[1]:
+            self._quorum_passed_us = event.time_us
             self._look_at_controller()
 
     def _renounced(self, event: Event) -> None:
@@ -183,45 +219,78 @@ class _Observer:
             self._look_at_controller()
 
     def _leads(self, event: Event) -> None:
-        partition = self._partitions.setdefault(event.key or "", _Partition())
-        epoch, value = (event.epochs or {}).get("leader_epoch", 0), event.value
-        if epoch >= partition.epoch:
-            assert event.node is not None
-            partition.epoch, partition.leader = epoch, event.node
-            partition.stopped.pop(event.node, None)
-            partition.isr, partition.replicas = tuple(value["isr"]), tuple(value.get("replicas", value["isr"]))
-            partition.min_isr = value.get("min_isr") or 1
-            self._look_at(event.key or "", partition)
+        assert event.node is not None
+        partition, value = self._partitions.setdefault(event.key or "", _Partition()), event.value
+        leadership = partition.leaders[event.node] = _Leadership(
+            (event.epochs or {}).get("leader_epoch", 0), tuple(value["isr"]),
+            tuple(value.get("replicas", value["isr"])), value.get("min_isr") or 1)
+        if leadership.epoch >= partition.latest.epoch:
+            partition.latest = leadership
+        partition.epochs[event.node] = leadership.epoch
+        partition.stopped.pop(event.node, None)
+        self._look_at(event.key or "", partition)
 
     def _leads_no_more(self, event: Event) -> None:
         partition = self._partitions.get(event.key or "")
         if partition is None or event.node is None:
             return
-        if event.f == "follower-start" and event.node in partition.stopped:
-            del partition.stopped[event.node]
-            self._look_at(event.key or "", partition)
-        if partition.leader == event.node:
-            partition.leader = None
-            if event.value.get("deleted"):
-                self._forget(event.key or "")
-            else:
-                self._look_at(event.key or "", partition, event.node)
+        if event.f == "follower-start":
+            partition.epochs[event.node] = (event.epochs or {}).get("leader_epoch", 0)
+            partition.stopped.pop(event.node, None)
+        ended = partition.leaders.pop(event.node, None)
+        if ended is partition.latest and event.value.get("deleted"):
+            self._forget(event.key or "")
+        else:
+            # A successor that does not take over is as likely a cause as the leader that resigned.
+            gone = () if ended is None else (event.node, event.value.get("leader"))
+            self._look_at(event.key or "", partition, *gone)
+
+    def _leadership(self, event: Event) -> _Leadership | None:
+        """That of the event's broker and partition, if the broker leads it."""
+        partition = self._partitions.get(event.key or "")
+        return None if partition is None or event.node is None else partition.leaders.get(event.node)
 
     def _isr(self, event: Event) -> None:
-        partition = self._partitions.get(event.key or "")
-        if partition is not None and event.node == partition.leader:
-            partition.isr = tuple(event.value["isr"])
-            self._look_at(event.key or "", partition)
+        leadership = self._leadership(event)
+        if leadership is not None:
+            leadership.isr = tuple(event.value["isr"])
+            self._look_at(event.key or "", self._partitions[event.key or ""])
+
+    def _appended(self, event: Event) -> None:
+        leadership = self._leadership(event) if self._reach.has_holds else None
+        if leadership is not None:
+            leadership.appends.append((event.value["base_offset"], event.time_us))
+
+    def _committed(self, event: Event) -> None:
+        """A leader committed records with enough replicas, which ends an outage of writes.
+
+        Another one may begin at once: a follower that is down can have fetched these records before.
+        """
+        leadership, name = self._leadership(event), event.key or ""
+        if leadership is None or event.node is None:
+            return
+        if (WRITES, name) in self._open and len(leadership.isr) >= leadership.min_isr:
+            self._note(WRITES, name, True, (), None)
+            self._look_at(name, self._partitions[name])
+        # Each of the records has reached every ISR member since its append, so these connections worked then.
+        committed_us = [time_us for offset, time_us in leadership.appends if offset < event.value["high_watermark"]]
+        if committed_us:
+            del leadership.appends[:len(committed_us)]
+            for member in event.value["isr"]:
+                link = (event.node, member)
+                self._fetch_passed_us[link] = max(committed_us[-1], self._fetch_passed_us.get(link, 0))
+            self._look_at_all()
 
     def _loaded(self, event: Event) -> None:
+        assert event.node is not None
         partition = self._partitions.setdefault(event.key or "", _Partition())
-        partition.coordinator = event.node
+        partition.coordinators[event.node] = None
         self._look_at(event.key or "", partition)
 
     def _unloaded(self, event: Event) -> None:
         partition = self._partitions.get(event.key or "")
-        if partition is not None and partition.coordinator == event.node:
-            partition.coordinator = None
+        if partition is not None and event.node in partition.coordinators:
+            del partition.coordinators[event.node]
             self._look_at(event.key or "", partition, event.node)
 
     def _joins(self, event: Event) -> None:
@@ -251,41 +320,50 @@ class _Observer:
 
     def _look_at_controller(self, gone: int | None = None) -> None:
         node = self._controller[1]
+        quorum = self._quorum if self._is_zk else self._voters.get(node, self._quorum)
         works = node is not None and self._reach.runs(node) and (
-            self._has_session(node) if self._is_zk else self._reach.answers_most(node, self._quorum))
+            self._has_session(node) if self._is_zk else self._reach.answers_most(node, quorum, self._quorum_passed_us))
         timeout = "zookeeper.session.timeout.ms" if self._is_zk else "controller.quorum.fetch.timeout.ms"
-        self._note(CONTROLLER, None, works, (node, gone, *self._quorum), timeout)
+        self._note(CONTROLLER, None, works, (node, gone, *quorum), timeout)
 
     def _has_session(self, node: int) -> bool:
-        """A controller on ZooKeeper needs one server of an ensemble that has a majority."""
-        up = [server for server in self._quorum if self._reach.runs(server)]
-        return 2 * len(up) > len(self._quorum) and any(self._reach.answers(node, server) for server in up)
+        """A controller on ZooKeeper needs a server that can lead a majority of the ensemble, or follow one that can."""
+        reach = self._reach
+        can_lead = [one for one in self._quorum if reach.runs(one) and reach.answers_most(one, self._quorum)]
+        return any(reach.answers(node, server) and reach.answers(server, leader)
+                   for server in self._quorum for leader in can_lead)
 
-    def _look_at(self, name: str, partition: _Partition, gone: int | None = None) -> None:
-        leader = partition.leader
-        leads = self._serves(leader)
-        if leads:
-            partition.led = leader
-        nodes = (partition.led, gone)
+    def _look_at(self, name: str, partition: _Partition, *gone: int | None) -> None:
+        serving = sorted(filter(self._serves, partition.leaders), key=lambda node: partition.leaders[node].epoch)
+        if serving:
+            partition.led = serving[-1]
+        nodes = (partition.led, *gone)
         takes_over = self._takes_over(name, partition)
-        self._note(LEADER, name, leads, nodes, takes_over)
-        missing = [member for member in partition.isr if leads and leader is not None and (
-            member in partition.stopped or not self._reach.answers(leader, member))]
-        is_short = leads and len(partition.isr) < partition.min_isr
-        if is_short:
-            # Whoever left it is at fault, however long ago.
-            missing += [replica for replica in partition.replicas if replica not in partition.isr]
-        self._note(WRITES, name, leads and not missing and not is_short, (*missing, *nodes),
-                   "min.insync.replicas" if is_short else self._shrinks() if leads else takes_over)
+        self._note(LEADER, name, bool(serving), nodes, takes_over)
+        blocked = [self._blocks_writes(partition, leader) for leader in serving]
+        missing, setting = (blocked[-1] if blocked else None) or ([], takes_over)
+        self._note(WRITES, name, None in blocked, (*missing, *nodes), setting)
         if name.startswith(OFFSETS_TOPIC):
-            loads = leads and partition.coordinator == leader
-            self._note(COORDINATOR, name, loads, nodes, _LOADING if leads else takes_over)
+            works = any(map(self._serves, partition.coordinators))
+            self._note(COORDINATOR, name, works, nodes, _LOADING if serving else takes_over)
+
+    def _blocks_writes(self, partition: _Partition, leader: int) -> tuple[list[int], str | None] | None:
+        """The replicas and the setting that keep a leader from committing; None if it can commit."""
+        own, reach = partition.leaders[leader], self._reach
+        missing = [member for member in own.isr if member != leader and (
+            member in partition.stopped or partition.epochs.get(member, -1) > own.epoch
+            or not reach.answers(leader, member)
+            or reach.is_stalled(leader, member, self._fetch_passed_us.get((leader, member), 0)))]
+        if len(own.isr) < own.min_isr:
+            # The replicas that left the ISR are the cause, however long ago they left.
+            return [*missing, *(replica for replica in own.replicas if replica not in own.isr)], "min.insync.replicas"
+        return (missing, self._shrinks()) if missing else None
 
     def _takes_over(self, name: str, partition: _Partition) -> str | None:
         """What decides when another replica leads: a time-out, or that there are more."""
-        if any(member != partition.led and self._reach.runs(member) for member in partition.isr):
+        if any(member != partition.led and self._reach.runs(member) for member in partition.latest.isr):
             return "zookeeper.session.timeout.ms" if self._is_zk else "broker.session.timeout.ms"
-        if len(partition.replicas) == 1:
+        if len(partition.latest.replicas) == 1:
             offsets = name.rpartition("-")[0] == OFFSETS_TOPIC
             return "offsets.topic.replication.factor" if offsets else "default.replication.factor"
         return None
@@ -319,9 +397,9 @@ class _Observer:
         if setting is None:
             return None
         partition = self._partitions.get(key or "")
-        by_topic = {} if partition is None else {
-            "min.insync.replicas": partition.min_isr, "default.replication.factor": len(partition.replicas),
-            "offsets.topic.replication.factor": len(partition.replicas)}
+        latest = _Leadership() if partition is None else partition.latest
+        by_topic = {"min.insync.replicas": latest.min_isr, "default.replication.factor": len(latest.replicas),
+                    "offsets.topic.replication.factor": len(latest.replicas)}
         value = str(by_topic.get(setting, self._properties.get(setting, "?")))
         if self._times > 1 and setting.endswith(".ms") and value != "?":
             value = f"{float(value) * self._times:.12g}"

@@ -1,7 +1,8 @@
-"""Which nodes run and hear each other at a moment of a history, and which fault struck a node last.
+"""Which nodes run and reach each other at a moment of a history, and which fault hit a node last.
 
 A node that is paused or down answers nobody, and neither do two nodes while a fault cuts the links between them in one
-direction or both. Faults that only slow down, or lose a part, cut nothing.
+direction or both. Faults that only delay or lose a part of the traffic cut nothing. A `hold` stalls only the
+connections that were open when it began, so it counts until a message is known to have passed (see `is_stalled`).
 """
 
 from collections.abc import Iterable, Sequence
@@ -26,8 +27,10 @@ class Reach:
         self._away: dict[int, None] = {}
         #: directed link -> until when it is cut
         self._cuts: dict[tuple[int, int], int] = {}
-        #: node -> the fault that struck it last, and until when
-        self._struck: dict[int, tuple[str, int]] = {}
+        #: directed link -> from when until when each `hold` stalls its connections
+        self._holds: dict[tuple[int, int], list[tuple[int, int]]] = {}
+        #: node -> the kinds of the faults that hit it, with their ends; the last one and those still active then
+        self._struck: dict[int, list[tuple[str, int]]] = {}
 
     def take(self, event: Event) -> bool:
         """Learn from an event; whether another node may answer now, or one less."""
@@ -42,7 +45,24 @@ class Reach:
     def end_cuts(self, now_us: int) -> None:
         """Links heal on their own."""
         self._cuts = {link: until_us for link, until_us in self._cuts.items() if until_us > now_us}
-        self.next_end_us = min(self._cuts.values(), default=FOREVER_US)
+        self._holds = {link: left for link, holds in self._holds.items()
+                       if (left := [hold for hold in holds if hold[1] > now_us])}
+        ends_us = [until_us for holds in self._holds.values() for _, until_us in holds]
+        self.next_end_us = min([*self._cuts.values(), *ends_us], default=FOREVER_US)
+
+    @property
+    def has_holds(self) -> bool:
+        """Whether a `hold` is active on any link."""
+        return bool(self._holds)
+
+    def is_stalled(self, one: int, other: int, passed_us: int) -> bool:
+        """Whether a `hold` stalls a connection of two nodes, over which a message last passed at `passed_us`."""
+        return any(from_us >= passed_us for link in ((one, other), (other, one))
+                   for from_us, _ in self._holds.get(link, ()))
+
+    def is_cut(self, one: int, other: int) -> bool:
+        """Whether the link between two nodes is cut, in one direction or both."""
+        return (one, other) in self._cuts or (other, one) in self._cuts
 
     def runs(self, node: int | None) -> bool:
         """Whether there is such a node, and it is neither down nor paused."""
@@ -50,18 +70,21 @@ class Reach:
 
     def answers(self, one: int, other: int) -> bool:
         """Whether both run and hear each other."""
-        return (one not in self._away and other not in self._away and (one, other) not in self._cuts
-                and (other, one) not in self._cuts)
+        return one not in self._away and other not in self._away and not self.is_cut(one, other)
 
-    def answers_most(self, node: int, others: Sequence[int]) -> bool:
-        """Whether more than half of the others answer it; it answers itself. Nobody is enough where there are none."""
-        return not others or 2 * sum(node == other or self.answers(node, other) for other in others) > len(others)
+    def answers_most(self, node: int, others: Sequence[int], passed_us: int = FOREVER_US) -> bool:
+        """Whether more than half of the others answer it; it answers itself. True if there are no others.
+
+        passed_us: as of `is_stalled`. By default no `hold` counts.
+        """
+        return not others or len(others) < 2 * sum(
+            node == other or (self.answers(node, other) and not self.is_stalled(node, other, passed_us))
+            for other in others)
 
     def fault_at(self, nodes: Iterable[int | None], now_us: int) -> str | None:
         """The kind of fault that strikes one of the nodes, or took it away; the first node that has one counts."""
         for node in nodes:
-            if node is not None and node in self._struck:
-                kind, until_us = self._struck[node]
+            for kind, until_us in reversed([] if node is None else self._struck.get(node, [])):
                 if until_us >= now_us or node in self._away:
                     return kind
         return None
@@ -69,7 +92,7 @@ class Reach:
     def _heal(self, event: Event) -> bool:
         outside = (event.value or {}).get("outside", ())
         self._cuts = {link: FOREVER_US for link in self._cuts if link[0] in outside or link[1] in outside}
-        self.next_end_us = FOREVER_US
+        self._holds, self.next_end_us = {}, FOREVER_US
         return True
 
     def _fault(self, event: Event) -> bool:
@@ -80,11 +103,16 @@ class Reach:
         links = [(one, other) for one, other in value.get("links") or ()]
         is_open = any(value.get(name) for name in _OPEN)
         for node in dict.fromkeys([*value.get("nodes", ()), *(end for link in links for end in link)]):
-            if not is_open or self._struck.get(node, ("", 0))[1] < event.time_us:
-                self._struck[node] = (event.f, until_us)
+            active = [fault for fault in self._struck.get(node, ()) if fault[1] >= event.time_us]
+            # A fault that only delays is the cause where no other is active.
+            active.insert(0 if is_open else len(active), (event.f, until_us))
+            self._struck[node] = active
         if not links or is_open or until_us <= event.time_us:
             return False
         for link in links:
-            self._cuts[link] = max(until_us, self._cuts.get(link, 0))
+            if event.f == "hold":
+                self._holds.setdefault(link, []).append((event.time_us, until_us))
+            else:
+                self._cuts[link] = max(until_us, self._cuts.get(link, 0))
         self.next_end_us = min(self.next_end_us, until_us)
         return True
