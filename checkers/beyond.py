@@ -20,7 +20,7 @@ in a history's header lists the kinds of these faults; their events have `beyond
 from collections.abc import Iterable
 from typing import Any
 
-from fencepost.checkers.verdict import INVALID, VALID, Checker, Excuse, Findings, Result, Violation, seconds
+from fencepost.checkers.verdict import Checker, Excuse, Findings, Result, Violation, seconds
 from fencepost.histories.event import FAULT, Event
 
 #: checker -> its rules that each node can keep by what it knows itself
@@ -111,7 +111,6 @@ class BeyondPromises(Findings):
                 rules = [violation.rule for violation in kept]
                 result.violations = kept
                 result.counts = {rule: rules.count(rule) for rule in dict.fromkeys(rules)}
-                result.verdict = INVALID if kept else VALID
         for what, (time_us, cause) in self._destroyed.items():
             follows, rules_words = _TOLD[what]
             self.notes.append(f"not judged from {seconds(time_us)} on ({cause}), for {follows}: {rules_words}")

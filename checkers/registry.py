@@ -23,7 +23,7 @@ from fencepost.checkers.offsets import owners
 from fencepost.checkers.quorum import check_quorum, elections, pre_vote, snapshots
 from fencepost.checkers.quorum import log as quorum_log
 from fencepost.checkers.replication import commitment
-from fencepost.checkers.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Checker, Result
+from fencepost.checkers.verdict import VALID, Checker, Result
 from fencepost.checkers.zookeeper import (
     client_locks,
     client_losses,
@@ -94,6 +94,10 @@ def build_checkers(header: dict[str, Any]) -> list[Checker]:
     return [checker for build in builders for checker in build(header)]
 
 
+#: These decide what the findings of the others mean, and check nothing of the cluster themselves.
+_POLICIES = (requested_faults.RequestedFaults, beyond.BeyondPromises)
+
+
 class CheckerSet:
     """Feeds several checkers and collects their results; one that raises ends as `unknown`, the others go on."""
 
@@ -102,12 +106,16 @@ class CheckerSet:
         self._beyond = [checker for checker in checkers if isinstance(checker, beyond.BeyondPromises)]
         self._failures: dict[int, str] = {}
         self._by_name: dict[str, list[tuple[int, Checker]]] = {}
+        #: The name of an event -> how many there were.
+        self._seen: dict[str, int] = {}
 
     def feed(self, event: Event) -> None:
         """Pass the next event to every checker that wants it."""
         wanting = self._by_name.get(event.f)
         if wanting is None:
             wanting = self._by_name[event.f] = self._wanting(event.f)
+            self._seen[event.f] = 0
+        self._seen[event.f] += 1
         for position, checker in wanting:
             try:
                 checker.feed(event)
@@ -124,7 +132,7 @@ class CheckerSet:
         """The result of each checker, in their order."""
         results = [self._finish(position, checker) for position, checker in enumerate(self.checkers)]
         for checker in self.checkers:
-            if isinstance(checker, (requested_faults.RequestedFaults, beyond.BeyondPromises)):
+            if isinstance(checker, _POLICIES):
                 checker.reclaim(results)
         return results
 
@@ -135,15 +143,20 @@ class CheckerSet:
                 return self._with_evidence(checker, checker.finish())
             except Exception as error:  # as above
                 failure = f"it failed at the end: {type(error).__name__}: {error}"
-        return Result(checker.name, UNKNOWN, list(checker.violations), [], [f"checker {checker.name}: {failure}"])
+        return Result(
+            checker.name, list(checker.violations), notes=[f"checker {checker.name}: {failure}"], gaps=[failure],
+            crashed=True)
 
     def _with_evidence(self, checker: Checker, result: Result) -> Result:
-        """Who saw nothing of what it judges has found nothing out."""
+        """A checker that saw none of its events has checked nothing."""
         consumed = checker.consumes or frozenset()
         wanted = checker.needs.union(consumed.intersection({*OPERATIONS, *ENSEMBLE_OPERATIONS})) or consumed
         if result.verdict == VALID and wanted and wanted.isdisjoint(self._by_name):
-            result.verdict = NOT_APPLICABLE
+            result.is_applicable = False
             result.notes.append(f"nothing to judge: the history has no {' and no '.join(sorted(wanted)[:3])}")
+        if not isinstance(checker, _POLICIES):
+            result.events_checked = sum(
+                count for name, count in self._seen.items() if checker.consumes is None or name in consumed)
         return result
 
     def _wanting(self, name: str) -> list[tuple[int, Checker]]:

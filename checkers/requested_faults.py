@@ -1,19 +1,20 @@
-"""What somebody asked for, by a schedule of their own: whether it was done, and what it destroyed.
+"""The faults of a schedule that somebody wrote: whether they were injected, and what they destroyed.
 
-A fault that could not strike answers nothing, so a run without it is `unknown`, not valid. Example: node 1 is to be
-killed at 5 s, but it is down already. A fault whose point was never passed was not due.
+A run in which such a fault was not injected is `unknown`, not valid. Examples: node 1 is to be killed at 5 s, but it
+is down already; a fault waits for a failpoint that is never hit.
 
 What such a fault destroyed is reported with it as the cause. Other checkers excuse the loss of what had been durable
 where too few copies were left, for nobody could be held to it. Whoever wipes every disk wants to know what is gone, so
 these excuses become violations of the same rules.
 
 `asked` in a history's header lists the kinds of these faults; their events have `asked: true`.
+`requested_faults` lists their places in the schedule.
 """
 
 from collections.abc import Iterable
 from typing import Any
 
-from fencepost.checkers.verdict import INVALID, UNKNOWN, Checker, Excuse, Findings, Result, Violation, seconds
+from fencepost.checkers.verdict import Checker, Excuse, Findings, Result, Violation, seconds
 from fencepost.histories.event import FAULT, Event
 
 
@@ -24,8 +25,11 @@ class RequestedFaults(Findings):
 
     def __init__(self, header: dict[str, Any]) -> None:
         super().__init__(header)
-        self.consumes = frozenset({*header["asked"], "disk-lost"})
-        #: those that did not strike, in words
+        self.consumes = frozenset({*header.get("asked", ()), *header.get("beyond", ()), "disk-lost", "heal"})
+        self._requested = frozenset(header.get("requested_faults", ()))
+        #: The places of those whose time or failpoint has not come yet.
+        self._waiting = dict.fromkeys(header.get("requested_faults", ()))
+        #: Those that were not injected, in words.
         self._skipped: list[str] = []
         #: node -> the last fault that struck it, in words, if it was asked for
         self._struck: dict[int, str | None] = {}
@@ -36,9 +40,13 @@ class RequestedFaults(Findings):
 
     def feed(self, event: Event) -> None:
         """Take the next event."""
-        if event.type == FAULT:
-            fault = f"{event.f} at {seconds(event.time_us)}"
-            if event.error is not None and event.value.get("asked"):
+        if event.f == "heal":
+            self._skipped += [f"fault {place}, which was never triggered" for place in self._waiting]
+            self._waiting.clear()
+        elif event.type == FAULT:
+            fault, place = f"{event.f} at {seconds(event.time_us)}", event.value.get("fault")
+            self._waiting.pop(place, None)
+            if event.error is not None and (event.value.get("asked") or place in self._requested):
                 self._skipped.append(f"fault {event.value['fault']}, {fault}")
             elif event.error is None:
                 struck = fault if event.value.get("asked") else None
@@ -58,12 +66,11 @@ class RequestedFaults(Findings):
 
     def finish(self) -> Result:
         """`unknown` where something was not done."""
-        if not self._skipped:
-            return super().finish()
-        first, others = self._skipped[0], len(self._skipped) - 1
-        more = f" and {others} more" if others else ""
-        self.notes.append(f"the schedule asks for what was not done ({first}{more}), so this run does not answer it")
-        return self.result(UNKNOWN)
+        if self._skipped:
+            first, others = self._skipped[0], len(self._skipped) - 1
+            more = f" and {others} more" if others else ""
+            self.gap(f"the schedule asks for what was not done ({first}{more}), so this run does not answer it")
+        return super().finish()
 
     def reclaim(self, results: Iterable[Result]) -> None:
         """Turn the excuses that rest on what was asked for into violations."""
@@ -74,7 +81,6 @@ class RequestedFaults(Findings):
                     result.excused.remove(excuse)
                     result.violations.append(_violation(excuse, cause))
                     result.counts[excuse.rule] = result.counts.get(excuse.rule, 0) + 1
-                    result.verdict = INVALID
 
 
 def _violation(excuse: Excuse, cause: str) -> Violation:
@@ -84,4 +90,4 @@ def _violation(excuse: Excuse, cause: str) -> Violation:
 
 def build(header: dict[str, Any]) -> list[Checker]:
     """The checker for a history with this header; none where nobody asked for a fault."""
-    return [RequestedFaults(header)] if header.get("asked") else []
+    return [RequestedFaults(header)] if header.get("asked") or header.get("requested_faults") else []

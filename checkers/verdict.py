@@ -59,14 +59,31 @@ class Excuse:
 
 @dataclass(slots=True)
 class Result:
-    """What one checker says about one history. `counts` holds every violation of a rule, also those not kept."""
+    """What one checker says about one history.
+
+    counts: every violation of a rule, also those not kept. gaps: why it could not check everything.
+    is_applicable: the history has what it checks. crashed: it raised, so its violations are listed but do not count.
+    events_checked: how many events it read that could have contradicted one of its rules.
+    """
 
     checker: str
-    verdict: str
     violations: list[Violation] = field(default_factory=list)
     excused: list[Excuse] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     counts: dict[str, int] = field(default_factory=dict)
+    gaps: list[str] = field(default_factory=list)
+    is_applicable: bool = True
+    crashed: bool = False
+    events_checked: int = 0
+
+    @property
+    def verdict(self) -> str:
+        """This checker's part in the verdict. It follows from the fields, so nothing can overwrite it."""
+        if self.counts and not self.crashed:
+            return INVALID
+        if self.gaps:
+            return UNKNOWN
+        return VALID if self.is_applicable else NOT_APPLICABLE
 
 
 class Checker(Protocol):
@@ -109,6 +126,7 @@ class Findings:
         self.excused: list[Excuse] = []
         self.notes: list[str] = []
         self.counts: dict[str, int] = {}
+        self.gaps: list[str] = []
         self._excuse_counts: dict[str, int] = {}
 
     def violate(
@@ -131,6 +149,11 @@ class Findings:
             self.excused.append(Excuse(
                 rule, reason, message, evidence(event, others), event.time_us, event.node, event.key))
 
+    def gap(self, reason: str) -> None:
+        """Record why something could not be checked: the verdict cannot be `valid`."""
+        self.gaps.append(reason)
+        self.notes.append(reason)
+
     @property
     def is_applicable(self) -> bool:
         """Whether the header promises the observations that this checker needs (one without a list promises all)."""
@@ -138,14 +161,14 @@ class Findings:
         return offered is None or self.needs.issubset(offered)
 
     def finish(self) -> Result:
-        """The result: `invalid` if anything was violated, else `valid`, or `not-applicable` without its inputs."""
-        if self.counts:
-            return self.result(INVALID)
-        return self.result(VALID if self.is_applicable else NOT_APPLICABLE)
+        """Everything that was found."""
+        return Result(self.name, self.violations, self.excused, self.notes, self.counts, self.gaps, self.is_applicable)
 
     def result(self, verdict: str) -> Result:
-        """A result with this verdict and everything found so far."""
-        return Result(self.name, verdict, self.violations, self.excused, self.notes, self.counts)
+        """Everything that was found, by a checker that has to say itself that it is `unknown` or `not-applicable`."""
+        gaps = self.gaps or ((self.notes or ["no reason given"]) if verdict == UNKNOWN else [])
+        return Result(
+            self.name, self.violations, self.excused, self.notes, self.counts, list(gaps), verdict != NOT_APPLICABLE)
 
 
 def evidence(event: Event, others: Iterable[int]) -> tuple[int, ...]:
@@ -156,12 +179,3 @@ def evidence(event: Event, others: Iterable[int]) -> tuple[int, ...]:
 def seconds(time_us: int) -> str:
     """A virtual time in words: "12.345678 s"."""
     return f"{time_us // 1_000_000}.{time_us % 1_000_000:06d} s"
-
-
-def merge(verdicts: Iterable[str]) -> str:
-    """One verdict of several: invalid over unknown over valid. `not-applicable` stays out; nothing else is unknown."""
-    found = set(verdicts)
-    for verdict in (INVALID, UNKNOWN, VALID):
-        if verdict in found:
-            return verdict
-    return UNKNOWN

@@ -16,6 +16,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+from fencepost.checkers.conclusion import NO_FAULT_INJECTED
+from fencepost.checkers.decision import Evidence, decide
 from fencepost.harness.coverage import Coverage
 from fencepost.harness.outages.totals import Away
 from fencepost.harness.pool import NotYet, Outcome, Pool
@@ -23,6 +25,7 @@ from fencepost.harness.spec import RunSpec
 from fencepost.harness.summary import store_campaign
 from fencepost.harness.words import count, joined
 from fencepost.histories.errors import FencepostError, StoreError
+from fencepost.nemesis.kinds import KINDS
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,10 +114,29 @@ class Campaign:
 
     @property
     def verdict(self) -> str:
-        """invalid > unknown > valid; a campaign that was interrupted is not valid but unknown."""
-        if self.count("invalid"):
-            return "invalid"
-        return "unknown" if self.count("unknown") or self.interrupted or not self.outcomes else "valid"
+        """invalid if a run is; otherwise valid only if `evidence` supports it."""
+        return decide(self.count("invalid") > 0, self.evidence())
+
+    def evidence(self) -> Evidence:
+        """What the runs show together. A generated run in which no fault was injected is left out."""
+        spec, evidence = self.order.spec, Evidence()
+        for outcome in self.sorted_outcomes():
+            if outcome.verdict != "unknown":
+                evidence.check("runs")
+            elif outcome.trouble == NO_FAULT_INJECTED and spec.faults is None:
+                evidence.leave_out("runs in which no fault was injected")
+            elif not evidence.gaps:
+                evidence.gap(f"seed {outcome.seed}: {outcome.trouble}")
+        if self.interrupted:
+            evidence.gap(f"interrupted after {len(self.outcomes)} of {self.order.seeds} runs")
+        if spec.faults is None and self.outcomes and not self.order.search_only and not self.count("invalid"):
+            injected = self.coverage().faults
+            named = [name for name in map(str.strip, spec.draw_from.split(",")) if name in KINDS]
+            missing = [name for name in named if name not in injected]
+            if missing or not injected:
+                evidence.gap(f"no run injected {joined(missing) if missing else 'a fault'}; try more seeds, a longer "
+                             "--duration or another cluster (--verbose says why faults were skipped)")
+        return evidence
 
     @property
     def digest(self) -> str:
@@ -309,11 +331,9 @@ def _run_seed(order: Order, seed: int, faults: list[dict[str, Any]] | None) -> S
     data = report(result, order.not_modelled)
     if not order.search_only:
         unstored = unstored or report_failure(result, data)
-    unknown = [f"{checker['checker']}: {'; '.join(checker['notes']) or 'unknown'}"
-               for checker in data["checkers"] if checker["verdict"] == "unknown"]
     return SeedOutcome(
         seed, result.verdict, result.digest, data["violations"], data["excused"], result.coverage, run_directory,
-        result.crash.words() if result.crash is not None else unknown[0] if unknown else None,
+        next(iter(result.evidence.reasons), None),
         time.process_time() - started, result.kernel_events, result.end_us, *learned,
         unstored, result.spec if unstored is not None and data["violations"] else None, result.away,
     )

@@ -3,10 +3,11 @@
 from pathlib import Path
 from typing import Any
 
-from fencepost.checkers.verdict import UNKNOWN, VALID, merge
+from fencepost.checkers.conclusion import conclude
 from fencepost.harness.run import judged, verdict_report
 from fencepost.harness.watch import NOBODY, Watch
-from fencepost.histories.history import read_history
+from fencepost.harness.words import count
+from fencepost.histories.history import History, read_history
 from fencepost.histories.store import history_file
 
 
@@ -20,9 +21,21 @@ def recheck(path: Path, excuses: bool | None = None, watch: Watch = NOBODY) -> d
     history = read_history(history_file(path))
     header = history.header if excuses is None else {**history.header, "excuses": excuses}
     results = judged(header, history.events, watch)
-    verdict = merge(result.verdict for result in results)
-    if verdict == VALID and not history.finished:
-        verdict = UNKNOWN
-    report = verdict_report(verdict, history.digest, header, history.events, results)
+    conclusion = conclude(header, history.events, results, _gaps(history))
+    report = verdict_report(conclusion, history.digest, header, history.events, results)
     return {**report, "mode": header.get("mode"), "seed": header.get("seed"), "history": str(path),
             "notes": history.notes}
+
+
+def _gaps(history: History) -> list[str]:
+    """What shows that the file is not the whole history of a run."""
+    events, gaps = history.events, []
+    is_recorded = "profile" in history.header or "target" in history.header
+    if not history.finished:
+        gaps.append("the history is unfinished: it has no end line")
+    elif is_recorded and all(event.f != "quiet-end" for event in reversed(events)):
+        gaps.append("the run ended before its final reads: it was stopped, or it crashed")
+    missing = events[-1].index + 1 - len(events) if is_recorded and events else 0
+    if missing > 0:
+        gaps.append(f"the history lacks {count(missing, 'event')}: their indexes are skipped")
+    return gaps

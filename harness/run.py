@@ -5,8 +5,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from fencepost.checkers.conclusion import Conclusion, conclude
+from fencepost.checkers.decision import Evidence
 from fencepost.checkers.registry import run_checkers
-from fencepost.checkers.verdict import Result, merge
+from fencepost.checkers.verdict import Result
 from fencepost.harness.cluster_under_test import cluster_under_test
 from fencepost.harness.collector import unhurried_collector
 from fencepost.harness.coverage import Coverage, coverage
@@ -68,6 +70,7 @@ class RunResult:
     spec: the complete one. digest: of the history. kernel_events: callbacks that the scheduler ran.
     stopped_at: the number of events after which `until_failure` ended the run, or None when it ran to its end.
     away: for how long what clients need was not there.
+    evidence: what was checked and left out, and in `reasons` why the verdict cannot be `valid`.
     """
 
     spec: "RunSpec"
@@ -84,6 +87,7 @@ class RunResult:
     run_directory: Path | None = None
     away: Away = field(default_factory=Away)
     digest: HistoryDigest = HistoryDigest()
+    evidence: Evidence = field(default_factory=Evidence)
 
     def under_test(self) -> dict[str, Any]:
         """The cluster that was judged, as plain data."""
@@ -163,12 +167,15 @@ def _drive(execution: Execution, until_us: int | None = None) -> Crash | None:
 
 def _result(execution: Execution, results: list[Result], crash: Crash | None, stopper: Stopper | None) -> RunResult:
     events = execution.recorder.events
-    verdict = merge(result.verdict for result in results)
+    gaps = [] if crash is None else [crash.words()]
+    if crash is None and not execution.finished and not any(result.violations for result in results):
+        gaps.append("the run was stopped before its end")
+    verdict, evidence = conclude(execution.header, events, results, gaps)
     return RunResult(
-        execution.spec, execution.header, events, results, "unknown" if crash and verdict == "valid" else verdict,
+        execution.spec, execution.header, events, results, verdict,
         coverage(events), execution.cluster.simulation.scheduler.events, execution.cluster.now_us,
         crash, len(events) if stopper is not None and stopper.failed else None,
-        away=Away.of(outages(execution.header, events)),
+        away=Away.of(outages(execution.header, events)), evidence=evidence,
     )
 
 
@@ -204,7 +211,8 @@ def store_run(
 
 def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, Any]:
     """The verdict and everything that led to it, as plain data: `results.json`, and what `--json` prints."""
-    data = verdict_report(result.verdict, result.digest, result.header, result.events, result.results)
+    conclusion = Conclusion(result.verdict, result.evidence)
+    data = verdict_report(conclusion, result.digest, result.header, result.events, result.results)
     data = {
         "verdict": data.pop("verdict"), "digest": data.pop("digest"), "mode": result.spec.mode,
         "seed": result.spec.seed, "bugs": list(result.spec.bugs), **data,
@@ -229,7 +237,8 @@ def _skipped(result: RunResult) -> list[dict[str, Any]]:
 
 
 def verdict_report(
-    verdict: str, digest_: str, header: dict[str, Any], events: "Sequence[Event]", results: "Sequence[Result]"
+    conclusion: Conclusion, digest_: str, header: dict[str, Any], events: "Sequence[Event]",
+    results: "Sequence[Result]",
 ) -> dict[str, Any]:
     """What can be said of any history: verdict, violations with their explanation, excused losses, checkers' notes."""
     explainer = Explainer(header, events)
@@ -253,8 +262,8 @@ def verdict_report(
          "notes": list(result.notes)}
         for result in results
     ]
-    return {"verdict": verdict, "digest": digest_, "events": len(events), "violations": violations,
-            "excused": excused, "checkers": checkers}
+    return {"verdict": conclusion.verdict, "digest": digest_, "events": len(events), "violations": violations,
+            "excused": excused, "checkers": checkers, "evidence": conclusion.evidence.to_json()}
 
 
 def _crash(error: Exception, time_us: int) -> Crash:

@@ -252,11 +252,19 @@ def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_wri
         raise InputError(str(error)) from None
 
 
-def asked_in_header(faults: Sequence[dict[str, Any]]) -> dict[str, list[str]]:
-    """What a history's header says of the faults that somebody asked for, and of those beyond what is promised: their
-    kinds; nothing where there are none."""
-    return {why: sorted({fault["kind"] for fault in faults if fault.get(why)}) for why in ("asked", "beyond")
-            if any(fault.get(why) for fault in faults)}
+def asked_in_header(faults: Sequence[dict[str, Any]]) -> dict[str, Any]:
+    """What a history's header says of the schedule; a field that would be empty is left out.
+
+    `asked` and `beyond`: the kinds of such faults. `scheduled_faults`: how many faults there are. `requested_faults`:
+    the places of those that somebody wrote, and without which the run is not valid.
+    """
+    fields = {
+        **{why: sorted({fault["kind"] for fault in faults if fault.get(why)}) for why in ("asked", "beyond")},
+        "scheduled_faults": len(faults),
+        "requested_faults": [
+            place for place, fault in enumerate(faults)
+            if fault.get("asked") or (fault.get("beyond") and "draws" not in fault)]}
+    return {name: value for name, value in fields.items() if value}
 
 
 def check_workload(workload: list[dict[str, Any]], clients: int, where: str) -> None:

@@ -3,8 +3,9 @@
 import pytest
 from written_history import WrittenHistory
 
+from fencepost.checkers.conclusion import conclude
 from fencepost.checkers.registry import run_checkers
-from fencepost.checkers.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Result, merge
+from fencepost.checkers.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Result
 
 
 def judged(history: WrittenHistory) -> dict[str, Result]:
@@ -20,7 +21,8 @@ def test_a_run_in_which_every_request_was_refused_is_unknown(answers: tuple[str,
         error = None if answer == "ok" else "TOPIC_AUTHORIZATION_FAILED"
         history.client(answer, "describe-config", "orders", {"entries": {}, "node": 11, "offset": 0}, error=error)
     results = judged(history)
-    assert results["evidence"].verdict == merge(result.verdict for result in results.values()) == verdict
+    assert results["evidence"].verdict == conclude({}, [], list(results.values())).verdict \
+        == verdict
     if verdict == UNKNOWN:
         assert results["evidence"].notes == [
             "none of 2 describe-config succeeded, so nothing is known of what they do; most ended with "
@@ -37,4 +39,4 @@ def test_a_rule_that_saw_nothing_to_judge_says_so() -> None:
 
 
 def test_a_history_in_which_nothing_happened_is_unknown() -> None:
-    assert merge(result.verdict for result in judged(WrittenHistory()).values()) == UNKNOWN
+    assert conclude({}, [], list(judged(WrittenHistory()).values())).verdict == UNKNOWN

@@ -3,7 +3,7 @@
 import pytest
 
 from fencepost.checkers.registry import ENSEMBLE, CheckerSet, build_checkers
-from fencepost.checkers.verdict import INVALID, KEPT_PER_RULE, NOT_APPLICABLE, UNKNOWN, VALID, Findings, merge, seconds
+from fencepost.checkers.verdict import INVALID, KEPT_PER_RULE, NOT_APPLICABLE, UNKNOWN, VALID, Findings, seconds
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, FAULT_EVENTS, OBSERVATIONS, OPERATIONS
 from fencepost.nemesis.kinds import KINDS
@@ -89,17 +89,6 @@ def test_only_what_a_checker_wants_is_fed():
     checkers.feed(event(1))
     assert checkers.violated()
     assert checker.fed == 1
-
-
-@pytest.mark.parametrize(
-    ("verdicts", "expected"),
-    [
-        ([VALID, INVALID, UNKNOWN], INVALID), ([VALID, UNKNOWN], UNKNOWN), ([VALID, NOT_APPLICABLE], VALID),
-        ([NOT_APPLICABLE], UNKNOWN), ([], UNKNOWN),
-    ],
-)
-def test_merging(verdicts, expected):
-    assert merge(verdicts) == expected
 
 
 def test_seconds():

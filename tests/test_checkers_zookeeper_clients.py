@@ -2,8 +2,9 @@
 
 import pytest
 
+from fencepost.checkers.conclusion import conclude
 from fencepost.checkers.registry import ENSEMBLE, run_checkers
-from fencepost.checkers.verdict import INVALID, UNKNOWN, merge
+from fencepost.checkers.verdict import INVALID, UNKNOWN
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
 from fencepost.histories.recorder import Recorder
 
@@ -173,4 +174,4 @@ def test_a_server_that_does_not_come_back_is_named():
 def test_a_run_in_which_nothing_was_answered_proves_nothing():
     told = Told()
     told.refuse(0, "connect", "no server")
-    assert merge(result.verdict for result in run_checkers(HEADER, told.recorder.events)) == UNKNOWN
+    assert conclude(HEADER, [], run_checkers(HEADER, told.recorder.events)).verdict == UNKNOWN

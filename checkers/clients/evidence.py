@@ -14,7 +14,7 @@ from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, OPERATIONS
 
 
-class Evidence(Findings):
+class ServedClients(Findings):
     """Counts what clients tried and what succeeded."""
 
     name = "evidence"
@@ -55,4 +55,4 @@ class Evidence(Findings):
 
 def build(header: dict[str, Any]) -> list[Checker]:
     """The checker for a history with this header."""
-    return [Evidence(header)]
+    return [ServedClients(header)]

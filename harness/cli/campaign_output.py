@@ -4,6 +4,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from fencepost.checkers.conclusion import NO_FAULT_INJECTED
 from fencepost.harness.campaign import Campaign, SeedOutcome
 from fencepost.harness.cli import output
 from fencepost.harness.cli.page import Page
@@ -96,7 +97,8 @@ def _print_unknown(page: Page, campaign: Campaign) -> None:
     """By what went wrong, numbers aside: the lowest seed in full, of the others how many there are."""
     groups: dict[str, list[SeedOutcome]] = {}
     for outcome in campaign.sorted_outcomes():
-        if outcome.trouble is not None:
+        is_left_out = outcome.trouble == NO_FAULT_INJECTED and campaign.order.spec.faults is None
+        if outcome.trouble is not None and not is_left_out:
             groups.setdefault(re.sub(r"\d+", "#", outcome.trouble), []).append(outcome)
     for outcomes in groups.values():
         first = outcomes[0]
@@ -125,19 +127,25 @@ def verdict_words(campaign: Campaign) -> str:
         broken = joined(campaign.failures_by_rule())
         caught = f"{joined(spec.bugs)} was caught" if campaign.found() else f"{joined(spec.bugs)} was not caught"
         return f"{failed} of {count(runs, 'run')} broke a rule ({broken})" + (f": {caught}." if spec.bugs else ".")
-    if unknown:
+    evidence = campaign.evidence()
+    if unknown > sum(evidence.left_out.values()):
         return f"{unknown} of {count(runs, 'run')} could not be judged; no other broke a rule."
     faults = count(sum(campaign.coverage().faults.values()), "fault")
-    words = f"{count(runs, 'run')} of {duration(spec.duration_us)} each, with {faults}, broke no rule"
+    words = f"{count(runs - unknown, 'run')} of {duration(spec.duration_us)} each, with {faults}, broke no rule"
     if campaign.interrupted:
         return f"interrupted after {runs} of {campaign.order.seeds} runs, none of which broke a rule."
+    if evidence.reasons:
+        return f"{evidence.reasons[0]}."
+    if unknown:
+        words += f" ({unknown} more had no fault injected)"
     return f"{words}: {joined(spec.bugs)} was not caught." if spec.bugs else f"{words}."
 
 
 def _next(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> tuple[str, str, str]:
     """What to try next: what it does, the command, and the page to read."""
     order = campaign.order
-    failures = campaign.found() or [outcome for outcome in campaign.sorted_outcomes() if outcome.verdict != "valid"]
+    failures = campaign.found() or [
+        outcome for outcome in campaign.sorted_outcomes() if outcome.verdict != "valid" != campaign.verdict]
     stored = [
         *(str(one.result.run_directory) for one in shrunk.values() if one.result.run_directory is not None),
         *(outcome.run_directory for outcome in failures if outcome.violations and outcome.run_directory is not None)]
@@ -195,6 +203,7 @@ def print_json(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> None:
         ],
         "shrunk": {rule: one.to_data() for rule, one in shrunk.items()},
         "unknown": [{"seed": outcome.seed, "why": outcome.trouble} for outcome in outcomes if outcome.trouble],
+        "evidence": campaign.evidence().to_json(),
         "digests": {str(outcome.seed): outcome.digest for outcome in outcomes},
         "away": campaign.away().to_data(), "coverage": reached, "never": never_reached(reached, *_known(campaign)),
         "judged": cluster_under_test(campaign.order.spec).to_data(),

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from fencepost.checkers.beyond import BeyondPromises
+from fencepost.checkers.clients.evidence import ServedClients
 from fencepost.checkers.registry import ENSEMBLE
 from fencepost.harness.cli.page import Page
 from fencepost.harness.outages.totals import away_words
@@ -70,8 +71,6 @@ def print_run(result: "RunResult", data: dict[str, Any], verbose: bool = False) 
     page.listed("fenced", shortened(data["fenced"], "order", verbose))
     page.listed("skipped", shortened([skip_line(skip) for skip in data["skipped"]], "fault", verbose))
     print_verdict(page, data, verbose)
-    if result.crash is not None:
-        page.line(f"  {result.crash.words()}")
     stored = data["run_directory"] is not None
     page.listed("stored", [data["run_directory"]] if stored else [], 2)
     print_replay_lines(page, data["replay"], stored and bool(data["violations"]))
@@ -109,14 +108,26 @@ def print_verdict(page: Page, data: dict[str, Any], verbose: bool = False, label
         print_violation(page, violation)
     if len(violations) > MAX_TOLD and not verbose:
         page.line(f"  and {count(len(violations) - MAX_TOLD, 'more violation')} (results.json has them)")
-    nothing = data["verdict"] == "unknown" and all(each["verdict"] == "not-applicable" for each in data["checkers"])
-    for checker in data["checkers"]:
-        if checker["verdict"] == "unknown" or nothing:
-            notes = checker["notes"] or ["no reason given"]
-            page.listed("unknown", [f"{checker['checker']}: {note}" for note in notes], 2)
-        elif checker["checker"] == BeyondPromises.name:
-            page.listed("beyond", checker["notes"], 2)
+    print_evidence(page, data, verbose)
+    page.listed("beyond", [
+        note for checker in data["checkers"] if checker["checker"] == BeyondPromises.name for note in checker["notes"]
+    ], 2)
     print_excused(page, data["excused"], verbose, 2)
+
+
+def print_evidence(page: Page, data: dict[str, Any], verbose: bool) -> None:
+    """Why a run is not valid, and which kinds of operation never succeeded; with `verbose`, what was left out."""
+    # Results that an earlier version stored have no `evidence`.
+    evidence = data.get("evidence") or {"left_out": {}, "gaps": [
+        f"{checker['checker']}: {note}" for checker in data["checkers"] if checker["verdict"] == "unknown"
+        for note in checker["notes"]]}
+    page.listed("unknown", evidence["gaps"], 2)
+    if data["verdict"] == "valid":
+        page.listed("note", [
+            note for checker in data["checkers"] if checker["checker"] == ServedClients.name
+            for note in checker["notes"]], 2)
+    if verbose and evidence["left_out"]:
+        page.listed("left out", [", ".join(f"{what}: {number}" for what, number in evidence["left_out"].items())], 2)
 
 
 def print_excused(page: Page, excused: Iterable[Mapping[str, Any]], verbose: bool, indent: int = 0) -> None:

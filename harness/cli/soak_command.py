@@ -5,9 +5,10 @@ from pathlib import Path
 
 import click
 
+from fencepost.checkers.decision import INVALID, UNKNOWN, Evidence, decide
 from fencepost.harness.cli.options import path_type
 from fencepost.harness.cli.values import TIME, Choice, Whole
-from fencepost.histories.errors import EXIT_CODES, EXIT_UNKNOWN
+from fencepost.histories.errors import EXIT_CODES
 
 
 @click.command()
@@ -66,6 +67,6 @@ def soak(
             click.echo(f"{'ended early' if unstored else 'interrupted'}: {done} of {seeds} seeds are in the ledger; a "
                        "later sitting goes on from there")
     output.tell_unstored(dict.fromkeys(unstored))
-    worst = next((verdict for verdict in ("invalid", "unknown") if verdict in verdicts), "valid")
     ran = done + (unnoted.seeds if unnoted is not None else 0)
-    return EXIT_UNKNOWN if ran < seeds and worst == "valid" else EXIT_CODES[worst]
+    gaps = ["a batch is unknown, or not all seeds were run"] if UNKNOWN in verdicts or ran < seeds else []
+    return EXIT_CODES[decide(INVALID in verdicts, Evidence({"seeds": ran}, gaps=gaps))]

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol
 
-from fencepost.checkers.verdict import merge
+from fencepost.checkers.conclusion import conclude
 from fencepost.harness.coverage import coverage
 from fencepost.harness.real.cluster import RealCluster
 from fencepost.harness.real.spec import TrialSpec
@@ -106,9 +106,9 @@ def judge(cluster: RealCluster, spec: TrialSpec, header: dict[str, Any], watch: 
         "brokers": list(cluster.brokers), "zookeepers": list(cluster.zookeepers), "clients": list(cluster.client_ids),
         **header}
     results = judged(whole, events, watch)
+    verdict, evidence = conclude(whole, events, results)
     return TrialResult(
-        spec, whole, events, results, merge(result.verdict for result in results), coverage(events), 0,
-        round(events[-1].time_us, -5))
+        spec, whole, events, results, verdict, coverage(events), 0, round(events[-1].time_us, -5), evidence=evidence)
 
 
 def keep_logs(cluster: RealCluster, run_directory: Path) -> None:
