@@ -9,7 +9,7 @@ from dataclasses import asdict, dataclass
 from pathlib import PurePath
 from typing import Any
 
-from fencepost.harness.drawn_cluster import BROKERS_WORDS, DRAWN, release_of
+from fencepost.harness.drawn_cluster import BROKERS_WORDS, DRAWN, REPLICAS_WORDS, release_of
 from fencepost.harness.spec import RunSpec, config_of
 from fencepost.harness.words import shape_words
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, SHORTENED_BY
@@ -26,7 +26,8 @@ class ClusterUnderTest:
 
     is_own: the user set something of the cluster, its topics or its producers.
     times_divided_by: 1, or by how much every time is shortened. surprises: what the settings do together, a line each.
-    drawn: what a seed has drawn of the cluster, in words.
+    drawn: what a seed has drawn of the cluster, in words. varies: each seed generates its own cluster, and `settings`
+    are those of a seed that changes none.
     """
 
     mode: str
@@ -37,6 +38,7 @@ class ClusterUnderTest:
     settings: tuple[Setting, ...]
     surprises: tuple[str, ...]
     drawn: tuple[str, ...] = ()
+    varies: bool = False
 
     def to_data(self) -> dict[str, Any]:
         """As plain data."""
@@ -48,7 +50,8 @@ class ClusterUnderTest:
         if not self.is_own:
             values = {setting.name: setting.value for setting in self.settings}
             least = values["min.insync.replicas"]
-            return [f"{cluster}, {values['default.replication.factor']} replicas, min.insync.replicas={least}",
+            replicas = REPLICAS_WORDS if self.varies else f"{values['default.replication.factor']} replicas"
+            return [f"{cluster}, {replicas}, min.insync.replicas={least}",
                     *([f"{DRAWN}: {', '.join(self.drawn)}"] if self.drawn else [])]
         shortened = f"; all times divided by {self.times_divided_by}" if self.times_divided_by > 1 else ""
         return [f"{cluster}, {self.nodes}{shortened}", *_by_source(self.settings)]
@@ -64,10 +67,11 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
     if drawn or spec.draws_cluster:
         drawn.insert(0, f"{BROKERS_WORDS}, and some time-outs and features" if spec.draws_cluster else
                      f"{spec.shape.brokers} brokers")
+    nodes = BROKERS_WORDS if spec.draws_cluster else shape_words(spec.mode, spec.shape)
     return ClusterUnderTest(
-        spec.mode, release_of(spec), shape_words(spec.mode, spec.shape), is_own,
+        spec.mode, release_of(spec), nodes, is_own,
         SHORTENED_BY if spec.profile == SHORTENED else 1, tuple(settings),
-        tuple(surprises(config, spec.properties, spec.shape.brokers)), tuple(drawn))
+        tuple(surprises(config, spec.properties, spec.shape.brokers)), tuple(drawn), spec.draws_cluster)
 
 
 def _by_source(settings: Iterable[Setting]) -> list[str]:

@@ -44,12 +44,14 @@ _WAITS: tuple[dict[str, str], ...] = (
     {"replica.fetch.wait.max.ms": "1000", "replica.lag.time.max.ms": "2000"},
 )
 _BROKERS = ((3, 6), (4, 2), (5, 1), (6, 1))
-#: How many brokers a seed may have.
-BROKERS_WORDS = "3 to 6 brokers"
+#: How many brokers a seed may have, and how many replicas its topics.
+BROKERS_WORDS, REPLICAS_WORDS = "3 to 6 brokers", "2 to 4 replicas"
 
 
 def release_of(spec: RunSpec) -> str:
     """The release of Kafka that a run is about: that of its mode, unless its seed has drawn 4.1."""
+    if spec.draws_cluster and spec.mode == "kraft" and _OF_4_1 not in kafka_config_with(spec.bugs, spec.mode, {}):
+        return "4.0 or 4.1"
     return "4.1" if spec.sources.get(_OF_4_1) == DRAWN else RELEASE_OF_MODE[spec.mode]
 
 

@@ -16,12 +16,14 @@ from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 
 
 @click.command(short_help="Drive one cluster through one schedule of faults.")
-@click.option("--seed", type=Whole(0, 7), default=1, show_default=True,
-              help="Everything random is drawn from it: the same seed gives the same run.")
+@click.option("--seed", type=Whole(0, 7),
+              help="Everything random comes from it: the same seed gives the same run.  [default: 1, or that of a "
+              "stored run]")
 @spec_options
-def run(seed: int, as_json: bool, verbose: bool, **options: Any) -> int:
+def run(seed: int | None, as_json: bool, verbose: bool, **options: Any) -> int:
     """Drive one cluster through one schedule of faults and judge what happened."""
-    return run_and_tell(build_spec(seed, options), options["store"], as_json, verbose)
+    asked = build_spec(1 if seed is None else seed, options, has_seed=seed is not None)
+    return run_and_tell(asked, options["store"], as_json, verbose)
 
 
 @click.command(short_help="Run many seeds in parallel; group failures by rule.")

@@ -1,6 +1,7 @@
 """The options that `run` and `campaign` share, and how they become a spec."""
 
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
     from fencepost.harness.spec import RunSpec
 
 PROFILES = ("campaign", "kafka-defaults")
+_CLIENTS = 6
 
 
 def path_type() -> Any:
@@ -29,11 +31,13 @@ _SPEC_OPTIONS = (
     click.option("--controllers", type=Whole(1, 3), help="How many controllers, 1 to 7.  [default: 3]"),
     click.option("--zookeepers", type=Whole(1, 3),
                  help="How many ZooKeeper servers, 1 to 7, with --mode zk or migration.  [default: 3]"),
-    click.option("--brokers", type=Whole(1, 3), help="How many brokers.  [default: 3]"),
-    click.option("--clients", type=Whole(1, 6), default=6, show_default=True, help="How many clients."),
+    click.option("--brokers", type=Whole(1, 3),
+                 help="How many brokers.  [default: 3 to 6, by the seed; 3 with a schedule or any option about the "
+                 "cluster]"),
+    click.option("--clients", type=Whole(1, 6), default=_CLIENTS, show_default=True, help="How many clients."),
     click.option("--combined", is_flag=True, help="Each controller is a broker too."),
     click.option("--duration", type=TIME,
-                 help="Virtual time in which faults strike; the quiet phase comes on top.  [default: 20s; 30s with a "
+                 help="Virtual time in which faults strike; the quiet phase comes on top.  [default: 15s; 30s with a "
                  "schedule, for a migration, and with Kafka's own time-outs]"),
     click.option("--profile", type=Choice(PROFILES),
                  help="Time-outs a tenth of Kafka's, or Kafka's own.  [default: campaign; with nodes' files Kafka's "
@@ -45,7 +49,8 @@ _SPEC_OPTIONS = (
                  help="The kinds of fault that schedules are drawn from (see `fencepost faults`). `beyond`: what no "
                  "cluster survives; what must hold even so is judged."),
     click.option("--schedule", type=FileOrName(completion.schedules), metavar="FILE|EXAMPLE",
-                 help="A JSON file with the faults, or an example by its name (see `fencepost faults examples`)."),
+                 help="A JSON file with the faults, an example by its name (see `fencepost faults examples`), or the "
+                 "spec.json of a stored run, which repeats that run."),
     click.option("--server-properties", type=path_type(), multiple=True,
                  help="A server.properties file, as Kafka reads it; again for each other node, or a folder of them."),
     click.option("--env-file", type=path_type(), multiple=True,
@@ -85,9 +90,10 @@ class Asked(NamedTuple):
     plugins: list[str]
 
 
-def build_spec(seed: int, options: dict[str, Any]) -> Asked:
+def build_spec(seed: int, options: dict[str, Any], has_seed: bool = True) -> Asked:
     """The spec that the options ask for, and what of them has no effect.
 
+    has_seed: False if the seed is only a default, so that the seed of a stored run comes first.
     Raises InputError, in one line, for anything that cannot be.
     """
     from fencepost.harness.cli.configuration_files import node_files, read_configuration
@@ -126,11 +132,12 @@ def build_spec(seed: int, options: dict[str, Any]) -> Asked:
         draw_from=options["faults"], producer_properties=producers.modelled,
         consumer_properties=configuration.consumers.modelled,
         sources={name: given.origins[name] for given in (producers, cluster.given) for name in given.modelled},
-        draws_cluster=not _says_something(options),
+        draws_cluster=faults is None and not _describes_cluster(options),
     )
+    spec, differences = _with_stored(spec, schedule, source, options, has_seed)
     check_spec(spec, "--topic-config", source, not is_spec(schedule))
     composer_with(spec.bugs, spec.mode)
-    for remark in configuration.remarks:
+    for remark in [*configuration.remarks, *differences]:
         click.echo(f"fencepost: {remark}", err=True)
     given = {"broker": cluster.given, "producer": producers, "consumer": configuration.consumers}
     deciding = {name: does for scope, properties in given.items()
@@ -138,10 +145,28 @@ def build_spec(seed: int, options: dict[str, Any]) -> Asked:
     return Asked(spec, configuration.without_effect, deciding, cluster.given.plugins)
 
 
-def _says_something(options: dict[str, Any]) -> bool:
-    """Whether the user says what cluster it is, or what strikes it: then nothing of it is drawn."""
+def _with_stored(
+    spec: "RunSpec", schedule: Any, source: str, options: dict[str, Any], has_seed: bool
+) -> "tuple[RunSpec, list[str]]":
+    """The spec with the rest of the run that its schedule comes from, and a line for each way in which it differs."""
+    from fencepost.harness.schedule_file import is_spec
+    from fencepost.harness.stored_schedule import is_generated, with_generated_faults, with_stored_run
+
+    has_cluster = _describes_cluster(options)
+    if is_spec(schedule):
+        return with_stored_run(
+            spec, schedule, source, has_seed=has_seed, has_duration=options["duration"] is not None,
+            has_cluster=has_cluster or options["clients"] != _CLIENTS)
+    if spec.faults and is_generated(spec.faults):
+        generating = replace(spec, faults=None, duration_us=options["duration"] or 0, draws_cluster=not has_cluster)
+        return with_generated_faults(generating, spec.faults, source)
+    return spec, []
+
+
+def _describes_cluster(options: dict[str, Any]) -> bool:
+    """Whether the user says what cluster it is: then the seed generates nothing of it."""
     return any(options[name] for name in (
-        "controllers", "zookeepers", "brokers", "combined", "profile", "schedule", "server_properties", "env_file",
+        "controllers", "zookeepers", "brokers", "combined", "profile", "server_properties", "env_file",
         "zookeeper_properties", "producer_properties", "consumer_properties", "topic_config", "consumer_property"))
 
 
