@@ -5,7 +5,7 @@ own takes a line.
 """
 
 from collections.abc import Iterable
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from pathlib import PurePath
 from typing import Any
 
@@ -27,7 +27,7 @@ class ClusterUnderTest:
     is_own: the user set something of the cluster, its topics or its producers.
     times_divided_by: 1, or by how much every time is shortened. surprises: what the settings do together, a line each.
     drawn: what a seed has drawn of the cluster, in words. varies: each seed generates its own cluster, and `settings`
-    are those of a seed that changes none.
+    are those of a seed that changes none. racks: rack -> the ids of its nodes.
     """
 
     mode: str
@@ -39,6 +39,7 @@ class ClusterUnderTest:
     surprises: tuple[str, ...]
     drawn: tuple[str, ...] = ()
     varies: bool = False
+    racks: dict[str, tuple[int, ...]] = field(default_factory=dict)
 
     def to_data(self) -> dict[str, Any]:
         """As plain data."""
@@ -47,14 +48,16 @@ class ClusterUnderTest:
     def lines(self) -> list[str]:
         """In words, a line for each source of settings."""
         cluster = f"Kafka {self.release} ({_MODE_WORDS[self.mode]})"
+        members = [f"{name} ({', '.join(map(str, nodes))})" for name, nodes in self.racks.items()]
+        racks = [f"racks: {', '.join(members)}"] if members else []
         if not self.is_own:
             values = {setting.name: setting.value for setting in self.settings}
             least = values["min.insync.replicas"]
             replicas = REPLICAS_WORDS if self.varies else f"{values['default.replication.factor']} replicas"
             return [f"{cluster}, {replicas}, min.insync.replicas={least}",
-                    *([f"{DRAWN}: {', '.join(self.drawn)}"] if self.drawn else [])]
+                    *([f"{DRAWN}: {', '.join(self.drawn)}"] if self.drawn else []), *racks]
         shortened = f"; all times divided by {self.times_divided_by}" if self.times_divided_by > 1 else ""
-        return [f"{cluster}, {self.nodes}{shortened}", *_by_source(self.settings)]
+        return [f"{cluster}, {self.nodes}{shortened}", *racks, *_by_source(self.settings)]
 
 
 def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
@@ -71,7 +74,8 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
     return ClusterUnderTest(
         spec.mode, release_of(spec), nodes, is_own,
         SHORTENED_BY if spec.profile == SHORTENED else 1, tuple(settings),
-        tuple(surprises(config, spec.properties, spec.shape.brokers)), tuple(drawn), spec.draws_cluster)
+        tuple(surprises(config, spec.properties, spec.shape.brokers)), tuple(drawn), spec.draws_cluster,
+        spec.shape.rack_members())
 
 
 def _by_source(settings: Iterable[Setting]) -> list[str]:

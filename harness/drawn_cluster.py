@@ -59,6 +59,8 @@ def with_drawn_cluster(spec: RunSpec) -> RunSpec:
     """The spec with the cluster of its seed, if it leaves that to be drawn."""
     if not spec.draws_cluster or spec.faults is not None or spec.workload is not None:
         return spec
+    if spec.shape.node_racks() or spec.assignments:
+        return spec
     draws = Stream(spec.seed, "cluster")
     brokers, combined = draws.weighted(_BROKERS), draws.chance(1, 8)
     needed = kafka_config_with(spec.bugs, spec.mode, {})

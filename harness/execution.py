@@ -17,6 +17,7 @@ from fencepost.harness.workload import (
     TOPICS,
     draw_workload,
     hastened,
+    keeping_placement,
     sent_as_configured,
     services_us,
     without_load,
@@ -55,6 +56,7 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
         if spec.mode == "migration":
             workload += draw_client_settings(Stream(spec.seed, "client settings"), spec.shape.clients, times)
             workload.sort(key=lambda operation: operation["at_us"])
+        workload = keeping_placement(workload, spec.shape, spec.assignments)
         if spec.producer_properties:
             workload = sent_as_configured(workload, config.producer)
     return replace(spec, faults=faults, workload=workload, draws_cluster=False)
@@ -116,6 +118,7 @@ class Execution:
         self.spec = complete(spec, config, self.phases)
         self.recorder = Recorder()
         self.cluster = make_cluster(spec, config, self.recorder)
+        self.cluster.simulation.placement.pinned = spec.assignments
         for client in self.cluster.clients:
             client.producer_config = config.producer
         self.header = self._header(config)

@@ -4,8 +4,8 @@ Besides the form of `spec.json` a schedule file may have
 
 - times with a unit under a name without one: `"at": "3s"` for `"at_us": 3000000`, and likewise `duration`, `delay`,
   `latency`, `period`, `offset` (`"-2s"` for back), and in `at_point` `from` and `delay`;
-- targets as text: `"active-controller"`, `"leader orders-0"`, `"node 2"`, `"struck first"`, each with `" but NAME"` if
-  the node that the fault of that name struck is not meant;
+- targets as text: `"active-controller"`, `"leader orders-0"`, `"node 2"`, `"rack north"`, `"struck first"`, each with
+  `" but NAME"` if the node that the fault of that name struck is not meant;
 - an object with the list as `faults`, the cluster's `mode` (`kraft` or `zk`) if it is for one only, and whatever else
   is to be said about it beside that.
 """
@@ -16,7 +16,7 @@ from fencepost.harness.spec import MODES
 from fencepost.harness.words import read_duration
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.fields import FIELDS
-from fencepost.nemesis.targets import ROLE_NEEDS
+from fencepost.nemesis.targets import ROLE_NEEDS, ROLES
 
 #: Times of a fault and of a trigger by their names without a unit.
 _TIMES = {
@@ -101,10 +101,10 @@ def _target(text: str, where: str) -> dict[str, Any]:
     role, _, argument = words.strip().partition(" ")
     needed = ROLE_NEEDS.get(role)
     target: dict[str, Any] = {"role": role}
-    if argument and needed is None:
+    if argument and needed is None and role in ROLES:
         raise InputError(f"{where}: {text!r}: nothing can follow {role}; write \"{role}\"")
-    if argument:
-        target[str(needed)] = int(argument) if needed == "id" and argument.strip().isdecimal() else argument.strip()
+    if argument and needed is not None:
+        target[needed] = int(argument) if needed == "id" and argument.strip().isdecimal() else argument.strip()
     if spared:
         target["but"] = spared.strip()
     return target

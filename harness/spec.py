@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from fencepost.harness.spec_placement import RACK_FIELDS, check_assignments, check_racks
 from fencepost.harness.words import shape_words
 from fencepost.harness.workload import EXTRA_TOPICS, PARTITIONS, TOPICS
 from fencepost.histories.errors import InputError
@@ -25,6 +26,7 @@ from fencepost.model.configuration.effective import PROFILES, SHORTENED, Effecti
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.shape import FIRST_CLIENT_ID, Shape
+from fencepost.model.shape import MAX_ZOOKEEPERS as MAX_ZOOKEEPERS
 from fencepost.nemesis.faults import Fault, schedule_from_data
 from fencepost.nemesis.fields import FaultError
 from fencepost.nemesis.hand_written import check_hand_written
@@ -39,7 +41,6 @@ MODES = ("kraft", "zk", "migration")
 ON_ZOOKEEPER = ("zk", "migration")
 #: Kafka's own advice is three or five voters; the model is tried with up to seven.
 MAX_CONTROLLERS, MAX_BROKERS, MAX_CLIENTS = 7, 100, 1000
-MAX_ZOOKEEPERS = 7
 #: For how long faults strike where nobody says so. Drawn ones come in the same numbers in any time, so it is short.
 #: What somebody has written may come late, and Kafka's own time-outs and a migration's steps take long.
 DRAWN_DURATION_US, DEFAULT_DURATION_US = 15_000_000, 30_000_000
@@ -65,6 +66,8 @@ class RunSpec:
     stored: the schedule is.
     draws_cluster: some settings and the number of brokers are drawn from the seed, too (see `drawn_cluster`), if shape
     and properties are left as they are. It is not stored: what was drawn is.
+    assignments: topic -> the replicas of its partitions, the preferred leader first, in place of Kafka's placement. The
+    list is repeated if the topic has more partitions. For the workload's topics and `__consumer_offsets`.
     """
 
     seed: int
@@ -86,6 +89,7 @@ class RunSpec:
     producer_properties: dict[str, str] = field(default_factory=dict)
     consumer_properties: dict[str, str] = field(default_factory=dict)
     draws_cluster: bool = False
+    assignments: dict[str, list[list[int]]] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         if not self.duration_us:
@@ -98,7 +102,7 @@ class RunSpec:
         ensemble = {"zookeeper_properties": self.zookeeper_properties} if self.mode in ON_ZOOKEEPER else {}
         own = {name: given for name, given in (
             ("sources", self.sources), ("producer_properties", self.producer_properties),
-            ("consumer_properties", self.consumer_properties)) if given}
+            ("consumer_properties", self.consumer_properties), ("assignments", self.assignments)) if given}
         return {
             "version": VERSION, "mode": self.mode, "seed": self.seed, "profile": self.profile,
             "shape": self._shape_data(), "duration_us": self.duration_us, "properties": self.properties, **own,
@@ -110,7 +114,8 @@ class RunSpec:
     def _shape_data(self) -> dict[str, Any]:
         shape = self.shape
         own = {name: list(ids) for name, ids in (
-            ("broker_ids", shape.own_broker_ids), ("controller_ids", shape.own_controller_ids)) if ids}
+            ("broker_ids", shape.own_broker_ids), ("controller_ids", shape.own_controller_ids),
+            *((name, getattr(shape, name)) for name in RACK_FIELDS)) if ids}
         if self.mode == "zk":
             return {"zookeepers": shape.zookeepers, "brokers": shape.brokers, "clients": shape.clients, **own}
         ensemble = {"zookeepers": shape.zookeepers} if self.mode == "migration" else {"combined": shape.combined}
@@ -161,6 +166,7 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
         sources=reader.take("sources", _texts, {}),
         producer_properties=reader.take("producer_properties", _texts, {}),
         consumer_properties=reader.take("consumer_properties", _texts, {}),
+        assignments=reader.take("assignments", _is(dict, "an object"), {}),
     )
     reader.finish()
     check_spec(spec, where)
@@ -174,6 +180,7 @@ def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_writ
     hand_written: somebody wrote the schedule; faults that could never strike are refused, too.
     """
     check_shape(spec.shape, where)
+    check_racks(spec.shape, spec.mode, where)
     read_server_properties(Property(name, value, where) for name, value in spec.properties.items())
     read_topic_properties(Property(name, value, where) for name, value in spec.topic_config.items())
     read_old_consumer_properties(Property(name, value, where) for name, value in spec.consumer_config.items())
@@ -187,6 +194,7 @@ def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_writ
     if min_isr is not None and int(min_isr) > config.kafka.default_replication_factor:
         raise InputError(f"{where}: min.insync.replicas={min_isr}: must be at most "
                          f"default.replication.factor ({config.kafka.default_replication_factor})")
+    check_assignments(spec.assignments, spec.shape, config.kafka, where)
     if spec.faults is not None:
         _check_schedule(spec, config, schedule or where, hand_written)
     if spec.workload is not None:
@@ -240,7 +248,7 @@ def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_wri
     faults, shape = check_faults(spec.faults, where), spec.shape
     setting = Setting(
         spec.mode, () if spec.mode == "zk" else shape.controller_ids(), shape.broker_ids(),
-        shape.zookeeper_ids() if spec.mode in ON_ZOOKEEPER else (), shape.client_ids())
+        shape.zookeeper_ids() if spec.mode in ON_ZOOKEEPER else (), shape.client_ids(), shape.rack_members())
     try:
         check_schedule(faults, setting, where)
         if hand_written:
@@ -324,8 +332,9 @@ def _shape(data: dict[str, Any], mode: str, where: str) -> Shape:
             combined = reader.take("combined", _is(bool, "true or false"), combined)
         controller_ids = tuple(reader.take("controller_ids", _ids, []))
         shape = Shape(controllers, brokers, clients, combined, zookeepers, broker_ids, controller_ids)
+    racks: dict[str, Any] = {name: tuple(reader.take(name, _is(list, "a list"), [])) for name in RACK_FIELDS}
     reader.finish()
-    return shape
+    return replace(shape, **racks)
 
 
 #: Says what is wrong with a value, or None when it will do.

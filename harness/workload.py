@@ -124,6 +124,26 @@ def sent_as_configured(operations: Operations, producer: ClientConfig) -> Operat
     return [{**operation, **how} if operation["f"] == "produce" else operation for operation in operations]
 
 
+def keeping_placement(
+    operations: Operations, shape: Shape, assignments: Mapping[str, Sequence[Sequence[int]]]
+) -> Operations:
+    """The operations, with reassignments that keep a partition spread over the racks and leave pinned topics alone."""
+    racks = shape.node_racks()
+    if not racks and not assignments:
+        return operations
+    kept = []
+    for operation in operations:
+        wanted = operation["replicas"] if operation["f"] == "reassign" else []
+        if not wanted or len(set(wanted) & set(shape.broker_ids())) < len(wanted):
+            kept.append(operation)  # also the requests that are invalid on purpose
+        elif operation["key"].rpartition("-")[0] not in assignments:
+            brokers = list(dict.fromkeys([*wanted, *shape.broker_ids()]))
+            names = [racks.get(broker) for broker in brokers]
+            place_in_rack = {broker: names[:place].count(names[place]) for place, broker in enumerate(brokers)}
+            kept.append({**operation, "replicas": sorted(brokers, key=place_in_rack.__getitem__)[:len(wanted)]})
+    return kept
+
+
 def topic_creations(
     topics: Sequence[str], at_us: int, replication_factor: int, topic_config: Mapping[str, str]
 ) -> Operations:

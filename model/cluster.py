@@ -36,6 +36,7 @@ class SimulatedCluster(DiskFaults):
 
     Matches `fencepost.nemesis.cluster.Cluster`.
     controllers, brokers, zookeepers, client_ids: node ids by role; none where the mode has no such role.
+    racks: node id -> rack, for the nodes that have one.
     servers: every node but the clients', by id.
     """
 
@@ -51,6 +52,7 @@ class SimulatedCluster(DiskFaults):
         self.shape = shape
         self.config = config
         self.simulation = Simulation(seed, physics, recorder)
+        self.racks = self.simulation.placement.racks = shape.node_racks()
         self.network = Network(self.simulation)
         self.recorder = recorder
         self.brokers = shape.broker_ids()
@@ -214,6 +216,7 @@ class SimulatedCluster(DiskFaults):
         """Start a broker that was not there before, on an empty disk, and return its id. Clients hear of it by the
         metadata."""
         node_id = next(free for free in range(max(self.brokers) + 1, FIRST_CLIENT_ID) if free not in self.servers)
+        self.simulation.placement.add_broker(node_id, self.brokers)
         self.servers[node_id] = self.make_broker(node_id)
         self.brokers = (*self.brokers, node_id)
         self.node(node_id).start()
@@ -324,4 +327,5 @@ class SimulatedCluster(DiskFaults):
                 field.name: getattr(config, field.name) for field in fields(config) if field.name.endswith("_us")
             },
             "observations": self.observations(),
+            **({"racks": {name: list(ids) for name, ids in self.shape.rack_members().items()}} if self.racks else {}),
         }

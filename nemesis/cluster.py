@@ -3,7 +3,7 @@
 `cut` and `uncut` of one directed link are the only partition primitives; every other partition compiles to them.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Protocol
 
 
@@ -32,6 +32,10 @@ class Cluster(Protocol):
     @property
     def client_ids(self) -> Sequence[int]:
         """The clients' node ids."""
+
+    @property
+    def racks(self) -> Mapping[int, str]:
+        """Node id -> rack, for the nodes that have one."""
 
     @property
     def recorder(self) -> Recorder:

@@ -109,11 +109,10 @@ def _unfit(fault: Fault, setting: Setting) -> str | None:
 def _groups_of(fault: Fault, setting: Setting) -> set[str]:
     """The kinds of node that the target is one of, where that is known before the run."""
     role = str(fault.target["role"])
-    by_node = {
-        name for name in ("controllers", "brokers", "zookeepers", "clients")
-        if fault.target.get("id") in getattr(setting, name)}
-    if role == "node":
-        return by_node
+    if role in ("node", "rack"):
+        nodes = {fault.target["id"]} if role == "node" else set(setting.racks[fault.target["rack"]])
+        return {name for name in ("controllers", "brokers", "zookeepers", "clients")
+                if nodes.intersection(getattr(setting, name))}
     if role.startswith("zookeeper"):
         return {"zookeepers"}
     if role in ("controller", "active-controller", "standby-controller"):

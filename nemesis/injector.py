@@ -16,7 +16,7 @@ from fencepost.nemesis.cluster import Cluster
 from fencepost.nemesis.faults import Fault
 from fencepost.nemesis.kinds import KINDS, Strike
 from fencepost.nemesis.kinds.kind import servers
-from fencepost.nemesis.targets import Draws, Memory, resolve
+from fencepost.nemesis.targets import Draws, Memory, resolve_all
 
 
 class Injector:
@@ -30,8 +30,8 @@ class Injector:
         self._memory = Memory()
         self._passed: dict[str, int] = {}
         self._waiting: dict[str, list[int]] = {}
-        #: What is still to be undone, by the index of the fault.
-        self._active: dict[int, Strike] = {}
+        #: What is still to be undone, by the index of the fault; a fault on a rack can have several parts.
+        self._active: dict[int, list[Strike]] = {}
         #: Those that had their turn, in order.
         self._struck: dict[int, None] = {}
         #: (what, node) -> how many faults keep the node so.
@@ -62,31 +62,34 @@ class Injector:
         for index in sorted(self._active, key=lambda index: KINDS[self._faults[index].kind].heal_rank):
             if not self._faults[index].remains:
                 self._undo(index)
-        self._cluster.heal_network([strike.target for strike in self._active.values() if strike.links])
+        self._cluster.heal_network([node for strike in self._at_work() if strike.links for node in strike.nodes])
         outside = self.outside()
         for node in (*servers(self._cluster), *self._cluster.client_ids):
             if node not in outside:
                 self._cluster.resume(node)
                 self._cluster.start_node(node)
-        for strike in self._active.values():
+        for strike in self._at_work():
             KINDS[strike.fault.kind].hold_on(strike)
         value: dict[str, Any] = {"quiet_us": quiet_us, **({"outside": outside} if outside else {})}
         self._cluster.recorder.fault(self._cluster.now_us, "heal", None, value)
 
     def outside(self) -> list[int]:
         """The nodes that a fault at work will not let go."""
-        return sorted({strike.target for strike in self._active.values() if strike.fault.remains})
+        return sorted({node for strike in self._at_work() if strike.fault.remains for node in strike.nodes})
 
-    def _must_stay(self, node: int, asked: bool) -> str | None:
-        """Why a node cannot be left outside, or None."""
-        if node not in servers(self._cluster):
+    def _at_work(self) -> list[Strike]:
+        return [strike for strikes in self._active.values() for strike in strikes]
+
+    def _must_stay(self, nodes: Sequence[int], asked: bool) -> str | None:
+        """Why these nodes cannot be left outside, or None."""
+        if not set(nodes) <= set(servers(self._cluster)):
             return "only servers can be left outside of the core"
         if asked:
             return None
-        outside = {*self.outside(), node}
+        outside = {*self.outside(), *nodes}
         for name in ("controllers", "brokers", "zookeepers"):
             group = getattr(self._cluster, name)
-            if node in group and 2 * len(outside.intersection(group)) >= len(group):
+            if set(nodes).intersection(group) and 2 * len(outside.intersection(group)) >= len(group):
                 return f"a majority of the {name} is to be left"
         return None
 
@@ -116,26 +119,30 @@ class Injector:
         kind = KINDS[fault.kind]
         draws = self._draws(index if fault.draws is None else fault.draws)
         self._memory.here = here
-        strike = Strike(self._cluster, index, fault, draws, self._memory, self._holds)
-        if kind.has_target:
-            strike.node = resolve(fault.target, self._cluster, draws, self._memory, fault.destroys)
-            if strike.node is None:
-                strike.skip("no node fits the target")
-                return
+        nodes = resolve_all(fault.target, self._cluster, draws, self._memory, fault.destroys) if kind.has_target else []
+        if fault.target.get("role") == "rack":
+            nodes = [node for node in nodes if kind.applies_to(self._cluster, node)]
+        for part in [nodes] if kind.hits_together or not nodes else [[node] for node in nodes]:
+            strike = Strike(self._cluster, index, fault, draws, self._memory, self._holds)
+            strike.nodes, strike.node = part, part[-1] if part else None
+            why = self._why_skipped(strike)
+            if why is not None:
+                strike.skip(why)
+                continue
+            kind.strike(strike)
+            if strike.struck and kind.lasts:
+                self._active.setdefault(index, []).append(strike)
+        if index in self._active and not fault.remains:
+            self._cluster.schedule(fault.duration_us, self._undo, index)
+
+    def _why_skipped(self, strike: Strike) -> str | None:
+        fault = strike.fault
+        if KINDS[fault.kind].has_target and not strike.nodes:
+            return "no node fits the target"
         why = self._cluster.cannot(fault.kind, strike.node)
-        if why is None and fault.remains:
-            why = self._must_stay(strike.target, fault.asked)
-        if why is not None:
-            strike.skip(why)
-            return
-        kind.strike(strike)
-        if strike.struck and kind.lasts:
-            self._active[index] = strike
-            if not fault.remains:
-                self._cluster.schedule(fault.duration_us, self._undo, index)
+        return self._must_stay(strike.nodes, fault.asked) if why is None and fault.remains else why
 
     def _undo(self, index: int) -> None:
-        strike = self._active.pop(index, None)
-        if strike is not None:
+        for strike in self._active.pop(index, ()):
             strike.over = True
             KINDS[strike.fault.kind].undo(strike)

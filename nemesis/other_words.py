@@ -51,4 +51,6 @@ ROLE_WORDS: dict[str, tuple[str, ...]] = {
     "server": ("broker", "controller", "node"), "host": ("node", "broker"), "any": ("broker",), "random": ("broker",),
     "zk": ("zookeeper",), "zk-leader": ("zookeeper-leader",), "zk-follower": ("zookeeper-follower",),
     "group-coordinator": ("coordinator",), "producer": ("client",), "consumer": ("client",), "last": ("previous",),
+    "zone": ("rack",), "az": ("rack",), "availability-zone": ("rack",), "site": ("rack",), "datacenter": ("rack",),
+    "dc": ("rack",), "region": ("rack",),
 }

@@ -14,12 +14,16 @@
 | follower | a follower of a partition | partition |
 | coordinator | the group coordinator: the leader of a partition of __consumer_offsets | partition |
 | node | the node with that id | id |
+| rack | all servers of that rack (`broker.rack`), at the same moment | rack |
 | here | the node that passed the point which triggered the fault | |
 | previous | the node that the last fault with a single target struck | |
 | struck | the node that the fault of that name struck | name |
 
 Any target may have `but`: the name of a fault whose node is not meant. Where several nodes fit, one is drawn by the
 fault's own stream, so that replay resolves it alike; for a fault that is asked, one whose process runs, if any does.
+
+A fault on a rack hits each server of the rack that it applies to. A network fault leaves the links inside the rack
+alone. `previous` and `struck` then mean the server with the highest id.
 """
 
 import re
@@ -33,12 +37,13 @@ from fencepost.nemesis.other_words import ROLE_WORDS
 
 ROLES = (
     "active-controller", "standby-controller", "controller", "broker", "client", "zookeeper", "zookeeper-leader",
-    "zookeeper-follower", "leader", "follower", "coordinator", "node", "here", "previous", "struck",
+    "zookeeper-follower", "leader", "follower", "coordinator", "node", "rack", "here", "previous", "struck",
 )
 
 #: The fields that a role needs besides.
 ROLE_NEEDS = {
-    "leader": "partition", "follower": "partition", "coordinator": "partition", "node": "id", "struck": "name"}
+    "leader": "partition", "follower": "partition", "coordinator": "partition", "node": "id", "struck": "name",
+    "rack": "rack"}
 
 
 def check_target(data: Any) -> str | None:
@@ -54,11 +59,11 @@ def check_target(data: Any) -> str | None:
         if name not in ("role", "but", needed):
             return f"the role {role} has no field {name!r}; take it out"
     if needed is not None and needed not in data:
-        example = {"partition": "orders-0", "id": "2", "name": "the name of a fault"}[needed]
+        example = {"partition": "orders-0", "id": "2", "name": "the name of a fault", "rack": "north"}[needed]
         return f"{role} needs {'an' if needed == 'id' else 'a'} {needed}, such as \"{role} {example}\""
     for name, kind, what in (
         ("partition", str, "a topic-partition, such as orders-0"), ("id", int, "a node id"),
-        ("name", str, "the name of a fault"), ("but", str, "the name of a fault"),
+        ("name", str, "the name of a fault"), ("but", str, "the name of a fault"), ("rack", str, "a rack's name"),
     ):
         if name in data and (not isinstance(data[name], kind) or isinstance(data[name], bool)):
             return f"{name} must be {what}, not {data[name]!r:.60}"
@@ -127,6 +132,8 @@ def _fitting(target: Mapping[str, Any], cluster: Cluster, memory: Memory) -> lis
     role = target.get("role")
     if role == "node":
         return [int(target["id"])]
+    if role == "rack":
+        return sorted(node for node, rack in cluster.racks.items() if rack == target["rack"])
     if role in ("here", "previous", "struck"):
         node = memory.struck.get(str(target.get("name"))) if role == "struck" else getattr(memory, role)
         return [] if node is None else [node]
@@ -163,3 +170,13 @@ def resolve(
     if prefer_running:
         nodes = [node for node in nodes if cluster.is_running(node)] or nodes
     return draws.choice(nodes) if nodes else None
+
+
+def resolve_all(
+    target: Mapping[str, Any], cluster: Cluster, draws: Draws, memory: Memory, prefer_running: bool = False
+) -> list[int]:
+    """The nodes that a fault hits: all of a rack, else the one that `resolve` chooses. Empty if none fits."""
+    if target.get("role") == "rack":
+        return candidates(target, cluster, memory)
+    node = resolve(target, cluster, draws, memory, prefer_running)
+    return [] if node is None else [node]

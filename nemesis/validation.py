@@ -5,7 +5,7 @@ This holds for every schedule, drawn, shrunk or written. What is further asked o
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.histories.suggestions import did_you_mean
@@ -23,7 +23,7 @@ class Setting:
     """What a schedule is to be run on.
 
     mode: kraft, zk or migration. The node ids are those at the start; ZooKeeper mode has no controllers, KRaft no
-    ZooKeeper servers.
+    ZooKeeper servers. racks: rack -> the ids of its nodes.
     """
 
     mode: str
@@ -31,6 +31,7 @@ class Setting:
     brokers: tuple[int, ...]
     zookeepers: tuple[int, ...]
     clients: tuple[int, ...]
+    racks: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
 
     def nodes_with(self, faults: Sequence[Fault]) -> dict[str, tuple[int, ...]]:
         """The ids of each kind of node that there may be once these faults have added brokers and controllers."""
@@ -60,7 +61,7 @@ def check_schedule(faults: Sequence[Fault], setting: Setting, where: str) -> Non
     """Raise FaultError, in one line, for a fault that no cluster of this setting could have."""
     nodes = setting.nodes_with(faults)
     for index, fault in enumerate(faults):
-        wrong = _of_mode(fault, setting.mode) or _nodes(fault, nodes) or _place(fault)
+        wrong = _of_mode(fault, setting.mode) or _nodes(fault, nodes) or _racks(fault, setting) or _place(fault)
         if wrong is not None:
             raise FaultError(f"{where}: fault {index}: {wrong}")
 
@@ -95,12 +96,23 @@ def _nodes(fault: Fault, nodes: Mapping[str, tuple[int, ...]]) -> str | None:
     return None
 
 
+def _racks(fault: Fault, setting: Setting) -> str | None:
+    """Racks that no node is in."""
+    for name, target in targets_of(fault):
+        if target["role"] == "rack" and not setting.racks:
+            return (f"{name}: the cluster has no racks; set broker.rack in the file of each broker "
+                    "(--server-properties), or use another target: `fencepost faults targets` lists them")
+        if target["role"] == "rack" and target["rack"] not in setting.racks:
+            return f"{name}: there is no rack {target['rack']!r:.60}; {did_you_mean(target['rack'], setting.racks)}"
+    return None
+
+
 def _place(fault: Fault) -> str | None:
     """Who is nowhere: the node at a point without a point, the other end of a link that has one."""
     for name, target in targets_of(fault):
         if target["role"] == "here" and fault.at_point is None:
             return f"{name}: here is the node that passes the fault's point; use it with at_point"
-    one_node = fault.target.get("role") in ("node", "here", "previous", "struck")
+    one_node = fault.target.get("role") in ("node", "rack", "here", "previous", "struck")
     if fault.kind == "link" and fault.other == fault.target and one_node:
         return "other is the target itself; a link needs two different ends"
     return None

@@ -62,7 +62,7 @@ def _event(kind: object) -> str:
 def _targets() -> list[dict[str, Any]]:
     from fencepost.nemesis.targets import ROLE_NEEDS, ROLES
 
-    examples = {"partition": "PARTITION", "id": "ID", "name": "FAULT"}
+    examples = {"partition": "PARTITION", "id": "ID", "name": "FAULT", "rack": "NAME"}
     meanings = _role_meanings()
     return [
         {"name": f"{role} {examples[ROLE_NEEDS[role]]}" if role in ROLE_NEEDS else role, "heading": "targets",

@@ -78,7 +78,7 @@ class Migration:
             server.on_committed = None  # evidence for checkers, of which there are none here
         plant_in_ensemble(self.cluster, striped_topics(
             plant.partitions, -(-plant.partitions // plant.topics), plant.shape.broker_ids(),
-            plant.kafka.default_replication_factor))
+            plant.kafka.default_replication_factor, plant.shape.node_racks()))
         self.cluster.start()
         self._come_to_rest()
 

@@ -7,7 +7,8 @@ such a fault is recorded as skipped.
 
 import errno
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from types import MappingProxyType
 from typing import Any, ClassVar
 
 from fencepost.harness.real import late_packets, resets
@@ -34,6 +35,7 @@ class RealCluster:
     brokers: Sequence[int] = ()
     zookeepers: Sequence[int] = ()
     client_ids: Sequence[int] = ()
+    racks: Mapping[int, str] = MappingProxyType({})
     #: Why it cannot have faults of what it has not; nobody need be told.
     NOT_THERE: ClassVar[str] = "there is no Kafka here"
     #: Kind of fault -> why it cannot be had; a subclass adds its own, or takes some out.

@@ -142,6 +142,8 @@ def drop_nodes(shrinker: Shrinker) -> None:
                     for operation in shrinker.spec.workload or ()]
         shape = replace(shrinker.spec.shape, clients=max(1, len(used)))
         shrinker.accepts(shape=shape, workload=workload)
+    if shrinker.spec.shape.node_racks() or shrinker.spec.assignments:
+        return  # racks and assignments name the servers
     for name in ("brokers", "zookeepers" if shrinker.spec.mode == "zk" else "controllers"):
         while getattr(shrinker.spec.shape, name) > 1:
             shape = replace(shrinker.spec.shape, **{name: getattr(shrinker.spec.shape, name) - 1})

@@ -123,7 +123,7 @@ def _arguments(data: dict[str, Any]) -> dict[str, Any]:
     if name == "create-topic":
         return {
             "name": key, "partitions": data["partitions"], "replication_factor": data["replication_factor"],
-            "configs": data["configs"]}
+            "configs": data["configs"], **({"assignments": data["assignments"]} if "assignments" in data else {})}
     if name == "delete-topic":
         return {"name": key}
     if name == "alter-config":

@@ -12,7 +12,7 @@ from fencepost.model.configuration.checked import GivenProperties
 from fencepost.model.configuration.known import RELEASE_OF_MODE, definitions, shown
 from fencepost.model.configuration.node import NodeShape, read_server_file
 from fencepost.model.configuration.properties_file import Property, PropertyError
-from fencepost.model.shape import FIRST_CLIENT_ID, FIRST_CONTROLLER_ID, FIRST_ZOOKEEPER_ID
+from fencepost.model.shape import FIRST_CLIENT_ID, FIRST_CONTROLLER_ID, FIRST_ZOOKEEPER_ID, MAX_ZOOKEEPERS
 
 #: What the controllers of a KRaft cluster decide by, beside controller.* and metadata.*.
 _OF_CONTROLLERS = (
@@ -25,7 +25,11 @@ _REPLICATION = ("default.replication.factor", "offsets.topic.replication.factor"
 
 @dataclass(frozen=True, slots=True)
 class GivenCluster:
-    """What the files of a cluster's nodes say. Numbers and `combined` are None where they do not, ids empty."""
+    """What the files of a cluster's nodes say. Numbers and `combined` are None where they do not, ids empty.
+
+    racks, controller_racks: as `Shape` takes them; empty unless the files are those of all brokers, or of all isolated
+    controllers. zookeepers: how many servers zookeeper.connect names.
+    """
 
     given: GivenProperties = field(default_factory=GivenProperties)
     controllers: int | None = None
@@ -33,6 +37,9 @@ class GivenCluster:
     combined: bool | None = None
     broker_ids: tuple[int, ...] = ()
     controller_ids: tuple[int, ...] = ()
+    racks: tuple[str | None, ...] = ()
+    controller_racks: tuple[str | None, ...] = ()
+    zookeepers: int | None = None
 
     @property
     def replicas(self) -> int:
@@ -60,6 +67,11 @@ def read_cluster(files: Sequence[tuple[str, list[Property]]], mode: str) -> Give
         raise PropertyError(*wrong)
     for source, given, shape in nodes:
         given.remarks += _left_out(source, given, shape)
+    return _with_ensemble(_with_racks(_counted(nodes, mode), [shape for _, _, shape in nodes]), nodes)
+
+
+def _counted(nodes: list[_Node], mode: str) -> GivenCluster:
+    """The cluster with the numbers and ids of its brokers and controllers."""
     if len(nodes) == 1:
         _, given, shape = nodes[0]
         return GivenCluster(given, shape.controllers, None, shape.combined)
@@ -78,6 +90,45 @@ def read_cluster(files: Sequence[tuple[str, list[Property]]], mode: str) -> Give
         GivenCluster(merged, voters or None, max(len(brokers), voters if both else 0) or None, bool(both)))
     controller_ids = next((shape.voters for shape in shapes if len(shape.voters) == voters), _ids(isolated))
     return _with_ids(cluster, _ids(brokers), () if both else controller_ids, FIRST_CLIENT_ID)
+
+
+def _with_racks(cluster: GivenCluster, shapes: list[NodeShape]) -> GivenCluster:
+    """The cluster with the rack of each node, if the files are those of all its brokers."""
+    if not any(shape.rack for shape in shapes):
+        return cluster
+    isolated = [shape for shape in shapes if shape.roles == {"controller"} and not cluster.combined]
+    brokers = [shape for shape in shapes if shape.roles != {"controller"} or cluster.combined]
+    if len(brokers) != cluster.brokers:
+        cluster.given.remarks.append(
+            "broker.rack is not known for every broker, so the run has no racks; give the files of all brokers")
+        return cluster
+    cluster.given.not_modelled.remove("broker.rack")
+    if cluster.controllers and len({shape.rack is None for shape in brokers}) > 1:
+        cluster.given.remarks.append(f"broker.rack is set for {sum(bool(shape.rack) for shape in brokers)} of "
+                                     f"{len(brokers)} brokers; KRaft counts the others as one more rack")
+    controller_racks = _racks(isolated) if len(isolated) == cluster.controllers else ()
+    return replace(cluster, racks=_racks(brokers), controller_racks=controller_racks)
+
+
+def _racks(shapes: list[NodeShape]) -> tuple[str | None, ...]:
+    """The nodes' racks in the order of `_ids`; empty if none has one."""
+    ranked = sorted(shapes, key=lambda shape: ("controller" not in shape.roles, shape.node_id or 0))
+    return tuple(shape.rack for shape in ranked) if any(shape.rack for shape in shapes) else ()
+
+
+def _with_ensemble(cluster: GivenCluster, nodes: list[_Node]) -> GivenCluster:
+    """The cluster with as many ZooKeeper servers as the longest zookeeper.connect names."""
+    source, _, shape = max(nodes, key=lambda node: len(node[2].zookeepers))
+    servers, remarks = shape.zookeepers, cluster.given.remarks
+    if len(servers) == 1 and not servers[0].startswith(("localhost:", "127.", "[::1]")):
+        remarks.append(f"{source}: zookeeper.connect names one host, which counts as one ZooKeeper server; if it is a "
+                       "load balancer or a name for several servers, give their number with --zookeepers")
+    if len(servers) > MAX_ZOOKEEPERS:
+        remarks.append(f"{source}: zookeeper.connect names {len(servers)} servers; the model has at most "
+                       f"{MAX_ZOOKEEPERS}, so the run has {MAX_ZOOKEEPERS}")
+    if len({len(other.zookeepers) for _, _, other in nodes if other.zookeepers}) > 1:
+        remarks.append(f"zookeeper.connect differs between nodes; the {len(servers)} servers in {source} count")
+    return replace(cluster, zookeepers=min(len(servers), MAX_ZOOKEEPERS) or None)
 
 
 def _enough(cluster: GivenCluster) -> GivenCluster:

@@ -25,6 +25,7 @@ DECIDING = (
 #: Properties that can decide whether something is lost, or how long it is away, and are not modelled -> what they do
 #: unless they have Kafka's default.
 _MAY_DECIDE: Mapping[str, str] = {
+    "broker.rack": "replicas are spread over racks",
     "enable.auto.commit": "offsets are committed whether or not their records were processed",
     "group.max.size": "a group that is full refuses members",
     "isolation.level": "transactions",

@@ -18,7 +18,8 @@ class NodeShape:
 
     roles: broker, controller or both; none on ZooKeeper, or where the file does not say. node_id: None where the file
     does not say. combined: whether the node has both roles, controllers: how many there are; None likewise.
-    voters: the ids of controller.quorum.voters, in order.
+    voters: the ids of controller.quorum.voters, in order. rack: broker.rack, or None.
+    zookeepers: the different host:port entries of zookeeper.connect.
     """
 
     roles: frozenset[str] = frozenset()
@@ -26,6 +27,8 @@ class NodeShape:
     combined: bool | None = None
     controllers: int | None = None
     voters: tuple[int, ...] = ()
+    rack: str | None = None
+    zookeepers: tuple[str, ...] = ()
 
 
 def mode_of(properties: Iterable[Property]) -> str | None:
@@ -68,7 +71,21 @@ def read_as(properties: Iterable[Property], mode: str, release: str) -> tuple[Gi
     roles = frozenset(settings.list("process.roles")) if mode == "kraft" else frozenset()
     return given, NodeShape(
         roles, _node_id(settings), len(roles) == 2 if roles else None,
-        len(voters) or _bootstrap_controllers(settings), voters)
+        len(voters) or _bootstrap_controllers(settings), voters, _known_text(given, "broker.rack") or None,
+        () if roles else zookeeper_servers(_known_text(given, "zookeeper.connect")))
+
+
+def _known_text(given: GivenProperties, name: str) -> str:
+    """A property's value; empty if it is missing, or has a variable in it."""
+    item = given.items.get(name)
+    return "" if item is None or given.is_filled_in(item) else item.value.strip()
+
+
+def zookeeper_servers(connect: str) -> tuple[str, ...]:
+    """The different servers of a connect string, each as host:port. The chroot begins at the first slash."""
+    entries = [entry.strip().lower() for entry in connect.partition("/")[0].split(",")]
+    with_ports = [entry if ":" in entry.rpartition("]")[2] else f"{entry}:2181" for entry in entries if entry]
+    return () if "${" in connect.partition("/")[0] else tuple(dict.fromkeys(with_ports))
 
 
 def _note_dynamic_quorum(given: GivenProperties) -> None:

@@ -124,8 +124,8 @@ class QuorumController:
         self.configuration = ConfigurationControl(config, self.image)
         self.replication = composer(ReplicationControl)(self.image, self.configuration, composer)
         self.cluster = composer(ClusterControl)(config, self.image, self.configuration, self.replication)
-        topics = TopicControl(
-            config, self.image, self.replication, node.simulation.streams(f"controller {node.node_id}"))
+        stream = node.simulation.streams(f"controller {node.node_id}")
+        topics = TopicControl(config, self.image, self.replication, stream, node.simulation.placement)
         self._admin = AdminControl(
             config, self.cluster, topics, self.replication, self.configuration,
             composer(AclControl)(self.image), composer(ClientControl)(self.image))

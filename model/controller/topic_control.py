@@ -2,8 +2,9 @@
 
 Replicas are striped over the unfenced brokers from a drawn start, so that leaderships spread evenly; fenced brokers
 that do not shut down are used last and never lead. The first ISR is the active brokers among the replicas.
+With racks, see `fencepost.model.placement`.
 
-Left out: racks, log directories, topic policies and the limit of 10,000 partitions a request.
+Left out: topic policies and the limit of 10,000 partitions a request.
 """
 
 from typing import Any
@@ -17,9 +18,8 @@ from fencepost.model.controller.result import Result, refused
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.records import ConfigRecord, PartitionRecord, RemoveTopicRecord, TopicRecord
+from fencepost.model.placement import Assignments, Placement, rotated, striped_over_racks
 from fencepost.model.protocol.controller import AdminResponse
-
-Assignments = list[tuple[int, ...]]
 
 
 class TopicControl:
@@ -27,11 +27,13 @@ class TopicControl:
 
     def __init__(
         self, config: KafkaConfig, image: MetadataImage, replication: ReplicationControl, stream: Stream,
+        placement: Placement,
     ) -> None:
         self._config = config
         self._image = image
         self._replication = replication
         self._stream = stream
+        self._placement = placement
 
     # --- operations -------------------------------------------------------------------------------------------------
 
@@ -106,9 +108,12 @@ class TopicControl:
             return errors.INVALID_REPLICATION_FACTOR
         if partitions < -1 or partitions == 0:
             return errors.INVALID_PARTITIONS
-        return self._stripe(
-            self._config.num_partitions if partitions == -1 else partitions,
-            self._config.default_replication_factor if factor == -1 else factor, heartbeats)
+        partitions = self._config.num_partitions if partitions == -1 else partitions
+        pinned = self._placement.pinned_replicas(arguments["name"], partitions)
+        if pinned is not None:
+            are_registered = all(broker in self._image.brokers for replicas in pinned for broker in replicas)
+            return pinned if are_registered else errors.INVALID_REPLICATION_FACTOR
+        return self._stripe(partitions, self._config.default_replication_factor if factor == -1 else factor, heartbeats)
 
     def _stripe(self, partitions: int, factor: int, heartbeats: HeartbeatManager) -> Assignments | str:
         brokers = self._image.brokers
@@ -117,9 +122,11 @@ class TopicControl:
         fenced = [broker_id for broker_id in usable if brokers[broker_id].fenced]
         if not unfenced or factor > len(usable):
             return errors.INVALID_REPLICATION_FACTOR
+        if self._placement.has_racks(usable):
+            return striped_over_racks(unfenced, fenced, self._placement.racks, partitions, factor, self._stream)
         start = self._stream.below(len(unfenced))
         return [
-            tuple((*_rotated(unfenced, start + index), *_rotated(fenced, start + index))[:factor])
+            tuple((*rotated(unfenced, start + index), *rotated(fenced, start + index))[:factor])
             for index in range(partitions)
         ]
 
@@ -132,9 +139,3 @@ class TopicControl:
                 return None
             records.append(PartitionRecord(topic_id, index, replicas, isr, (), (), isr[0], 0, 0))
         return records
-
-
-def _rotated(broker_ids: list[int], by: int) -> list[int]:
-    """The same ids in the same circle, beginning elsewhere."""
-    shift = by % len(broker_ids) if broker_ids else 0
-    return broker_ids[shift:] + broker_ids[:shift]

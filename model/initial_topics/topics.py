@@ -4,10 +4,12 @@ Every partition is led by its first replica, in leader epoch 0 and partition epo
 replica's log holds the same one record, committed: an idle partition as one finds it in a cluster that has run before.
 """
 
+from collections.abc import Mapping
 from typing import NamedTuple
 
 from fencepost.model.broker.high_watermark_checkpoint import CHECKPOINT
 from fencepost.model.kernel.disk import Disk, LogFile
+from fencepost.model.placement import alternated_over_racks
 from fencepost.model.protocol.data import Record
 
 LEADER_EPOCH = 0
@@ -24,16 +26,23 @@ class InitialTopic(NamedTuple):
 
 def striped_topics(
     partitions: int, partitions_per_topic: int, broker_ids: tuple[int, ...], replication_factor: int,
+    racks: Mapping[int, str] | None = None,
 ) -> tuple[InitialTopic, ...]:
     """Topics with so many partitions in all, whose replicas go round the brokers, so that each leads and follows
-    equally many (give or take one); the pairs of leader and follower are spread as well (as in AdminUtils)."""
-    brokers = len(broker_ids)
+    equally many (give or take one); the pairs of leader and follower are spread as well (as in AdminUtils).
+
+    racks: broker -> rack. With racks each partition is spread over them; brokers without one count as one more rack.
+    """
+    factor = min(replication_factor, len(broker_ids))
+    if racks:
+        every_rack = {broker: racks.get(broker, "") for broker in broker_ids}
+        placed = alternated_over_racks(broker_ids, every_rack, partitions, factor, 0, 0)
+    else:
+        placed = [_replicas(index, broker_ids, factor) for index in range(partitions)]
     topics = []
     for number, first in enumerate(range(0, partitions, partitions_per_topic)):
         name = f"standing-{number}"
-        replicas = tuple(
-            _replicas(index, broker_ids, min(replication_factor, brokers))
-            for index in range(first, min(first + partitions_per_topic, partitions)))
+        replicas = tuple(placed[first:first + partitions_per_topic])
         topics.append(InitialTopic(name, f"{name}@{number:016x}", replicas))
     return tuple(topics)
 

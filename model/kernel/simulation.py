@@ -7,6 +7,7 @@ from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.disk import Disk
 from fencepost.model.kernel.randomness import Stream, Streams
 from fencepost.model.kernel.scheduler import Scheduler
+from fencepost.model.placement import Placement
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,10 +38,11 @@ class Physics:
 class Simulation:
     """One run's shared world. `points` is set by the nemesis when a fault waits for a named point of the model."""
 
-    __slots__ = ("_disks", "physics", "points", "recorder", "scheduler", "streams")
+    __slots__ = ("_disks", "physics", "placement", "points", "recorder", "scheduler", "streams")
 
     def __init__(self, seed: int, physics: Physics, recorder: Recorder) -> None:
         self.physics = physics
+        self.placement = Placement()
         self.recorder = recorder
         self.scheduler = Scheduler()
         self.streams = Streams(seed)

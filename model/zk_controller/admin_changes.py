@@ -4,16 +4,19 @@ from typing import Any
 
 from fencepost.model import errors
 from fencepost.model.kernel.randomness import Stream
+from fencepost.model.placement import Assignments, Placement, alternated_over_racks
 from fencepost.model.zk_controller.znode_update import KEEP
 from fencepost.model.zk_controller.znodes import AclZnode, ConfigZnode, TopicZnode
 
 Entry = tuple[str, str, str]
 
 
-def striped(broker_ids: list[int], partitions: int, factor: int, stream: Stream) -> list[tuple[int, ...]]:
+def striped(broker_ids: list[int], partitions: int, factor: int, stream: Stream, placement: Placement) -> Assignments:
     """Leaders go round from a drawn start, followers at a drawn distance that grows with each round (AdminUtils)."""
     count = len(broker_ids)
     start, shift = stream.below(count), stream.below(count)
+    if placement.has_racks(broker_ids):
+        return alternated_over_racks(broker_ids, placement.racks, partitions, factor, start, shift)
     assignments = []
     for partition in range(partitions):
         if partition and (start + partition) % count == 0:
@@ -25,7 +28,8 @@ def striped(broker_ids: list[int], partitions: int, factor: int, stream: Stream)
 
 
 def more_partitions(
-    present: TopicZnode | None, count: int, broker_ids: list[int], stream: Stream, found: dict[str, str],
+    present: TopicZnode | None, count: int, broker_ids: list[int], stream: Stream, placement: Placement,
+    found: dict[str, str],
 ) -> Any:
     """The topic with `count` partitions; `found` is told its id, or why not."""
     if present is None:
@@ -40,7 +44,7 @@ def more_partitions(
         found["error"] = errors.INVALID_REPLICATION_FACTOR
     if found["error"]:
         return KEEP
-    added = enumerate(striped(broker_ids, missing, factor, stream), len(present.replicas))
+    added = enumerate(striped(broker_ids, missing, factor, stream, placement), len(present.replicas))
     return present._replace(replicas=(*present.replicas, *added))
 
 

@@ -122,7 +122,12 @@ class ZkAdminManager:
             return errors.INVALID_PARTITIONS
         if not 1 <= factor <= len(broker_ids):
             return errors.INVALID_REPLICATION_FACTOR
-        return striped(broker_ids, partitions, factor, self._stream)
+        placement = self._node.simulation.placement
+        pinned = placement.pinned_replicas(arguments["name"], partitions)
+        if pinned is not None:
+            are_registered = all(broker in broker_ids for replicas in pinned for broker in replicas)
+            return pinned if are_registered else errors.INVALID_REPLICATION_FACTOR
+        return striped(broker_ids, partitions, factor, self._stream, placement)
 
     def _write_topic(
         self, error: str | None, zxid: int, name: str, topic: znodes.TopicZnode, done: AdminCallback
@@ -181,8 +186,8 @@ class ZkAdminManager:
         name, found = arguments["name"], {"error": errors.UNKNOWN_TOPIC_OR_PARTITION, "topic_id": ""}
         self.update(
             self._client, znodes.topic_path(name), more_partitions,
-            (arguments["count"], broker_ids, self._stream, found), self._on_partitions_added,
-            (name, arguments["count"], found, done)).run()
+            (arguments["count"], broker_ids, self._stream, self._node.simulation.placement, found),
+            self._on_partitions_added, (name, arguments["count"], found, done)).run()
 
     def _on_partitions_added(
         self, error: str | None, zxid: int, name: str, count: int, found: dict[str, str], done: AdminCallback,

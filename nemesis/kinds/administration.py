@@ -7,6 +7,7 @@ the fault says only that it was asked for. Whether it takes effect is decided by
 from collections.abc import Mapping
 from typing import Any
 
+from fencepost.nemesis.cluster import Cluster
 from fencepost.nemesis.kinds.kind import Kind, Strike, kind
 from fencepost.nemesis.kinds.process import DOWN, ProcessKind, start_again
 from fencepost.nemesis.rhythm import Rhythm
@@ -215,6 +216,10 @@ class MembershipKind(ProcessKind):
     """Takes a broker out of the cluster, and lets it in again at the end: it registers anew."""
 
     plane = "administration"
+
+    def applies_to(self, cluster: Cluster, node: int) -> bool:
+        """Only brokers are members."""
+        return node in cluster.brokers
 
     def prevented(self, strike: Strike) -> str | None:
         """Only brokers are members."""

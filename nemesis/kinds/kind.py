@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 from fencepost.nemesis.cluster import Cluster
 from fencepost.nemesis.fields import FIELDS
 from fencepost.nemesis.rhythm import Rhythm
-from fencepost.nemesis.targets import Draws, Memory, resolve
+from fencepost.nemesis.targets import Draws, Memory, resolve_all
 
 if TYPE_CHECKING:
     from fencepost.nemesis.faults import Fault
@@ -28,12 +28,14 @@ class Strike:
     """One fault at work: where it strikes, what it has to remember, and what is written down of it.
 
     node: whom it strikes; None for kinds that have no target. links: those that it touched.
+    nodes: the same as a list; all servers of a rack, for a kind that `hits_together`.
     over: it has ended, or everything was healed. struck: it was written down as done, not as skipped.
     left: whom it has yet to strike. state: whatever number a kind that goes on striking has to remember.
     """
 
     __slots__ = (
-        "_holds", "_memory", "cluster", "draws", "fault", "index", "left", "links", "node", "over", "state", "struck")
+        "_holds", "_memory", "cluster", "draws", "fault", "index", "left", "links", "node", "nodes", "over", "state",
+        "struck")
 
     def __init__(
         self, cluster: Cluster, index: int, fault: "Fault", draws: Draws, memory: Memory,
@@ -44,6 +46,7 @@ class Strike:
         self.fault = fault
         self.draws = draws
         self.node: int | None = None
+        self.nodes: list[int] = []
         self.links: list[Link] = []
         self.left: list[int] = []
         self.state = 0
@@ -58,9 +61,9 @@ class Strike:
         assert self.node is not None
         return self.node
 
-    def resolve(self, target: Any) -> int | None:
-        """One node that fits a target now, or None."""
-        return resolve(target, self.cluster, self.draws, self._memory, self.fault.destroys)
+    def resolve(self, target: Any) -> list[int]:
+        """The nodes that a target means now: one, all of a rack, or none."""
+        return resolve_all(target, self.cluster, self.draws, self._memory, self.fault.destroys)
 
     def may_destroy(self, log: str | None) -> str | None:
         """Why this log of the target, or (None) its whole disk, must not be destroyed; None where it may be.
@@ -132,6 +135,7 @@ class Kind:
         fault does not say; None: it must.
     lasts: False for what happens in an instant. modes: in which modes of a cluster there is such a thing.
     only_if_named: it is drawn only where somebody names it.
+    hits_together: on a rack it acts once for all servers, not once for each.
     heal_rank: at the heal, kinds with a lower rank end first.
     milder: the kind that says less to a reader and may do as well; it takes no field that this one does not have.
     told: what happened, for explanations; `{struck}`, `{others}` and the fields' names stand for what was recorded.
@@ -147,6 +151,7 @@ class Kind:
     lasts: ClassVar[bool] = True
     modes: ClassVar[tuple[str, ...]] = ("kraft", "zk")
     only_if_named: ClassVar[bool] = False
+    hits_together: ClassVar[bool] = False
     heal_rank: ClassVar[int] = 2
     milder: ClassVar[str | None] = None
     told: ClassVar[str | None] = None
@@ -159,6 +164,10 @@ class Kind:
     def refusal(self, fields: Mapping[str, Any]) -> str | None:
         """Why no schedule may have it with these fields, each of which is well-formed; None: it may."""
         return None
+
+    def applies_to(self, cluster: Cluster, node: int) -> bool:
+        """Whether a fault on a rack includes this server of the rack."""
+        return True
 
     def strike(self, strike: Strike) -> None:
         """Do it and record it, or skip it."""

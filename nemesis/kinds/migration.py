@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from fencepost.nemesis.cluster import Cluster
 from fencepost.nemesis.kinds.kind import Kind, Strike, kind
 from fencepost.nemesis.rhythm import Rhythm
 from fencepost.nemesis.targets import Draws
@@ -54,6 +55,10 @@ class ForgetBroker(Kind):
     plane = "administration"
     modes = ("migration",)
     told = "the operator of the migration forgot {struck}"
+
+    def applies_to(self, cluster: Cluster, node: int) -> bool:
+        """The operator's list has only brokers."""
+        return node in cluster.brokers
 
     def strike(self, strike: Strike) -> None:
         """Cross it off the list."""

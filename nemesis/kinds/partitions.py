@@ -1,6 +1,7 @@
 """Network faults that cut links, each for as long as it lasts."""
 
 from collections.abc import Sequence
+from itertools import product
 from typing import Any, ClassVar
 
 from fencepost.nemesis.cluster import Cluster
@@ -13,6 +14,7 @@ class LinkKind(Kind):
     """Does something to directed links; a subclass says which, and what."""
 
     plane = "network"
+    hits_together = True
     heal_rank = 0
 
     def links(self, strike: Strike) -> list[Link]:
@@ -25,8 +27,7 @@ class LinkKind(Kind):
         if not links:
             strike.skip("no link fits the target")
             return
-        nodes = [strike.node] if strike.node is not None else sorted({end for link in links for end in link})
-        strike.record(nodes, links)
+        strike.record(strike.nodes or sorted({end for link in links for end in link}), links)
         self.begin(strike)
 
     def begin(self, strike: Strike) -> None:
@@ -49,7 +50,7 @@ class OthersKind(LinkKind):
         """See `LinkKind`."""
         fault = strike.fault
         others = nodes_of(strike.cluster, str(fault.others))
-        return around(strike.target, others, fault.direction != "out", fault.direction != "in")
+        return around(strike.nodes, others, fault.direction != "out", fault.direction != "in")
 
     def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
         """See `Kind`."""
@@ -68,7 +69,7 @@ class Isolate(LinkKind):
 
     def links(self, strike: Strike) -> list[Link]:
         """See `LinkKind`."""
-        return around(strike.target, everyone(strike.cluster), True, True)
+        return around(strike.nodes, everyone(strike.cluster), True, True)
 
 
 @kind
@@ -85,7 +86,7 @@ class OneWay(LinkKind):
     def links(self, strike: Strike) -> list[Link]:
         """See `LinkKind`."""
         inward = strike.fault.direction == "in"
-        return around(strike.target, everyone(strike.cluster), inward, not inward)
+        return around(strike.nodes, everyone(strike.cluster), inward, not inward)
 
     def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
         """See `Kind`."""
@@ -115,8 +116,8 @@ class CutLink(LinkKind):
 
     def links(self, strike: Strike) -> list[Link]:
         """See `LinkKind`."""
-        other = strike.resolve(strike.fault.other)
-        return [] if other is None or other == strike.node else [(strike.target, other), (other, strike.target)]
+        others = strike.resolve(strike.fault.other)
+        return [(source, destination) for destination, source in around(strike.nodes, others, True, True)]
 
     def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
         """See `Kind`."""
@@ -206,7 +207,7 @@ class Bridge(LinkKind):
 
     def links(self, strike: Strike) -> list[Link]:
         """See `LinkKind`."""
-        return _halves(strike.draws.shuffled([other for other in servers(strike.cluster) if other != strike.node]))
+        return _halves(strike.draws.shuffled([other for other in servers(strike.cluster) if other not in strike.nodes]))
 
 
 def everyone(cluster: Cluster) -> list[int]:
@@ -221,11 +222,11 @@ def nodes_of(cluster: Cluster, others: str) -> Sequence[int]:
         "clients": cluster.client_ids, "zookeepers": cluster.zookeepers}[others]
 
 
-def around(node: int, others: Sequence[int], inward: bool, outward: bool) -> list[Link]:
-    """The links between a node and others, in one direction or both."""
+def around(nodes: Sequence[int], others: Sequence[int], inward: bool, outward: bool) -> list[Link]:
+    """The links between some nodes and others, in one direction or both; not those among the nodes."""
     links: list[Link] = []
-    for other in others:
-        if other != node:
+    for node, other in product(nodes, others):
+        if other not in nodes:
             if inward:
                 links.append((other, node))
             if outward:

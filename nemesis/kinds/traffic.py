@@ -164,7 +164,7 @@ class Reset(OthersKind):
     def begin(self, strike: Strike) -> None:
         """Break them; each link has two directions and is told of once."""
         for one, other in strike.links:
-            if one == strike.target:
+            if one in strike.nodes:
                 strike.cluster.reset_connections(one, other)
 
 

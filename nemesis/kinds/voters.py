@@ -11,6 +11,7 @@ one and added the new one.
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
+from fencepost.nemesis.cluster import Cluster
 from fencepost.nemesis.kinds.kind import Kind, Strike, kind
 from fencepost.nemesis.rhythm import Rhythm
 from fencepost.nemesis.targets import Draws
@@ -26,6 +27,10 @@ class VotersKind(Kind):
     plane = "administration"
     modes = ("kraft",)
     only_if_named = True
+
+    def applies_to(self, cluster: Cluster, node: int) -> bool:
+        """Only controllers vote."""
+        return node in cluster.controllers
 
 
 def ask_for(strike: Strike, f: str, node: int, directory: str) -> None:

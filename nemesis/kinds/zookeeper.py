@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from fencepost.nemesis.cluster import Cluster
 from fencepost.nemesis.kinds.kind import Kind, Strike, kind
 from fencepost.nemesis.kinds.process import ProcessKind
 from fencepost.nemesis.rhythm import Rhythm
@@ -21,6 +22,10 @@ class ExpireSession(ProcessKind):
     modes = ("zk",)
     lasts = False
 
+    def applies_to(self, cluster: Cluster, node: int) -> bool:
+        """Only brokers have such a session."""
+        return node in cluster.brokers
+
     def prevented(self, strike: Strike) -> str | None:
         """End the session, if there is one."""
         ended = strike.cluster.expire_session(strike.target)
@@ -37,6 +42,10 @@ class SlowController(ProcessKind):
     name = "slow-controller"
     needs = ("delay_us",)
     heal_rank = 3
+
+    def applies_to(self, cluster: Cluster, node: int) -> bool:
+        """In ZooKeeper mode each broker has a controller."""
+        return node in (cluster.controllers or cluster.brokers)
 
     def prevented(self, strike: Strike) -> str | None:
         """Slow it down, if it is there."""

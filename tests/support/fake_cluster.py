@@ -16,6 +16,7 @@ class FakeCluster:
     client_ids = (1001, 1002)
 
     def __init__(self) -> None:
+        self.racks: dict[int, str] = {}
         self.scheduler = Scheduler()
         self.recorder = Recorder()
         self.hook: Callable[[str, int], None] | None = None
