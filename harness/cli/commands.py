@@ -9,6 +9,7 @@ from fencepost.harness.cli import completion
 from fencepost.harness.cli.debug_command import open_session
 from fencepost.harness.cli.one_run import run_and_tell
 from fencepost.harness.cli.options import build_spec, path_type, spec_options
+from fencepost.harness.cli.plain import say
 from fencepost.harness.cli.run_argument import DEFAULT_STORE, chosen_run, run_argument, store_to_look_in
 from fencepost.harness.cli.values import TIME, Choice, Name, Whole
 from fencepost.harness.words import read_duration
@@ -76,7 +77,7 @@ def campaign(
         campaign_output.print_json(done, shrunk)
     else:
         for one in shrunk.values():
-            click.echo()
+            say()
             shrink_output.print_shrunk(one)
     output.tell_unstored(
         dict.fromkeys([*done.unstored, *(one.unstored for one in shrunk.values() if one.unstored is not None)]))

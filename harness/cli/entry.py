@@ -17,6 +17,7 @@ from fencepost.harness.cli.conform_command import conform
 from fencepost.harness.cli.convert_command import convert
 from fencepost.harness.cli.debug_command import debug
 from fencepost.harness.cli.faults_command import faults
+from fencepost.harness.cli.plain import say
 from fencepost.harness.cli.program import runnable
 from fencepost.harness.cli.real_command import real
 from fencepost.harness.cli.real_kafka_command import kafka
@@ -137,4 +138,4 @@ def _drop_output() -> None:
 
 def _say(message: str) -> None:
     """One line on stderr."""
-    click.echo(f"fencepost: {' '.join(message.split())}", err=True)
+    say(f"fencepost: {' '.join(message.split())}", err=True)

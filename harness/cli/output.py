@@ -7,12 +7,11 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import click
-
 from fencepost.checkers.beyond import BeyondPromises
 from fencepost.checkers.clients.evidence import ServedClients
 from fencepost.checkers.registry import ENSEMBLE
 from fencepost.harness.cli.page import Page
+from fencepost.harness.cli.plain import say
 from fencepost.harness.outages.totals import away_words
 from fencepost.harness.skips import skip_line
 from fencepost.harness.words import count, duration, joined, seconds
@@ -38,7 +37,7 @@ def print_json(data: Any) -> None:
 def tell_unstored(lines: Iterable[str]) -> None:
     """What could not be stored and why, a line each on stderr; the report itself goes on."""
     for line in lines:
-        click.echo(f"fencepost: {line}", err=True)
+        say(f"fencepost: {line}", err=True)
 
 
 def replay_line(run_directory: str) -> str:

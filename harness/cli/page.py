@@ -1,7 +1,7 @@
 """Text for people: on a terminal wrapped between words, with its indentation; elsewhere each line stays whole.
 
 Whoever reads a file or a pipe (`grep`, `less`, the log of a build) wraps by itself, and finds a line by its words.
-COLUMNS sets a width anywhere.
+COLUMNS sets a width anywhere. All text passes through `printable` here, so no input can control the terminal.
 """
 
 import os
@@ -16,6 +16,7 @@ from rich.console import Console
 from rich.text import Text
 
 from fencepost.harness.cli.program import runnable
+from fencepost.histories.escaping import printable
 
 #: A word with the blanks before it. A time keeps its unit, and a short list such as [1, 2, 3] stays together.
 _WORD = re.compile(r"\s*(?:\[[^][]{0,20}\]\S*|\S+(?: (?:us|ms|s)\b\S*)?)")
@@ -47,7 +48,8 @@ class Page:
 
         hang: how far wrapped text is indented; None: as its first line.
         """
-        text = Text.assemble(*parts, style=style)
+        text = Text.assemble(*(
+            printable(part) if isinstance(part, str) else (printable(part[0]), part[1]) for part in parts), style=style)
         if self.width is None:
             self.console.print(text)
             return
@@ -67,6 +69,7 @@ class Page:
         On a terminal too narrow for that the first cell is a line of its own above the others, and where these do not
         fit either, they are a paragraph.
         """
+        rows = [[printable(cell) for cell in row] for row in rows]
         lines = _columns(heads, rows, wraps=False)
         if self.width is None or _widest(lines) + indent <= self.width:
             for number, line in enumerate(lines):
@@ -87,7 +90,7 @@ class Page:
     def command(self, label: str, command: str, indent: int = 0) -> None:
         """Print a command to copy: whole, on a line of its own, and so that it can be run from here."""
         lead = f"{' ' * indent}{f'{label:<7}  ' if label else ''}"
-        self.console.print(Text(lead + runnable(command)))
+        self.console.print(Text(printable(lead + runnable(command))))
 
 
 def _columns(heads: Sequence[str], rows: Sequence[Sequence[str]], *, wraps: bool) -> list[str]:

@@ -13,6 +13,7 @@ from rich.text import Text
 
 from fencepost.harness.watch import Watch
 from fencepost.harness.words import clock
+from fencepost.histories.escaping import printable
 
 #: Wall-clock seconds: work shorter than the first shows nothing; afterwards the line is renewed so often.
 TERMINAL_S = (1.0, 0.2)
@@ -72,7 +73,7 @@ class Progress(Watch):
     def tell(self) -> None:
         """Show where the work is now."""
         with self._drawing:
-            words = line(self._part, self._done, time.monotonic() - self._part.began)
+            words = printable(line(self._part, self._done, time.monotonic() - self._part.began))
             if not self._is_live:
                 print(words, file=sys.stderr, flush=True)
                 return

@@ -6,6 +6,7 @@ from pathlib import Path
 import click
 
 from fencepost.harness.cli.options import path_type
+from fencepost.harness.cli.plain import say
 from fencepost.harness.cli.run_argument import chosen_run, run_argument, store_to_look_in
 from fencepost.histories.errors import EXIT_VALID
 
@@ -31,5 +32,5 @@ def report(run_dir: Path | None, store: Path, output: Path | None) -> int:
     with Progress() as watch:
         watch.begin(f"drawing {run_dir}")
         path = write_report(stored_run(run_dir), output)
-    click.echo(f"report   {shlex.quote(str(path))}")
+    say(f"report   {shlex.quote(str(path))}")
     return EXIT_VALID

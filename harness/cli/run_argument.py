@@ -5,6 +5,7 @@ from pathlib import Path
 import click
 
 from fencepost.harness.cli import completion
+from fencepost.harness.cli.plain import say
 from fencepost.harness.cli.values import FileOrName
 
 DEFAULT_STORE = Path("store")
@@ -23,5 +24,5 @@ def chosen_run(given: Path | None, store: Path) -> Path:
     from fencepost.harness.latest_run import latest_run
 
     run = latest_run(store)
-    click.echo(f"fencepost: the latest run is {run}", err=True)
+    say(f"fencepost: the latest run is {run}", err=True)
     return run

@@ -5,6 +5,7 @@ from pathlib import Path
 import click
 
 from fencepost.harness.cli.options import path_type
+from fencepost.harness.cli.plain import say
 from fencepost.harness.cli.run_argument import DEFAULT_STORE
 from fencepost.harness.cli.values import Whole
 from fencepost.histories.errors import EXIT_VALID, InputError
@@ -36,9 +37,9 @@ def serve(store: Path, host: str, port: int) -> int:
             from None
     with server:
         shown = f"[{host}]" if ":" in host else host
-        click.echo(f"{store} is at http://{shown}:{server.server_address[1]}/ (Ctrl-C ends it)")
+        say(f"{store} is at http://{shown}:{server.server_address[1]}/ (Ctrl-C ends it)")
         try:
             server.serve_forever()
         except KeyboardInterrupt:
-            click.echo()
+            say()
     return EXIT_VALID

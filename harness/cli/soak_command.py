@@ -5,8 +5,8 @@ from pathlib import Path
 
 import click
 
-from fencepost.checkers.decision import INVALID, UNKNOWN, Evidence, decide
 from fencepost.harness.cli.options import path_type
+from fencepost.harness.cli.plain import say
 from fencepost.harness.cli.values import TIME, Choice, Whole
 from fencepost.histories.errors import EXIT_CODES
 
@@ -27,6 +27,7 @@ def soak(
     """Run seeds that were never run before and note them in a ledger."""
     from dataclasses import asdict
 
+    from fencepost.checkers.decision import INVALID, UNKNOWN, Evidence, decide
     from fencepost.harness import soak as soaks
     from fencepost.harness.campaign import Order, available_cpus, check_store
     from fencepost.harness.cli import campaign_output, output
@@ -37,7 +38,7 @@ def soak(
     jobs = jobs or available_cpus()
     known = soaks.read_ledger(ledger)
     if known.torn is not None:
-        click.echo(f"fencepost: {known.torn}: not written to its end: left out, and its seeds are run again", err=True)
+        say(f"fencepost: {known.torn}: not written to its end: left out, and its seeds are run again", err=True)
     whole = Order(RunSpec(seed=0, mode=mode), soaks.next_seed(known, mode), seeds, jobs, store)
     verdicts, done, unnoted, unstored = [], 0, None, list[str]()
     with contextlib.suppress(KeyboardInterrupt), Progress() as watch:
@@ -64,8 +65,8 @@ def soak(
     else:
         output.print_ledger(sums)
         if done < seeds:
-            click.echo(f"{'ended early' if unstored else 'interrupted'}: {done} of {seeds} seeds are in the ledger; a "
-                       "later sitting goes on from there")
+            say(f"{'ended early' if unstored else 'interrupted'}: {done} of {seeds} seeds are in the ledger; a "
+                "later sitting goes on from there")
     output.tell_unstored(dict.fromkeys(unstored))
     ran = done + (unnoted.seeds if unnoted is not None else 0)
     gaps = ["a batch is unknown, or not all seeds were run"] if UNKNOWN in verdicts or ran < seeds else []

@@ -8,11 +8,15 @@ import base64
 import gzip
 import hashlib
 import json
+import re
 from collections.abc import Mapping, Sequence
 from importlib.resources import files
 from string import Template
 from typing import Any
 
+from fencepost.histories.escaping import printable
+
+_JSON_ESCAPE = re.compile(r"\\(?:u[0-9a-f]{4}|.)")
 #: In the order in which they are run.
 _SCRIPTS = (
     "d3.min.js", "words.js", "paint.js", "rows.js", "partition_row.js", "client_row.js", "charts.js", "order.js",
@@ -37,19 +41,26 @@ def page(
 
 def packed(data: Any) -> str:
     """Plain data as text that takes little room: JSON, gzipped, in base 64."""
-    text = json.dumps(data, separators=(",", ":"))
-    return base64.b64encode(gzip.compress(text.encode(), 6, mtime=0)).decode()
+    return base64.b64encode(gzip.compress(_shown(data).encode(), 6, mtime=0)).decode()
 
 
 def escaped(text: str) -> str:
     """Text for HTML."""
     return "".join(
-        letter if " " <= letter <= "~" and letter not in "&<>\"'" else f"&#{ord(letter)};" for letter in text)
+        letter if " " <= letter <= "~" and letter not in "&<>\"'" else f"&#{ord(letter)};"
+        for letter in printable(text))
 
 
 def _inert(data: Any) -> str:
     """JSON that holds no markup, whatever the data holds."""
-    return json.dumps(data, separators=(",", ":")).replace("<", "\\u003c").replace(">", "\\u003e")
+    return _shown(data).replace("<", "\\u003c").replace(">", "\\u003e")
+
+
+def _shown(data: Any) -> str:
+    """JSON whose strings have control characters and bidirectional marks as visible escapes; line breaks stay."""
+    return _JSON_ESCAPE.sub(
+        lambda match: match[0] if match[0] == "\\n" else json.dumps(printable(json.loads(f'"{match[0]}"')))[1:-1],
+        json.dumps(data, separators=(",", ":")))
 
 
 def _hash(script: str) -> str:
