@@ -5,12 +5,13 @@ verdict: Kafka, say, never isolates writes, so interleaved sends are worth knowi
 """
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from inspect import signature
 from typing import Any, NamedTuple
 
 from fencepost.checkers.decision import Evidence, decide
 from fencepost.histories.errors import InputError
+from fencepost.histories.escaping import printable
 from fencepost.histories.pairing import Call
 from fencepost.histories.suggestions import did_you_mean
 
@@ -39,6 +40,10 @@ class Anomaly:
         """The finding in words, its name first."""
         excuse = "" if self.allowed is None else f"  (allowed: {self.allowed})"
         return f"{self.kind}{excuse}: {self.message}"
+
+    def in_one_line(self) -> "Anomaly":
+        """The same with control characters escaped, so that a newline in a key or a process name forges no line."""
+        return replace(self, message=printable(self.message))
 
     def to_json(self) -> dict[str, Any]:
         """The finding as plain data."""
@@ -83,7 +88,7 @@ class AnomalyReport:
                 lines.append(f"{kind}: {len(cases) - SHOWN_PER_KIND} more")
         if self.weakest_impossible:
             lines.append(f"so this is not {' and not '.join(self.weakest_impossible)}")
-        return "\n".join(lines + self.notes) or "no anomaly"
+        return "\n".join([*lines, *map(printable, self.notes)]) or "no anomaly"
 
     def to_json(self) -> dict[str, Any]:
         """The whole report as plain data."""

@@ -257,14 +257,16 @@ def anomalies() -> str:
     """The page about the anomalies that `fencepost check` can report, from the functions that find them."""
     sections: list[str] = []
     for name, model in ANOMALY_MODELS.items():
-        sections += [
-            f"## {name}", f"`--model {name}`: {model.description}.",
-            _table(("`--option`", "meaning"), [(f"`{option}`", says) for option, says in model.options.items()])]
+        sections += [f"## {name}", f"`--model {name}`: {model.description}."]
+        if model.options:
+            sections.append(_table(("option", "meaning"), [
+                ("`--initial`" if option == "initial" else f"`--option {option}`", says)
+                for option, says in model.options.items()]))
         sections += [f"### {kind}\n\n{words}" for kind, words in model.kinds.items()]
     return _page(
         "Anomalies",
-        "Each entry defines an anomaly, shows a small history that has it, and says what operations of which nobody "
-        "knows whether they took effect (`info`) count for. The operations of an example overlap; in those of logs, "
+        "Each entry defines an anomaly, shows a small history that has it, and says how indeterminate "
+        "operations (`info`) count. The operations of an example overlap; in those of logs, "
         "and of variants called process and realtime, they follow each other, but for those said to be open all the "
         "time. Anomalies that the contract in question permits are reported as allowed and do not decide the "
         "verdict.", *sections)

@@ -163,7 +163,7 @@ ASKED = "{:process 1, :type :invoke, :f :read, :value nil}\n"
     (WRITTEN + ASKED, "monotonic-reads", 2, "no read ever returned"),
     (WRITTEN + ASKED + ASKED.replace("invoke", "fail"), "register", 2, "no read ever returned"),
     (WRITTEN, "register", 0, "no answer could have contradicted the model"), (GOOD, "register", 0, "VALID"),
-    (GOOD, "monotonic-reads", 0, "VALID"),
+    (GOOD, "monotonic-reads", 2, "no process read a key twice"), (GOOD, "sequential", 0, "VALID"),
     ("{:process :nemesis, :type :info, :f [:db :kill]}", "register", 0, "there is no operation"),
     ("{:type :invoke, :value [[:w 1 2]]}\n{:type :ok, :value [[:w 1 2]]}", "rw-register", 2, "nothing was read"),
     ("{:type :invoke, :f :send, :value [[:send 1 2]]}\n{:type :ok, :f :send, :value [[:send 1 [0 2]]]}", "kafka", 2,

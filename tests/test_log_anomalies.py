@@ -307,7 +307,7 @@ class TestReport:
     def test_a_history_without_sends_and_polls_proves_nothing(self) -> None:
         report = analyse(LogHistory().assign(0, "x").calls())
         assert report.verdict == "unknown"
-        assert "nothing to judge" in report.words()
+        assert "nothing was tested" in report.words()
 
     def test_records_from_nowhere_leave_it_unknown(self) -> None:
         report = analyse(LogHistory().poll(0, {"x": [(0, "a")]}).calls())
@@ -343,6 +343,7 @@ def injected(kind: str, history: LogHistory) -> LogHistory:
         "duplicate": lambda: history.send(90, u=[(1, "p")]).poll(91, {"u": [(3, "p")]}),
         "lost-write": lambda: history.send(90, u=[(0, "p")]).send(90, u=[(1, "q")]).poll(91, {"u": [(1, "q")]}),
         "unseen": lambda: history.send(90, u=[(0, "p")]).poll(91, {"u": []}),
+        "torn-transaction": lambda: history.send(90, type_="info", u=["p"], v=["q"]).poll(91, {"u": [(0, "p")]}),
         "poll-skip": lambda: three(history).poll(91, {"u": [(0, "p")]}).poll(91, {"u": [(2, "r")]}),
         "nonmonotonic-poll": lambda: (
             three(history).poll(91, {"u": [(0, "p"), (1, "q")]}).poll(91, {"u": [(1, "q"), (2, "r")]})),

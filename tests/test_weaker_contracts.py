@@ -99,7 +99,7 @@ def test_what_times_tell_is_every_pair_of_writes_that_follow_each_other(
     before = first > 0 and (then == 0 or (
         writes[then - 1].ret is not None and writes[then - 1].ret < writes[first - 1].call))
     report = WEAKER["monotonic-reads"].analyse([*writes, *reads], initial=0)
-    assert report.verdict == ("invalid" if before else "valid")
+    assert report.verdict == ("invalid" if before else "valid" if first or then else "unknown")
 
 
 def test_a_circle_is_told_in_sentences() -> None:
@@ -142,14 +142,15 @@ def versioned(*steps: tuple[str, str, Any, int]) -> list[Call]:
 
 
 def test_versions_tell_the_order_even_of_equal_values() -> None:
-    good = versioned(("p", "write", "a", 1), ("p", "write", "a", 2), ("q", "read", "a", 1), ("q", "read", "a", 2))
+    good = versioned(("p", "write", "a", 1), ("p", "write", "a", 2), ("q", "read", "a", 1), ("q", "read", "a", 2),
+                     ("q", "write", "a", 3), ("q", "read", "a", 3))
     for name in SESSIONS:
         assert WEAKER[name].analyse(good).verdict == "valid"
     stale = versioned(("p", "write", "a", 1), ("p", "write", "b", 5), ("q", "read", "b", 5), ("q", "read", "a", 1))
     report = WEAKER["monotonic-reads"].analyse(stale)
     assert report.verdict == "invalid"
     assert "process q read version 5 and then read version 1; version 1 came before version 5" in report.words()
-    assert WEAKER["read-your-writes"].analyse(stale).verdict == "valid"
+    assert not WEAKER["read-your-writes"].analyse(stale).anomalies
 
 
 def test_a_history_of_something_else_is_refused() -> None:
@@ -209,7 +210,9 @@ def drawn(seed: int) -> dict[str, Script]:
 def test_sequential_consistency_is_what_trying_everything_says(seed: int) -> None:
     scripts = drawn(seed)
     report = WEAKER["sequential"].analyse(calls(scripts), initial=0)
-    assert report.verdict == ("valid" if some_interleaving(list(scripts.values()), 0) else "invalid"), report.words()
+    assert (report.verdict != "invalid") == some_interleaving(list(scripts.values()), 0), report.words()
+    if any(step[0] == "read" and step[1] and len(step) == 2 for script in scripts.values() for step in script):
+        assert report.verdict != "unknown"
 
 
 def test_the_histories_drawn_are_of_both_kinds() -> None:

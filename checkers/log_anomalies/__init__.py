@@ -14,11 +14,13 @@ from collections.abc import Callable, Iterable, Iterator
 from inspect import getdoc
 
 from fencepost.checkers.anomaly_report import Anomaly, AnomalyModel, AnomalyReport, report
+from fencepost.checkers.decision import Evidence
 from fencepost.checkers.linearizability.budget import Budget, Exhausted, Unlimited
+from fencepost.checkers.linearizability.pace import paced
 from fencepost.checkers.log_anomalies.between_operations import nonmonotonic_polls, nonmonotonic_sends, poll_skips
 from fencepost.checkers.log_anomalies.committed_reads import aborted_reads, precommitted_reads
 from fencepost.checkers.log_anomalies.cycles import CYCLE_WORDS, dependency_cycles
-from fencepost.checkers.log_anomalies.losses import lost_writes, unseen
+from fencepost.checkers.log_anomalies.losses import NO_FINAL_POLL, lost_writes, torn_transactions, unseen
 from fencepost.checkers.log_anomalies.offsets import duplicates, inconsistent_offsets
 from fencepost.checkers.log_anomalies.operations import log_operations, shown
 from fencepost.checkers.log_anomalies.view import Contract, LogView
@@ -29,12 +31,13 @@ from fencepost.checkers.log_anomalies.within_operations import (
     internal_send_skips,
 )
 from fencepost.checkers.transactions.analysis import metered
-from fencepost.histories.pairing import OK, Call
+from fencepost.histories.pairing import INFO, OK, Call
 
 #: The anomalies that `analyse` can report beside cycles, by their names, with what finds each.
 DETECTORS: dict[str, Callable[[LogView], Iterator[Anomaly]]] = {
     "lost-write": lost_writes,
     "unseen": unseen,
+    "torn-transaction": torn_transactions,
     "inconsistent-offsets": inconsistent_offsets,
     "duplicate": duplicates,
     "G1a": aborted_reads,
@@ -59,43 +62,72 @@ def analyse(
     final_polls: whether the history ends with polls that meant to catch up with every log; else unseen is allowed.
     write_dependencies: whether to look for cycles through the order of sends too; all such cycles are allowed.
     budget: how much work it may cost; None for any.
-    The verdict is `unknown` if the history sends and polls nothing, or polls what nobody sent, or the budget ran out
-    (and it shows no anomaly). Raises HistoryError for a micro-operation that is neither a send nor a poll.
+    Without an anomaly, the verdict is `unknown` if no record was polled, a polled record has no sender or no known
+    offset, a value was sent twice, the final polls did not return, or the budget ran out. Raises HistoryError for an
+    unknown function or micro-operation, or a value of another shape.
     """
     meter = budget or Unlimited()
-    calls = list(calls)
-    polled = any(call.type == OK and call.f in ("poll", "txn") for call in calls)
+    evidence = Evidence()
     uncommitted = "consumers read uncommitted records" if read_uncommitted else None
     contract = Contract(
-        uncommitted, "no poll was ever answered" if not polled else None if final_polls else
-        "the history does not end with polls of every log",
+        uncommitted, None if final_polls else "the history does not end with polls of every log",
         uncommitted or ("sends are never isolated" if write_dependencies else None))
     found: list[Anomaly] = []
     try:
-        view = LogView(log_operations(metered(calls, meter)), contract)
+        view = LogView(log_operations(metered(calls, meter), evidence, meter.spend), contract, meter.spend)
         for detect in DETECTORS.values():
             for anomaly in metered(detect(view), meter):
-                found.append(anomaly)
+                found.append(anomaly.in_one_line())
             meter.spend(1)
         for anomaly in dependency_cycles(view, write_dependencies, meter):
             found.append(anomaly)
+        _count(view, evidence, meter)
+        _find_gaps(view, found, evidence)
     except Exhausted as exhausted:
-        return report(found, [f"not everything was looked at within {exhausted}"])
-    return report(found, _undecidable(view, polled))
+        evidence.gap(f"not everything was looked at within {exhausted}")
+    return report(found, evidence=evidence)
 
 
-def _undecidable(view: LogView, polled: bool) -> list[str]:
-    reasons = []
-    if view.writers and not polled:
-        reasons.append("nothing was tested: no poll was ever answered")
-    if not view.writers and not any(operation.polls for operation in view.operations):
-        reasons.append("the history sends nothing and polls nothing: there is nothing to judge")
+def _count(view: LogView, evidence: Evidence, budget: Budget) -> None:
+    unplaced = 0
+    for operation in paced(view.operations, budget.spend):
+        for key, records in operation.polls.items():
+            evidence.check("polled records", len(records))
+            unplaced += sum(record.offset is None and view.logs[key].position(record) is None for record in records)
+        if operation.type == OK and operation.has_poll and not any(operation.polls.values()):
+            evidence.leave_out("empty polls")
+        for key, records in operation.sends.items():
+            polled = sum(record.value in view.polled.get(key, {}) for record in records)
+            if view.took_effect(operation):
+                is_due = view.contract.unseen is None and view.precedes_final_poll(operation)
+                evidence.check("committed records", len(records) if is_due else polled)
+                evidence.leave_out("committed records without a final poll", 0 if is_due else len(records) - polled)
+            elif operation.type == INFO:
+                evidence.leave_out("indeterminate records that nobody polled", len(records) - polled)
+    if unplaced:
+        evidence.gap(f"{unplaced} polled records have no offset in their send or poll, so their order was not checked")
+
+
+def _find_gaps(view: LogView, found: list[Anomaly], evidence: Evidence) -> None:
+    if not any(operation.type == OK and operation.has_poll for operation in view.operations):
+        evidence.gap("nothing was tested: no poll was ever answered" if view.writers else
+                     "nothing was tested: the history has no send and no successful poll")
+    elif not any(view.polled.values()) and all(anomaly.allowed is not None for anomaly in found):
+        evidence.gap("nothing was tested: no poll returned a record")
+    elif any(anomaly.allowed == NO_FINAL_POLL for anomaly in found):
+        evidence.gap(f"some records were never polled, but {NO_FINAL_POLL}: end the test with polls of every log, or "
+                     "give --option final_polls=no")
     if view.unsent:
         key, record, operation = view.unsent[0]
-        reasons.append(
+        evidence.gap(
             f"{len(view.unsent)} polled records were sent by nobody, first {shown([record])} of log {key} by "
             f"{operation.words()}: either the history lacks its senders, or the log holds what nobody wrote")
-    return reasons
+    resent = [(key, value, sends) for key, values in view.resent.items() for value, sends in values.items()]
+    if resent:
+        key, value, (first, second, *_) = resent[0]
+        more = f" (and so were {len(resent) - 1} more values)" if len(resent) > 1 else ""
+        evidence.gap(f"{value!r} was sent to log {key} by {first.words()} and again by {second.words()}{more}: a poll "
+                     "does not show which send it saw, so send each value only once")
 
 
 MODEL = AnomalyModel(
@@ -103,7 +135,8 @@ MODEL = AnomalyModel(
     analyse,
     {
         "read_uncommitted": "consumers ran at read_uncommitted: G1a, G1c and precommitted-read are allowed",
-        "final_polls": "the history ends with polls that caught up with every log; if not, unseen is allowed",
+        "final_polls": "the history ends with polls that caught up with every log; if not, unseen and "
+                       "torn-transaction are allowed",
         "write_dependencies": "look for cycles through the order of sends too, all of which are allowed",
     },
     {**{name: getdoc(detect) or "" for name, detect in DETECTORS.items()}, **CYCLE_WORDS})

@@ -38,7 +38,8 @@ def poll_skips(view: LogView) -> Iterator[Anomaly]:
             yield Anomaly(
                 "poll-skip",
                 f"{earlier.words()} polled log {key} up to {last.words()}, and the next poll of the process, "
-                f"{later.words()}, went on with {first.words()}: it skipped {shown(skipped)}",
+                f"{later.words()}, went on with {first.words()}: it skipped "
+                f"{shown(skipped, log.distance(last, first) - 1)}",
                 (earlier.number, later.number),
                 {"key": key, "values": [plain_value(last.value), plain_value(first.value)],
                  "skipped": [plain_value(record.value) for record in skipped]}, allowed)
@@ -122,7 +123,7 @@ def _kept(last_operation: dict[str, LogOperation], assignment: LogOperation) -> 
 
 
 def _still_assigned(last_operation: dict[str, LogOperation], assigned: tuple[str, ...]) -> dict[str, LogOperation]:
-    return {key: operation for key, operation in last_operation.items() if key in assigned}
+    return {key: last_operation[key] for key in assigned if key in last_operation}
 
 
 def _by_process(view: LogView) -> dict[object, list[LogOperation]]:

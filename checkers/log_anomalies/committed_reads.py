@@ -18,7 +18,7 @@ def aborted_reads(view: LogView) -> Iterator[Anomaly]:
         process 0   send  x 2                 fail
         process 1   poll  x [[0, 2]]          ok       <- 2 was never sent
 
-    `info`: a send of which nobody knows may have committed, so polling it is no anomaly but proof that it did.
+    `info`: an indeterminate send may have committed, so polling it is no anomaly but proof that it did.
     """
     for operation in view.operations:
         if operation.type == OK:
@@ -46,7 +46,7 @@ def precommitted_reads(view: LogView) -> Iterator[Anomaly]:
         for key, records in operation.polls.items():
             own = {record.value for record in operation.sends.get(key, [])}
             for record in records:
-                if record.value in own:
+                if record.value in own and not view.is_resent(key, record.value):
                     yield _precommitted(operation, key, record.value, view.contract.uncommitted_reads)
                     break
 

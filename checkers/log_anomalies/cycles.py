@@ -28,7 +28,7 @@ CYCLE_WORDS = {
     process 0   txn   send x [0, 1], send y [1, 2]    ok
     process 1   txn   send x [1, 3], send y [0, 4]    ok       <- behind process 0's on x, before it on y
 
-Always allowed: sends are not isolated. `info`: sends of which nobody knows count where somebody saw them.""",
+Always allowed: sends are not isolated. `info`: indeterminate sends count where somebody saw them.""",
     "G0-process": """G0-process: G0 in which process edges take part. (With write_dependencies.)
 
     process 0   send  x [1, 1]            ok
@@ -40,26 +40,26 @@ Always allowed here; nonmonotonic-send reports it. `info`: as for G0.""",
     process 0   send  x [1, 1]            ok
     process 1   send  x [0, 2]            ok       <- lies before what had been acknowledged before it was sent
 
-Always allowed. `info`: no realtime edge leads on from an operation of which nobody knows.""",
+Always allowed. `info`: no realtime edge leads on from an indeterminate operation.""",
     "G1c": """G1c, circular information flow: two transactions each polled what the other sent.
 
     process 0   txn   send x [0, 1], poll y [[0, 2]]    ok
     process 1   txn   send y [0, 2], poll x [[0, 1]]    ok       <- one of them saw what was not committed
 
 Allowed with read_uncommitted, and with write_dependencies. `info`: polls count whatever became of the transaction,
-unless it failed; sends of which nobody knows count where somebody polled them.""",
+unless it failed; indeterminate sends count where somebody polled them.""",
     "G1c-process": """G1c-process: G1c in which process edges take part: a process polled what it sent only afterwards.
 
     process 0   poll  x [[0, 1]]          ok
     process 0   send  x [0, 1]            ok       <- had been polled before
 
-`info`: no process edge leads on from an operation of which nobody knows.""",
+`info`: no process edge leads on from an indeterminate operation.""",
     "G1c-realtime": """G1c-realtime: G1c in which realtime edges take part: what was polled was sent only afterwards.
 
     process 0   poll  x [[0, 1]]          ok
     process 1   send  x [0, 1]            ok       <- had been polled before
 
-`info`: no realtime edge leads on from an operation of which nobody knows.""",
+`info`: no realtime edge leads on from an indeterminate operation.""",
 }
 
 
@@ -87,7 +87,7 @@ def _link_polls(
         for key, records in operation.polls.items():
             for record in records:
                 writer = view.writers.get(key, {}).get(record.value)
-                if writer is not None and writer.type != FAIL:
+                if writer is not None and writer.type != FAIL and not view.is_resent(key, record.value):
                     graph.link(place[writer.number], node, WR, Evidence(key, record.value))
 
 
@@ -98,7 +98,7 @@ def _link_sends(view: LogView, graph: DependencyGraph, place: dict[int, int]) ->
         for values in log.values:
             value = next(iter(values))
             writer = writers.get(value) if len(values) == 1 and len(log.positions[value]) == 1 else None
-            if writer is None or writer.type == FAIL:
+            if writer is None or writer.type == FAIL or view.is_resent(key, value):
                 previous = None
                 continue
             if previous is not None:

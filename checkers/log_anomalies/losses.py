@@ -1,15 +1,15 @@
-"""Records that nobody got: lost-write and unseen."""
+"""Records that nobody got: lost-write, unseen and torn-transaction."""
 
 from collections.abc import Iterator
 
 from fencepost.checkers.anomaly_report import Anomaly
 from fencepost.checkers.linearizability.counterexample import plain_value
-from fencepost.checkers.log_anomalies.operations import Record, shown
+from fencepost.checkers.log_anomalies.operations import KEPT_VALUES, LogOperation, Record, shown
 from fencepost.checkers.log_anomalies.view import KnownLog, LogView
-from fencepost.histories.event import OK
+from fencepost.histories.event import INFO, OK
 
-#: Values of an unseen anomaly that are kept with it; the rest is counted.
-_KEPT_VALUES = 32
+#: Why a record that nobody polled may still be there. It is a gap in the evidence too.
+NO_FINAL_POLL = "no process ended with a successful poll that began after the send"
 
 
 def lost_writes(view: LogView) -> Iterator[Anomaly]:
@@ -21,7 +21,7 @@ def lost_writes(view: LogView) -> Iterator[Anomaly]:
 
     The last records of a log may simply not have been polled yet, so only those up to the last polled position are
     owed. Where a value lies at several offsets, or several at one, the benefit of the doubt goes to the log: how far it
-    was polled is measured at first positions, what is owed at last ones. `info`: a send of which nobody knows is owed
+    was polled is measured at first positions, what is owed at last ones. `info`: an indeterminate send is owed
     only if an `ok` poll returned something that its operation sent; only `ok` polls count as polls.
     """
     for key, log in view.logs.items():
@@ -56,23 +56,55 @@ def unseen(view: LogView) -> Iterator[Anomaly]:
         process 0   send  x [0, 1]            ok
         process 1   poll  x []                ok       <- and nothing else until the end
 
-    A history that means to be judged by it ends with polls of every log from its beginning until they have caught up.
-    `info`: only `ok` sends are owed, and only `ok` polls count.
+    The history must end with polls of every log from its beginning until they have caught up. If no process ends with
+    a successful poll that began after the send, the verdict is unknown. `info`: only `ok` sends are owed, and only `ok`
+    polls count.
     """
-    missing: dict[str, dict[Record, int]] = {}
+    missing: dict[str, dict[Record, LogOperation]] = {}
     for operation in view.operations:
         if operation.type == OK:
-            for key, records in operation.sends.items():
-                for record in records:
-                    if record.value not in view.polled.get(key, {}):
-                        missing.setdefault(key, {})[record] = operation.number
-    for key, records_of_key in missing.items():
-        records = list(records_of_key)
+            for key, record in _never_polled(view, operation):
+                missing.setdefault(key, {})[record] = operation
+    for key, senders in missing.items():
+        records = list(senders)
+        is_due = any(map(view.precedes_final_poll, senders.values()))
         yield Anomaly(
             "unseen",
             f"{len(records)} acknowledged record{'s' if len(records) > 1 else ''} of log {key} had been polled by "
             f"nobody when the history ended: {shown(records)}",
-            tuple(dict.fromkeys(records_of_key.values())),
+            tuple(dict.fromkeys(sender.number for sender in senders.values())),
             {"key": key, "count": len(records),
-             "values": [plain_value(record.value) for record in records[:_KEPT_VALUES]]},
-            view.contract.unseen)
+             "values": [plain_value(record.value) for record in records[:KEPT_VALUES]]},
+            view.contract.unseen or (None if is_due else NO_FINAL_POLL))
+
+
+def torn_transactions(view: LogView) -> Iterator[Anomaly]:
+    """torn-transaction: one record of an indeterminate transaction was polled, and another never was.
+
+        process 0   txn   send x [0, 1], send y [0, 2]    info
+        process 1   poll  x [[0, 1]]                      ok       <- it committed, but nobody ever polls 2
+
+    Like unseen, this needs final polls of every log. Allowed with read_uncommitted, where a poll proves no commit.
+    Jepsen does not report it. `info`: only `ok` polls count; the missing part of an `ok` transaction is unseen.
+    """
+    for operation in view.operations:
+        seen = view.first_polled(operation) if operation.type == INFO else None
+        missing = _never_polled(view, operation) if seen else []
+        if seen and missing:
+            (seen_key, record), key = seen, missing[0][0]
+            reader = view.polled[seen_key][record.value]
+            yield Anomaly(
+                "torn-transaction",
+                f"{operation.words()} committed, because {reader.words()} polled its {record.words()} of log "
+                f"{seen_key}, but no poll ever returned {len(missing)} of its records, first {missing[0][1].words()} "
+                f"of log {key}",
+                (operation.number, reader.number),
+                {"key": key, "count": len(missing),
+                 "missing": [[log, plain_value(lost.value)] for log, lost in missing[:KEPT_VALUES]]},
+                view.contract.unseen or view.contract.uncommitted_reads
+                or (None if view.precedes_final_poll(operation) else NO_FINAL_POLL))
+
+
+def _never_polled(view: LogView, operation: LogOperation) -> list[tuple[str, Record]]:
+    return [(key, record) for key, records in operation.sends.items() for record in records
+            if record.value not in view.polled.get(key, {})]

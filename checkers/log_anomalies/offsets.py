@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from fencepost.checkers.anomaly_report import Anomaly
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.log_anomalies.view import LogView
+from fencepost.histories.event import FAIL
 
 
 def inconsistent_offsets(view: LogView) -> Iterator[Anomaly]:
@@ -32,11 +33,13 @@ def duplicates(view: LogView) -> Iterator[Anomaly]:
         process 1   poll  x [[3, 7]]          ok       <- 7 lies at offset 1 and at offset 3
 
     To poll one offset twice is no duplicate but a nonmonotonic-poll. `info`: polls of any operation count, and sends
-    that must have taken effect; the offset that a failed send was told does not.
+    that must have taken effect; the offset that a failed send got does not. A value that was sent several times may
+    lie at as many offsets.
     """
     for key, log in view.logs.items():
         for value, positions in log.positions.items():
-            if len(positions) > 1:
+            sends = [send for send in view.resent.get(key, {}).get(value, ()) if send.type != FAIL]
+            if len(positions) > max(1, len(sends)):
                 offsets = [log.offsets[position] for position in positions]
                 witnesses = [log.values[position][value] for position in positions]
                 yield Anomaly(

@@ -7,15 +7,20 @@ Where each inference comes from:
 - **Sends** count when they must have taken effect: their operation is `ok`, or it is `info` and an `ok` poll returned
   something that it sent (all of a transaction's sends commit together). A send that failed, or that nobody can prove,
   says nothing about the log.
+- **A value that was sent more than once** does not show which send a poll saw. Nothing is inferred from its sender.
 
 Offsets may have gaps (transaction markers take offsets that no client sees), so that the analysis works with a record's
 *position*: its rank among the offsets of the log that are known to hold something.
 """
 
+from collections.abc import Container
 from typing import NamedTuple
 
-from fencepost.checkers.log_anomalies.operations import LogOperation, Record
-from fencepost.histories.event import INFO, OK
+from fencepost.checkers.linearizability.pace import Spend, paced
+from fencepost.checkers.log_anomalies.operations import KEPT_VALUES, LogOperation, Record
+from fencepost.histories.event import FAIL, INFO, OK
+
+_CERTAINTY = {FAIL: 0, INFO: 1, OK: 2}
 
 
 class KnownLog:
@@ -25,9 +30,11 @@ class KnownLog:
     values: at each position, every value that was seen there, each with the first operation that showed it, in the
         order of the history; one, in a correct log.
     positions: of each value, ascending; one, in a correct log.
+    resent: the values that were sent more than once; only an offset locates one of them.
     """
 
-    def __init__(self, held: dict[int, dict[object, LogOperation]]) -> None:
+    def __init__(self, held: dict[int, dict[object, LogOperation]], resent: Container[object]) -> None:
+        self.resent = resent
         self.offsets = sorted(held)
         self.values = [held[offset] for offset in self.offsets]
         self.positions: dict[object, list[int]] = {}
@@ -43,7 +50,7 @@ class KnownLog:
             if position is not None and record.value in self.values[position]:
                 return position
         positions = self.positions.get(record.value, ())
-        return positions[0] if len(positions) == 1 else None
+        return positions[0] if len(positions) == 1 and record.value not in self.resent else None
 
     def distance(self, earlier: Record, later: Record) -> int:
         """By how many positions the second lies behind the first; 1, as it should be, if nobody can tell."""
@@ -51,11 +58,11 @@ class KnownLog:
         return 1 if first is None or second is None else second - first
 
     def between(self, earlier: Record, later: Record) -> list[Record]:
-        """The records that are known to lie between the two."""
+        """The first `KEPT_VALUES` records that are known to lie between the two; `distance` gives their number."""
         first, second = self.position(earlier), self.position(later)
         if first is None or second is None:
             return []
-        return [Record(self.offsets[at], next(iter(self.values[at]))) for at in range(first + 1, second)]
+        return [Record(self.offsets[at], next(iter(self.values[at]))) for at in range(first + 1, second)[:KEPT_VALUES]]
 
 
 class Contract(NamedTuple):
@@ -71,46 +78,69 @@ class LogView:
 
     operations: all of them, as invoked.
     contract: what the history is judged by.
-    writers: by key and value, the operation that sent it.
+    writers: by key and value, the operation that sent it; of several, the one most certain to have taken effect.
+    resent: by key and value, all operations that sent it, where there are several.
     polled: by key and value, the first `ok` operation that polled it.
     logs: by key, what is known of the log.
     unsent: (key, record, operation) of each polled value that no operation sent.
     """
 
-    def __init__(self, operations: list[LogOperation], contract: Contract) -> None:
+    def __init__(self, operations: list[LogOperation], contract: Contract, spend: Spend) -> None:
         self.operations = operations
         self.contract = contract
         self.writers: dict[str, dict[object, LogOperation]] = {}
+        self.resent: dict[str, dict[object, list[LogOperation]]] = {}
         self.polled: dict[str, dict[object, LogOperation]] = {}
-        for operation in operations:
+        for operation in paced(operations, spend):
             self._index(operation)
-        self.logs = {key: KnownLog(held) for key, held in self._held().items()}
+        self._proven = {
+            operation.number for operation in operations if operation.type == INFO and self.first_polled(operation)}
+        self.logs = {key: KnownLog(held, self.resent.get(key, {})) for key, held in self._held(spend).items()}
         self.unsent = [
-            (key, record, operation) for operation in operations for key, records in operation.polls.items()
+            (key, record, operation) for operation in paced(operations, spend)
+            for key, records in operation.polls.items()
             for record in records if record.value not in self.writers.get(key, {})]
+        #: When the last poll began that succeeded and was its process's last; None if there is none.
+        last_polls = {operation.process: operation for operation in operations if operation.has_poll}
+        self._final_poll = max((poll.call for poll in last_polls.values() if poll.type == OK), default=None)
 
     def took_effect(self, operation: LogOperation) -> bool:
         """Whether what it sent must have been committed."""
-        if operation.type == INFO:
-            return any(
-                record.value in self.polled.get(key, {}) for key, records in operation.sends.items()
-                for record in records)
-        return operation.type == OK
+        return operation.type == OK or operation.number in self._proven
+
+    def first_polled(self, operation: LogOperation) -> tuple[str, Record] | None:
+        """The first record that only this operation sent and that an `ok` poll returned, with its key."""
+        return next((
+            (key, record) for key, records in operation.sends.items() for record in records
+            if record.value in self.polled.get(key, {}) and not self.is_resent(key, record.value)), None)
+
+    def is_resent(self, key: str, value: object) -> bool:
+        """Whether the value was sent to this log more than once."""
+        return value in self.resent.get(key, {})
+
+    def precedes_final_poll(self, operation: LogOperation) -> bool:
+        """Whether some process ended with a successful poll that began after this operation."""
+        end = operation.call if operation.ret is None else operation.ret
+        return self._final_poll is not None and end <= self._final_poll
 
     def _index(self, operation: LogOperation) -> None:
         for key, records in operation.sends.items():
             writers = self.writers.setdefault(key, {})
             for record in records:
-                writers[record.value] = operation
+                earlier = writers.get(record.value)
+                if earlier is not None:
+                    self.resent.setdefault(key, {}).setdefault(record.value, [earlier]).append(operation)
+                if earlier is None or _CERTAINTY[operation.type] > _CERTAINTY[earlier.type]:
+                    writers[record.value] = operation
         if operation.type == OK:
             for key, records in operation.polls.items():
                 polled = self.polled.setdefault(key, {})
                 for record in records:
                     polled.setdefault(record.value, operation)
 
-    def _held(self) -> dict[str, dict[int, dict[object, LogOperation]]]:
+    def _held(self, spend: Spend) -> dict[str, dict[int, dict[object, LogOperation]]]:
         held: dict[str, dict[int, dict[object, LogOperation]]] = {}
-        for operation in self.operations:
+        for operation in paced(self.operations, spend):
             shown = [operation.polls, operation.sends] if self.took_effect(operation) else [operation.polls]
             for by_key in shown:
                 for key, records in by_key.items():

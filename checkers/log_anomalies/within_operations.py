@@ -92,7 +92,7 @@ def _skip(
     return Anomaly(
         kind,
         f"{operation.words()} {did} {earlier.words()} and then {later.words()} of log {key}, between which lies "
-        f"{shown(skipped)}",
+        f"{shown(skipped, view.logs[key].distance(earlier, later) - 1)}",
         (operation.number,),
         {"key": key, "values": [plain_value(earlier.value), plain_value(later.value)],
          "skipped": [plain_value(record.value) for record in skipped]}, allowed)

@@ -58,12 +58,16 @@ class Order:
         for number, members in enumerate(paced(networkx.strongly_connected_components(graph), self.spend)):
             if len(members) > 1:
                 tangled.update(dict.fromkeys(members, number))
+        # A search in the whole graph would cost its whole size for each tangle.
+        inner = networkx.DiGraph()
+        inner.add_edges_from(
+            (one, other) for one, other in paced(graph.edges, self.spend) if tangled.get(one, -1) == tangled.get(other))
         found: dict[int, list[Step]] = {}
         for (before, after), because in paced(self._reasons.items(), self.spend):
             number = tangled.get((before,), -1)
             if not because.decisive or number < 0 or tangled.get((after,)) != number or number in found:
                 continue
-            back = [value for value, in networkx.shortest_path(graph, (after,), (before,))]
+            back = [value for value, in networkx.shortest_path(inner, (after,), (before,))]
             found[number] = [Step(before, after, because), *self._steps(back)]
         return list(found.values())
 

@@ -28,11 +28,12 @@ from itertools import pairwise
 from typing import Any
 
 from fencepost.checkers.anomaly_report import Anomaly, AnomalyModel, AnomalyReport, report
+from fencepost.checkers.decision import Evidence
 from fencepost.checkers.linearizability.budget import Budget, Exhausted, Unlimited
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.pace import Spend, paced
 from fencepost.checkers.weaker.orders import Because, Order, Step
-from fencepost.checkers.weaker.registers import READ, WRITE, Register, Sighting, registers
+from fencepost.checkers.weaker.registers import FUNCTIONS, READ, WRITE, Register, Sighting, read_gaps, registers
 from fencepost.histories.pairing import Call
 
 #: Pairs of sightings of one session: the first one's value must not come after the second one's.
@@ -45,6 +46,15 @@ SEQUENTIAL, UNWRITTEN = "sequential", "unwritten-read"
 
 _UNWRITTEN_WORDS = "A read returned a value that nobody wrote: `read() -> 3` without any `write(3)`. No contract " \
                    "allows it."
+
+#: Why a history without evidence has none.
+_UNTESTED = {
+    SEQUENTIAL: "no read or compare-and-set returned a value",
+    "monotonic-reads": "no process read a key twice",
+    "read-your-writes": "no process read a key after it wrote it",
+    "monotonic-writes": "no key was both written twice by one process and read twice by one process",
+    "writes-follow-reads": "no key was both written after a read by one process and read twice by one process",
+}
 
 
 def _reads_then_reads(session: Sequence[Sighting]) -> Iterator[tuple[Sighting, Sighting]]:
@@ -84,28 +94,33 @@ def _judge_by_write_times(name: str, demands: Demands) -> Callable[..., AnomalyR
 
 
 def _judge(
-    name: str, demands: Demands, evidence: Demands | None = None, write_times: bool = False
+    name: str, demands: Demands, observed: Demands | None = None, write_times: bool = False
 ) -> Callable[..., AnomalyReport]:
     def analyse(calls: Iterable[Call], initial: Any = None, budget: Budget | None = None) -> AnomalyReport:
         anomalies: list[Anomaly] = []
-        undecidable: list[str] = []
+        evidence = Evidence()
         spend = (budget or Unlimited()).spend
         judged = 0
         try:
-            for register in registers(calls, initial, spend):
+            known = FUNCTIONS.read(paced(calls, spend), evidence)
+            for register in registers(known, initial, spend, evidence):
                 if register.undecidable:
-                    undecidable.append(f"{_where(register)}undecided: {register.undecidable}, so that a reading of it "
-                                       "does not tell which write it saw")
+                    evidence.gap(f"{_where(register)}undecided: {register.undecidable}, so that a reading of it "
+                                 "does not tell which write it saw")
                     continue
                 chains = _chains(register) if name == SEQUENTIAL else {}
-                for anomaly in _anomalies(register, chains):
+                for anomaly in paced(_anomalies(register, chains), spend):
                     anomalies.append(anomaly)
                 for cycle in _order(register, chains, spend).cycles():
                     anomalies.append(_circle(name, register, cycle))
+                _count(name, register, demands, observed, evidence)
                 judged += 1
+            evidence.gap(*read_gaps(known, initial, may_lag=not anomalies))
+            if not (anomalies or evidence.checked or evidence.gaps):
+                evidence.gap(f"nothing was tested: {_UNTESTED[name]}")
         except Exhausted as exhausted:
-            undecidable.append(f"undecided within {exhausted}: {judged} keys are judged")
-        return report(anomalies, undecidable)
+            evidence.gap(f"undecided within {exhausted}: {judged} keys are checked")
+        return report(anomalies, evidence=evidence)
 
     def _anomalies(register: Register, chains: _Chains) -> Iterator[Anomaly]:
         for sighting in register.unwritten:
@@ -115,7 +130,7 @@ def _judge(
             yield from _inside_sessions(register, chains)
 
     def _order(register: Register, chains: _Chains, spend: Spend) -> Order:
-        order = _demanded(register, demands, evidence, chains, spend)
+        order = _demanded(register, demands, observed, chains, spend)
         if write_times:
             _add_write_times(order, register)
         return order
@@ -123,8 +138,27 @@ def _judge(
     return analyse
 
 
+def _count(name: str, register: Register, demands: Demands, observed: Demands | None, evidence: Evidence) -> None:
+    """Count the contract's demands, if something shows the order of the values that they concern."""
+    sessions = register.sessions.values()
+    if register.unversioned:
+        evidence.gap(f"{_where(register)}operations without a version were not checked, first that of line "
+                     f"{register.unversioned[0].line}: give every successful operation a version, or none")
+    reads = sum(sighting.kind == READ for session in sessions for sighting in session)
+    if name == SEQUENTIAL:
+        evidence.check("reads", reads)
+        is_observed = reads > 0
+    else:
+        is_observed = observed is None or any(True for session in sessions for _ in observed(session))
+    pairs = sum(1 for session in sessions for _ in demands(session))
+    if pairs and (is_observed or register.versioned or register.replaced):
+        evidence.check("ordered pairs of operations", pairs)
+    elif name != SEQUENTIAL or not reads:
+        evidence.leave_out("keys that cannot contradict the model")
+
+
 def _demanded(
-    register: Register, demands: Demands, evidence: Demands | None, chains: _Chains, spend: Spend
+    register: Register, demands: Demands, observed: Demands | None, chains: _Chains, spend: Spend
 ) -> Order:
     """What must come before what: values, or where there are chains, the chains by their first value."""
 
@@ -133,7 +167,7 @@ def _demanded(
 
     order = Order(spend)
     for session in register.sessions.values():
-        for found, decisive in ((demands, True), (evidence, False)):
+        for found, decisive in ((demands, True), (observed, False)):
             for first, then in paced(found(session), spend) if found is not None else ():
                 order.add(node(first.value), node(then.value), Because(
                     _one_after_another(register, first, then), (first.call, then.call), decisive))
@@ -267,13 +301,14 @@ def _circle(name: str, register: Register, cycle: list[Step]) -> Anomaly:
 
 
 def _unwritten(register: Register, sighting: Sighting) -> Anomaly:
-    return _broken(UNWRITTEN, register, f"process {sighting.process} read {register.words(sighting.value)}, which "
-                   "nobody wrote", [sighting.call])
+    held = f"{sighting.call.result!r} as " if register.versioned else ""
+    return _broken(UNWRITTEN, register, f"process {sighting.process} read {held}{register.words(sighting.value)}, "
+                   "which nobody wrote", [sighting.call])
 
 
 def _broken(kind: str, register: Register, message: str, calls: Sequence[Call]) -> Anomaly:
     indexes = tuple(dict.fromkeys(call.index for call in calls))
-    return Anomaly(kind, _where(register) + message, indexes, {"key": plain_value(register.key)})
+    return Anomaly(kind, _where(register) + message, indexes, {"key": plain_value(register.key)}).in_one_line()
 
 
 def _where(register: Register) -> str:

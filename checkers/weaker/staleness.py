@@ -7,18 +7,19 @@ intervals. The unit is that of the history's times; positions, where it has none
     write(1) over [0, 1], write(2) over [2, 3], read() -> 1 over [10, 11]        older than 6, not older than 7
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Hashable, Iterable, Sequence
 from typing import Any
 
 from fencepost.checkers.anomaly_report import Anomaly, AnomalyModel, AnomalyReport, report
+from fencepost.checkers.decision import Evidence
 from fencepost.checkers.linearizability import Analysis, Model, Operation, linearizable
 from fencepost.checkers.linearizability.budget import Budget, Exhausted, Unlimited
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models import MODELS as OBJECTS
 from fencepost.checkers.linearizability.models import make_model
-from fencepost.checkers.verdict import INVALID, UNKNOWN, VALID
+from fencepost.checkers.weaker.registers import FUNCTIONS, read_gaps
 from fencepost.histories.errors import InputError
-from fencepost.histories.pairing import OK, Call
+from fencepost.histories.pairing import INFO, OK, Call
 
 NAME = "bounded-staleness"
 
@@ -43,37 +44,57 @@ def analyse(
     """
     if staleness is not None and staleness < 0:
         raise InputError(f"staleness={staleness}: a reading cannot be younger than now; give 0 or more")
+    evidence = Evidence()
+    calls = FUNCTIONS.read(calls, evidence)
     versioned = any(call.type == OK and "version" in call.extra_ok for call in calls)
     name = "versioned-register" if versioned else "cas-register"
     model, operations = make_model(name, initial), OBJECTS[name].read(calls)
     unit = calls[0].clock.unit if calls else 1
-    if staleness is not None:
-        return _report(linearizable(within(operations, staleness, unit), model, budget=budget), calls, staleness)
     times = [time for operation in operations for time in (operation.call, operation.ret) if time is not None]
     longest = (max(times, default=0) - min(times, default=0)) // unit + 1
-    analysis = linearizable(within(operations, longest, unit), model, budget=budget)
-    if analysis.verdict != VALID:
-        return _report(analysis, calls, None)
-    try:
-        oldest = _oldest(operations, model, longest, unit, budget or Unlimited())
-    except Exhausted as exhausted:
-        return report([], [f"undecided within {exhausted}: how old the oldest reading is"])
-    return report([], notes=[f"no reading is older than {oldest}, in the unit of the history's times"])
+    analysis = linearizable(within(operations, longest if staleness is None else staleness, unit), model, budget=budget)
+    anomalies = _anomalies(analysis, calls, staleness)
+    _count(calls, initial, evidence)
+    evidence.gap(*read_gaps(calls, initial, may_lag=staleness is None and not anomalies))
+    notes = []
+    if analysis.undecided:
+        evidence.gap(f"undecided: {analysis.undecided[0].reason if anomalies else analysis.words()}")
+    elif staleness is None and not anomalies and not evidence.reasons:
+        try:
+            oldest = _oldest(operations, model, longest, unit, budget or Unlimited())
+            notes.append(f"no reading is older than {oldest}, in the unit of the history's times")
+        except Exhausted as exhausted:
+            evidence.gap(f"undecided within {exhausted}: how old the oldest reading is")
+    return report(anomalies, notes=notes, evidence=evidence)
+
+
+def _count(calls: Sequence[Call], initial: Any, evidence: Evidence) -> None:
+    for call in calls:
+        if call.f in _READS and call.type == INFO:
+            evidence.leave_out("indeterminate read operations")
+        elif call.f in _READS and call.type == OK:
+            if call.result is not None or call.extra_ok.get("version") is not None:
+                evidence.check("reads")
+            else:
+                evidence.leave_out("reads of nil")
 
 
 def _oldest(operations: list[Operation], model: Model, longest: int, unit: int, budget: Budget) -> int:
     """The least bound within which all keys are; `longest` is one. Raises Exhausted when the budget does."""
     oldest = 0
+    by_key: dict[Hashable, list[Operation]] = {}
+    for operation in operations:
+        by_key.setdefault(operation.key, []).append(operation)
     for key, _ in _decided(operations, model, budget).deaths:
-        own = [operation for operation in operations if operation.key == key]
-        low, high = oldest, longest
+        # Most keys are within the bound of those before them: try that first.
+        low, high, middle = oldest, longest, oldest
         while low < high:
             budget.spend(0)
-            middle = (low + high) // 2
-            if _decided(within(own, middle, unit), model, budget).verdict == VALID:
-                high = middle
-            else:
+            if _decided(within(by_key[key], middle, unit), model, budget).deaths:
                 low = middle + 1
+            else:
+                high = middle
+            middle = (low + high) // 2
         oldest = low
     return oldest
 
@@ -85,8 +106,11 @@ def _decided(operations: list[Operation], model: Model, budget: Budget) -> Analy
     return analysis
 
 
-def _report(analysis: Analysis, calls: Sequence[Call], staleness: int | None) -> AnomalyReport:
+def _anomalies(analysis: Analysis, calls: Sequence[Call], staleness: int | None) -> list[Anomaly]:
     anomalies = []
+    indexes: dict[tuple[Hashable, int | None], list[int]] = {}
+    for call in calls if analysis.deaths else ():
+        indexes.setdefault((call.process, call.ret), []).append(call.index)
     for key, death in analysis.deaths:
         words = f"is older than {staleness}" if staleness is not None else "is explained by no age"
         where = "" if key is None else f"key {key!r}: "
@@ -96,10 +120,9 @@ def _report(analysis: Analysis, calls: Sequence[Call], staleness: int | None) ->
         returned = None if culprit.ret is None else calls[0].clock.time(culprit.ret)
         message = (f"{where}{culprit.words()} by process {culprit.process}, returned at {returned}, {words}: "
                    f"{reasons}")
-        indexes = [call.index for call in calls if call.process == culprit.process and call.ret == culprit.ret]
-        anomalies.append(Anomaly(NAME, message, tuple(indexes), {"key": plain_value(key)}))
-    undecided = [f"undecided: {words}" for words in (analysis.words(),) if analysis.verdict == UNKNOWN]
-    return report(anomalies if analysis.verdict == INVALID else [], undecided)
+        found = indexes.get((culprit.process, culprit.ret), ())
+        anomalies.append(Anomaly(NAME, message, tuple(found), {"key": plain_value(key)}).in_one_line())
+    return anomalies
 
 
 MODEL = AnomalyModel(

@@ -6,56 +6,84 @@
 A value is a map of accounts to balances. Snapshot isolation keeps the sum; read committed does not.
 """
 
-from collections.abc import Iterable, Iterator
+from collections import Counter
+from collections.abc import Hashable, Iterable, Iterator
+from functools import partial
 from typing import Any
 
+from fencepost.checkers.anomaly_input import READS, Functions, wrong_shape
 from fencepost.checkers.anomaly_report import Anomaly, AnomalyModel, AnomalyReport
 from fencepost.checkers.linearizability.budget import Budget
 from fencepost.checkers.linearizability.counterexample import plain_value
-from fencepost.checkers.workloads.findings import Finding, answered, gathered, listed, named, of_each_key
-from fencepost.histories.errors import HistoryError
-from fencepost.histories.pairing import Call
+from fencepost.checkers.linearizability.models.reading import done, hashable
+from fencepost.checkers.linearizability.pace import paced
+from fencepost.checkers.workloads.findings import NO_READ, Check, listed, named, of_each_key, run_rule
+from fencepost.histories.pairing import OK, Call
+
+_FUNCTIONS = Functions("a bank", {"read": (*READS, "read-all", "balances"), "transfer": ()})
+
+_Balances = dict[Any, int | None]
 
 
 def analyse(
     calls: Iterable[Call], *, total_amount: int | None = None, allow_negative_balances: bool = False,
     budget: Budget | None = None,
 ) -> AnomalyReport:
-    """The readings that cannot be.
+    """The reads whose balances are impossible.
 
-    total_amount: what all accounts hold together; None: what the first reading shows.
+    total_amount: what all accounts hold together; None: what the first read shows, which then needs a second read.
     allow_negative_balances: whether an account may be overdrawn.
-    Raises HistoryError for a reading that is no map of accounts to whole numbers.
+    Raises HistoryError for a read that is no map of accounts to whole numbers.
     """
-    return gathered(_findings(calls, total_amount, allow_negative_balances), budget)
+    return run_rule(partial(_findings, total_amount, allow_negative_balances), _FUNCTIONS, calls, budget)
 
 
-def _findings(calls: Iterable[Call], total: int | None, overdrawn: bool) -> Iterator[Finding]:
-    for own in of_each_key(calls, ("read", "transfer")):
-        reads = [(call, _balances(call)) for call in answered(own, "read")]
+def _findings(total: int | None, overdrawn: bool, calls: list[Call], check: Check) -> Iterator[Anomaly]:
+    for own in of_each_key(calls):
+        reads = [(call, _balances(call)) for call in check.returned(own, "read")]
         if not reads:
-            yield "nothing was tested: no read ever returned"
+            check.evidence.gap(NO_READ)
             continue
-        first, balances = reads[0]
+        first, balances = next((read for read in reads if read[1]), reads[0])
         due = total
         because = "the accounts were given"
         if due is None:
             due = sum(balance or 0 for balance in balances.values())
             because = f"{named(first)} read"
-        for call, found in reads:
+        for call, found in paced(reads, check.spend):
+            check.evidence.check("reads")
             yield from _wrong(call, found, balances, due, because, overdrawn)
+        if total is None and len(reads) == 1:
+            check.evidence.gap("only one read returned, so its total was compared with nothing: give --option "
+                               "total_amount=N")
+        elif not any(any(found.values()) for _, found in reads):
+            check.evidence.gap("nothing was tested: no read shows any money")
+        elif all(found == balances for _, found in reads) and _moves_money(own, reads[0][0], reads[-1][0]):
+            check.evidence.gap("transfers were acknowledged, but every read shows the same balances: the transfers "
+                               "may be lost")
 
 
-def _balances(call: Call) -> dict[Any, int | None]:
-    found = call.result
+def _balances(call: Call) -> _Balances:
+    found = {} if call.result is None else call.result
     if not isinstance(found, dict) or not all(balance is None or type(balance) is int for balance in found.values()):
-        raise HistoryError(f"line {call.line}: read should give a map of accounts to balances, whole numbers, but "
-                           f"gives {found!r:.60}")
+        raise wrong_shape(call, "give a map of accounts to balances, whole numbers", found)
     return found
 
 
+def _moves_money(calls: list[Call], first: Call, last: Call) -> bool:
+    """Whether the acknowledged transfers between two reads change some balance. Only {from, to, amount} is read."""
+    change = Counter[Hashable]()
+    for call in calls:
+        if call.f == "transfer" and call.type == OK and (first.ret or 0) < call.call and (call.ret or 0) < last.call:
+            transfer = done(call)
+            if isinstance(transfer, dict) and type(transfer.get("amount")) is int:
+                change[hashable(transfer.get("from"))] -= transfer["amount"]
+                change[hashable(transfer.get("to"))] += transfer["amount"]
+    return any(change.values())
+
+
 def _wrong(
-    call: Call, found: dict[Any, int | None], accounts: dict[Any, int | None], due: int, because: str, overdrawn: bool
+    call: Call, found: _Balances, accounts: _Balances, due: int, because: str, overdrawn: bool
 ) -> Iterator[Anomaly]:
     """What is wrong with one reading: the first of Jepsen's four complaints."""
     data = {"balances": plain_value(found)}

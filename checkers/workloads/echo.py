@@ -2,29 +2,35 @@
 
 from collections.abc import Iterable, Iterator
 
+from fencepost.checkers.anomaly_input import Functions
 from fencepost.checkers.anomaly_report import Anomaly, AnomalyModel, AnomalyReport
 from fencepost.checkers.linearizability.budget import Budget
 from fencepost.checkers.linearizability.counterexample import plain_value
-from fencepost.checkers.workloads.findings import Finding, answered, gathered, named, of_each_key
+from fencepost.checkers.workloads.findings import Check, named, run_rule
 from fencepost.histories.pairing import Call
+
+_FUNCTIONS = Functions("an echo workload", {"echo": ()})
 
 
 def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:
-    """The answers that are another text than what was asked; `unknown` if there is none at all."""
-    return gathered(_findings(calls), budget)
+    """The answers that differ from their request; `unknown` if no request with a value was answered."""
+    return run_rule(_findings, _FUNCTIONS, calls, budget)
 
 
-def _findings(calls: Iterable[Call]) -> Iterator[Finding]:
-    is_tested = False
-    for own in of_each_key(calls, ("echo",)):
-        for call in answered(own, "echo"):
-            is_tested = True
-            told = call.result.get("echo") if isinstance(call.result, dict) else call.result
-            if told != call.argument:
-                yield Anomaly("wrong-echo", f"{named(call)} asked {call.argument!r} and got {told!r}", (call.index,),
-                              {"asked": plain_value(call.argument), "got": plain_value(told)})
-    if not is_tested:
-        yield "nothing was tested: no echo ever returned"
+def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
+    for call in check.returned(calls, "echo"):
+        answer = call.result
+        if isinstance(answer, dict) and answer != call.argument:
+            answer = answer.get("echo", answer)
+        if answer is None and call.argument is None:
+            check.evidence.leave_out("echoes without a value")
+            continue
+        check.evidence.check("echoes")
+        if answer != call.argument:
+            yield Anomaly("wrong-echo", f"{named(call)} asked {call.argument!r} and got {answer!r}", (call.index,),
+                          {"asked": plain_value(call.argument), "got": plain_value(answer)})
+    if not check.evidence.checked:
+        check.evidence.gap("nothing was tested: no echo ever returned a value")
 
 
 MODEL = AnomalyModel(

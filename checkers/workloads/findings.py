@@ -1,55 +1,89 @@
-"""What the rules of workloads share: from findings to a report, and reading what was read."""
+"""What the workload rules share: running a rule within a budget, and reading the values of operations."""
 
-from collections.abc import Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from typing import Any
 
+from fencepost.checkers.anomaly_input import Functions, wrong_shape
 from fencepost.checkers.anomaly_report import Anomaly, AnomalyReport, report
+from fencepost.checkers.decision import Evidence
 from fencepost.checkers.linearizability.budget import Budget, Exhausted, Unlimited
-from fencepost.checkers.linearizability.models.reading import hashable
-from fencepost.checkers.transactions.analysis import metered
-from fencepost.histories.errors import HistoryError
-from fencepost.histories.pairing import OK, Call
+from fencepost.checkers.linearizability.models.reading import done, hashable
+from fencepost.checkers.linearizability.pace import paced
+from fencepost.histories.pairing import INFO, OK, Call
 
-#: An anomaly, or why nothing can be said, in words.
-Finding = Anomaly | str
+#: The gap of a history, or of one of its keys, without a successful read.
+NO_READ = "nothing was tested: no read ever returned"
+#: The values that an anomaly keeps in its data; the others are only counted.
+KEPT_VALUES = 32
 
 
-def gathered(findings: Iterable[Finding], budget: Budget | None) -> AnomalyReport:
-    """The report on what a rule found; if the budget runs out, on what it found until then."""
+class Check:
+    """One run of a rule: its evidence so far, and the budget that its loops spend."""
+
+    def __init__(self, budget: Budget) -> None:
+        self.evidence = Evidence()
+        self.spend = budget.spend
+
+    def returned(self, calls: Iterable[Call], *functions: str) -> Iterator[Call]:
+        """The `ok` calls of these functions. Indeterminate ones are counted as left out."""
+        for call in paced(calls, self.spend):
+            if call.f in functions:
+                if call.type == OK:
+                    # A read of a whole collection is much work for one operation.
+                    if isinstance(call.result, list | tuple | dict) and len(call.result) > KEPT_VALUES:
+                        self.spend(1)
+                    yield call
+                elif call.type == INFO:
+                    self.evidence.leave_out(f"indeterminate {call.f} operations")
+
+
+#: Takes the calls under the model's function names, records its evidence, and yields the anomalies.
+Rule = Callable[[list[Call], Check], Iterable[Anomaly]]
+
+
+def run_rule(rule: Rule, functions: Functions, calls: Iterable[Call], budget: Budget | None) -> AnomalyReport:
+    """The report on what a rule finds; if the budget runs out, on what it found until then."""
+    check = Check(budget or Unlimited())
     anomalies: list[Anomaly] = []
-    undecidable: list[str] = []
     try:
-        for finding in metered(findings, budget or Unlimited()):
-            if isinstance(finding, str):
-                undecidable.append(finding)
-            else:
-                anomalies.append(finding)
+        check.spend(1)
+        for anomaly in rule(functions.read(paced(calls, check.spend), check.evidence), check):
+            anomalies.append(anomaly.in_one_line())
+            check.spend(1)
     except Exhausted as exhausted:
-        undecidable.append(f"not everything was looked at within {exhausted}")
-    return report(anomalies, undecidable)
+        check.evidence.gap(f"not everything was looked at within {exhausted}")
+    return report(anomalies, evidence=check.evidence)
 
 
-def of_each_key(calls: Iterable[Call], functions: Sequence[str]) -> list[list[Call]]:
-    """The calls of each key, in the order in which keys appear. Raises HistoryError for other functions than these."""
+def of_each_key(calls: Iterable[Call]) -> list[list[Call]]:
+    """The calls of each key, in the order in which keys appear."""
     members: dict[Hashable, list[Call]] = {}
     for call in calls:
-        if call.f not in functions:
-            raise HistoryError(f"line {call.line}: this workload has no operation {call.f!r} (it has "
-                               f"{', '.join(functions)}): choose another --model, or keep some functions with --only")
         members.setdefault(hashable(call.key), []).append(call)
     return list(members.values())
 
 
-def answered(calls: Iterable[Call], *functions: str) -> Iterator[Call]:
-    """Those of the calls that returned, of these functions."""
-    return (call for call in calls if call.type == OK and call.f in functions)
-
-
 def elements(call: Call) -> tuple[Any, ...]:
-    """The elements that a read returned. Raises HistoryError for what is no collection."""
-    if not isinstance(call.result, list | tuple):
-        raise HistoryError(f"line {call.line}: {call.f} should give a list of elements, but gives {call.result!r:.60}")
-    return tuple([hashable(element) for element in call.result])
+    """The elements that a read returned; nil, Go's empty slice, has none. Raises HistoryError for other values."""
+    if call.result is None:
+        return ()
+    if not isinstance(call.result, list | tuple | set | frozenset):
+        raise wrong_shape(call, "give a list of elements", call.result)
+    found: tuple[Any, ...] = hashable(call.result)
+    return found
+
+
+def element_of(call: Call) -> Hashable:
+    """The element that an operation inserts. Raises HistoryError if it has none."""
+    element: Hashable = hashable(done(call))
+    if element is None:
+        raise wrong_shape(call, "have an element as its value (--field NAME=value reads another field)", None)
+    return element
+
+
+def is_final(call: Call) -> bool:
+    """Whether the history marks a read as final, as Jepsen and Maelstrom do after the system has recovered."""
+    return any(extra.get(field) for extra in (call.extra_invoke, call.extra_ok) for field in ("final?", "final"))
 
 
 def named(call: Call) -> str:
@@ -57,7 +91,8 @@ def named(call: Call) -> str:
     return f"operation {call.index} (process {call.process}, {call.type})"
 
 
-def listed(values: Iterable[Any], limit: int = 8) -> str:
-    """The values in words, the first few of them."""
+def listed(values: Iterable[Any], total: int | None = None, limit: int = 8) -> str:
+    """The first few values in words. total: how many there are, if `values` is only the beginning."""
     words = [repr(value) for value in values]
-    return ", ".join(words[:limit]) + (f" and {len(words) - limit} more" if len(words) > limit else "")
+    more = (total or len(words)) - limit
+    return ", ".join(words[:limit]) + (f" and {more} more" if more > 0 else "")

@@ -7,50 +7,99 @@ subkeys (elle-cli's `sequential`): a process inserts the subkeys of a key in the
     read() -> [key, [2, nil]]                           refused: the last is there, and the one before it is not
 """
 
+from bisect import bisect_left
 from collections.abc import Hashable, Iterable, Iterator
+from itertools import islice
+from typing import Any
 
+from fencepost.checkers.anomaly_input import READS, Functions, wrong_shape
 from fencepost.checkers.anomaly_report import Anomaly, AnomalyModel, AnomalyReport
 from fencepost.checkers.linearizability.budget import Budget
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import done, hashable
-from fencepost.checkers.workloads.findings import Finding, answered, elements, gathered, listed, named, of_each_key
-from fencepost.histories.errors import HistoryError
-from fencepost.histories.pairing import OK, Call
+from fencepost.checkers.linearizability.pace import paced
+from fencepost.checkers.workloads.findings import (
+    KEPT_VALUES,
+    NO_READ,
+    Check,
+    element_of,
+    elements,
+    listed,
+    named,
+    of_each_key,
+    run_rule,
+)
+from fencepost.histories.pairing import FAIL, OK, Call
+
+_FUNCTIONS = Functions("this workload", {"write": ("w", "insert", "add", "put"), "read": READS})
+_EMPTY = "reads that saw no write"
+_NOTHING_SEEN = "nothing was tested: no read saw any write, so the writes may all be lost"
 
 
 def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:
-    """The reads that have a value and lack one that had been written before that was begun.
+    """The reads that have a value and lack one that had been written before that was begun, or that nobody wrote.
 
-    The verdict is `unknown` if no read returned. Raises HistoryError for a read that gives no list.
+    The verdict is `unknown` if no read saw a value. Raises HistoryError for a read that gives no list.
     """
-    return gathered(_findings(calls), budget)
+    return run_rule(_findings, _FUNCTIONS, calls, budget)
 
 
-def _findings(calls: Iterable[Call]) -> Iterator[Finding]:
-    for own in of_each_key(calls, ("write", "read")):
-        writes = {hashable(done(call)): call for call in own if call.f == "write"}
-        certain = [(value, call) for value, call in writes.items() if call.type == OK]
-        is_tested = False
-        for call in answered(own, "read"):
-            is_tested = True
-            yield from _lacking(call, dict.fromkeys(elements(call)), writes, certain)
-        if not is_tested:
-            yield "nothing was tested: no read ever returned"
+class _Writes:
+    """The writes of one key. Of several writes of a value, the first to begin and the first to return count."""
+
+    def __init__(self, calls: Iterable[Call]) -> None:
+        writes = [(element_of(call), call) for call in calls if call.f == "write" and call.type != FAIL]
+        self.begun = dict(reversed(writes))
+        self.acknowledged: dict[Hashable, Call] = {}
+        for value, call in sorted((write for write in writes if write[1].type == OK), key=lambda one: one[1].ret or 0):
+            self.acknowledged.setdefault(value, call)
+        self._returns = [call.ret or 0 for call in self.acknowledged.values()]
+        self._rank = {value: rank for rank, value in enumerate(self.acknowledged)}
+
+    def missing_before(self, write: Call, seen: dict[Hashable, None]) -> tuple[int, list[Hashable]]:
+        """How many values were acknowledged before `write` began and are not in `seen`, and the first few of them."""
+        due = bisect_left(self._returns, write.call)
+        count = due - sum(self._rank.get(value, due) < due for value in seen)
+        return count, list(islice((value for value in self.acknowledged if value not in seen), min(count, KEPT_VALUES)))
 
 
-def _lacking(
-    read: Call, seen: dict[Hashable, None], writes: dict[Hashable, Call], certain: list[tuple[Hashable, Call]]
-) -> Iterator[Anomaly]:
-    latest = max((writes[value] for value in seen if value in writes), key=_called, default=None)
+def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
+    for own in of_each_key(calls):
+        writes = _Writes(paced(own, check.spend))
+        has_read = False
+        for call in check.returned(own, "read"):
+            has_read = True
+            seen = dict.fromkeys(elements(call))
+            if seen:
+                check.evidence.check("reads")
+                yield from _wrong(call, seen, writes)
+            else:
+                check.evidence.leave_out(_EMPTY)
+        if not has_read:
+            check.evidence.gap(NO_READ)
+    _require_a_sighting(check)
+
+
+def _require_a_sighting(check: Check) -> None:
+    if not check.evidence.checked:
+        check.evidence.gap(_NOTHING_SEEN if _EMPTY in check.evidence.left_out else NO_READ)
+
+
+def _wrong(read: Call, seen: dict[Hashable, None], writes: _Writes) -> Iterator[Anomaly]:
+    unexpected = [value for value in seen if value not in writes.begun]
+    if unexpected:
+        yield Anomaly("unexpected", f"{named(read)} read {listed(unexpected)}, which nobody wrote, or whose write "
+                      "failed", (read.index,), {"elements": plain_value(tuple(unexpected))})
+    latest = max((writes.begun[value] for value in seen if value in writes.begun), key=_called, default=None)
     if latest is None:
         return
-    lacks = [(value, call) for value, call in certain if value not in seen and (call.ret or 0) < latest.call]
-    if lacks:
+    count, missing = writes.missing_before(latest, seen)
+    if count:
         yield Anomaly(
             "missing-predecessor",
-            f"{named(read)} read {done(latest)!r} but not {listed(value for value, _ in lacks)}, which had been "
-            f"written before {named(latest)} began", (lacks[0][1].index, latest.index, read.index),
-            {"missing": plain_value(tuple(value for value, _ in lacks))})
+            f"{named(read)} read {done(latest)!r} but not {listed(missing, count)}, which had been written before "
+            f"{named(latest)} began", (writes.acknowledged[missing[0]].index, latest.index, read.index),
+            {"missing": plain_value(tuple(missing)), "count": count})
 
 
 def _called(call: Call) -> int:
@@ -58,33 +107,44 @@ def _called(call: Call) -> int:
 
 
 def analyse_subkeys(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:
-    """The reads in which a subkey is there and one that was inserted before it is not.
+    """The reads in which a subkey is there and one that was inserted before it is not, or whose key nobody wrote.
 
-    The verdict is `unknown` if no read returned. Raises HistoryError for a read that gives no [key, [value, ...]].
+    The verdict is `unknown` if no read saw a subkey. Raises HistoryError for a read that gives no [key, [value, ...]].
     """
-    return gathered(_gaps(calls), budget)
+    return run_rule(_gaps, _FUNCTIONS, calls, budget)
 
 
-def _gaps(calls: Iterable[Call]) -> Iterator[Finding]:
-    is_tested = False
-    for own in of_each_key(calls, ("write", "read")):
-        for call in answered(own, "read"):
-            is_tested = True
-            found = call.result if call.key is not None else _subkeys(call)
-            there = [value is not None for value in found]
-            if True in there and False in there[there.index(True):]:
-                yield Anomaly(
-                    "gap", f"{named(call)} read {found!r}, the last subkey first: one is there, and one that was "
-                    "inserted before it is not", (call.index,), {"values": plain_value(found)})
-    if not is_tested:
-        yield "nothing was tested: no read ever returned"
+def _gaps(calls: list[Call], check: Check) -> Iterator[Anomaly]:
+    # A write is several transactions, so one that failed may have inserted some subkeys.
+    written = {_written_key(call) for call in paced(calls, check.spend) if call.f == "write"}
+    for call in check.returned(calls, "read"):
+        key, found = _subkeys(call)
+        there = [value is not None for value in found]
+        if True not in there:
+            check.evidence.leave_out(_EMPTY)
+            continue
+        check.evidence.check("reads")
+        if written and key not in written:
+            yield Anomaly("unexpected", f"{named(call)} read {found!r} of key {key!r}, which nobody wrote",
+                          (call.index,), {"values": plain_value(found)})
+        if False in there[there.index(True):]:
+            yield Anomaly(
+                "gap", f"{named(call)} read {found!r}, the last subkey first: one is there, and one that was "
+                "inserted before it is not", (call.index,), {"values": plain_value(found)})
+    _require_a_sighting(check)
 
 
-def _subkeys(call: Call) -> list[object]:
-    value = call.result
-    if isinstance(value, list | tuple) and len(value) == 2 and isinstance(value[1], list | tuple):
-        return list(value[1])
-    raise HistoryError(f"line {call.line}: read should give [key, [value, ...]], but gives {value!r:.60}")
+def _written_key(call: Call) -> Any:
+    value = done(call) if call.key is None else [call.key]
+    return hashable(value[0] if isinstance(value, list | tuple) and value else value)
+
+
+def _subkeys(call: Call) -> tuple[Hashable, list[object]]:
+    """The key that a read asked for, and its subkeys; nil stands for none."""
+    value = call.result if call.key is None and call.result is not None else [call.key, call.result]
+    if isinstance(value, list | tuple) and len(value) == 2 and isinstance(value[1], list | tuple | None):
+        return hashable(value[0]), list(value[1] or ())
+    raise wrong_shape(call, "give [key, [value, ...]]", call.result)
 
 
 MODELS = {
@@ -92,10 +152,14 @@ MODELS = {
         "inserts, and reads that have no later one without the earlier ones (Jepsen's causal-reverse, comments)",
         analyse, {},
         {"missing-predecessor": "A read has a value and lacks one that was there before that was begun: `write(1)`, "
-                                "`write(2)`, `read() -> [2]`. `info`: a write of which nobody knows may be missing."}),
+                                "`write(2)`, `read() -> [2]`. `info`: an indeterminate write may be missing.",
+         "unexpected": "A read has a value that nobody wrote, or whose write failed: `read() -> [7]`. `info`: an "
+                       "indeterminate write may be seen."}),
     "subkeys": AnomalyModel(
         "subkeys inserted in their order and read in reverse, without a gap (elle-cli's sequential)", analyse_subkeys,
         {},
         {"gap": "A subkey is there and one that the same process had inserted before is not: `read() -> [key, [2, "
-                "null]]`, the last first. `info`: only what returned counts."}),
+                "null]]`, the last first. `info`: only what returned counts.",
+         "unexpected": "A read has subkeys of a key that nobody wrote: `write(1)`, `read() -> [7, [2, 1]]`. `info`: "
+                       "any write may have inserted subkeys."}),
 }

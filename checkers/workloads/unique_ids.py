@@ -2,29 +2,34 @@
 
 from collections.abc import Hashable, Iterable, Iterator
 
+from fencepost.checkers.anomaly_input import Functions
 from fencepost.checkers.anomaly_report import Anomaly, AnomalyModel, AnomalyReport
 from fencepost.checkers.linearizability.budget import Budget
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable
-from fencepost.checkers.workloads.findings import Finding, answered, gathered, named, of_each_key
+from fencepost.checkers.workloads.findings import Check, named, run_rule
 from fencepost.histories.pairing import Call
+
+_FUNCTIONS = Functions("an id generator", {"generate": ("generate-id", "next-id", "next")})
 
 
 def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:
-    """The ids that were given more than once; `unknown` if none was ever given."""
-    return gathered(_findings(calls), budget)
+    """The ids that were given more than once; `unknown` with fewer than two ids, or if an answer has none."""
+    return run_rule(_findings, _FUNCTIONS, calls, budget)
 
 
-def _findings(calls: Iterable[Call]) -> Iterator[Finding]:
+def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
     given: dict[Hashable, Call] = {}
-    for own in of_each_key(calls, ("generate",)):
-        for call in answered(own, "generate"):
-            other = given.setdefault(hashable(call.result), call)
-            if other is not call:
-                yield Anomaly("duplicate-id", f"{named(other)} and {named(call)} both got {call.result!r}",
-                              (other.index, call.index), {"id": plain_value(call.result)})
-    if not given:
-        yield "nothing was tested: no id was ever given"
+    for call in check.returned(calls, "generate"):
+        check.evidence.check("ids")
+        other = given.setdefault(hashable(call.result), call)
+        if other is not call:
+            yield Anomaly("duplicate-id", f"{named(other)} and {named(call)} both got {call.result!r}",
+                          (other.index, call.index), {"id": plain_value(call.result)})
+    if None in given:
+        check.evidence.gap(f"{named(given[None])} returned no id")
+    elif check.evidence.checked.get("ids", 0) < 2:
+        check.evidence.gap(f"nothing was tested: {'only one' if given else 'no'} id was ever given")
 
 
 MODEL = AnomalyModel(
