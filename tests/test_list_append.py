@@ -75,7 +75,7 @@ class TestWithoutGraph:
     def test_internally_consistent(self, text: str) -> None:
         assert "internal" not in kinds(overlapping(f"0: {text}"))
 
-    @pytest.mark.parametrize("text", ["r x [0, 1, 2] append x 1", "append x 1 r x [0, 1] append x 0 append x 3"])
+    @pytest.mark.parametrize("text", ["r x [0, 1] append x 1", "append x 1 r x [0, 1, 2] append x 2 append x 3"])
     def test_future_read(self, text: str) -> None:
         assert "future-read" in kinds(overlapping(f"0: {text}"))
         assert not_(overlapping(f"0: {text}")) == {"read-committed"}
@@ -226,7 +226,7 @@ class TestBudget:
     def test_what_is_found_before_the_budget_runs_out_is_reported(self) -> None:
         calls = overlapping("0: append x 1 r x [] r y null", "1: append y 1 r x null")
         assert analyse(calls, budget=WorkBudget(0)).verdict == "unknown"
-        report = analyse(calls, budget=WorkBudget(6 * len(calls)))
+        report = analyse(calls, budget=WorkBudget(7 * len(calls)))
         assert report.kinds == ["internal"]
         assert "not everything was looked at within the limit of" in report.words()
         assert analyse(calls).kinds == ["G2-item", "internal"]
@@ -235,7 +235,7 @@ class TestBudget:
 class TestReport:
     def test_nothing_to_judge(self) -> None:
         assert analyse([]).verdict == "unknown"
-        assert "nothing to judge" in analyse(overlapping("0: r x []", "1: append y 1")).words()
+        assert "nothing was tested" in analyse(overlapping("0: r x []", "1: append y 1")).words()
 
     def test_what_nobody_wrote_is_noted(self) -> None:
         calls = overlapping("0: append x 1 append y 1", "1: r x [1,9] r x [1,9]", "2: r x [1,8]", "3: r y [1]")

@@ -76,7 +76,7 @@ class TestCycles:
         assert "G0" in serializable(calls, sequential_keys=True).kinds
 
     def test_writes_follow_reads_where_that_is_assumed(self) -> None:
-        calls = overlapping("0: r y 1 w x 1 w y 2", "1: r x 1 r y 1")
+        calls = overlapping("0: r y 1 w x 1 w y 2", "1: r x 1 r y 1", "2: w y 1")
         assert serializable(calls).verdict == "valid"
         report = serializable(calls, wfr_keys=True)
         assert steps(report, "G-single") == [("rw", "y"), ("wr", "x")]
@@ -105,7 +105,7 @@ class TestCycles:
         assert serializable(calls).verdict == "unknown"
         assert steps(serializable(calls, linearizable_keys=True), "G2-item") == [("rw", "x"), ("rw", "y")]
         permitted = analyse(calls, consistency_models=["read-committed"], linearizable_keys=True)
-        assert permitted.verdict == "valid"
+        assert (permitted.verdict, permitted.kinds) == ("unknown", [])
         assert permitted.notes[0].startswith("2 values were read that nobody wrote, first 1 in x by operation 0 ")
 
     def test_a_value_read_that_came_later_and_was_overwritten(self) -> None:

@@ -37,6 +37,8 @@ LIST_APPEND = AnomalyModel(
             "duplicate-elements": list_order.duplicate_elements,
             "incompatible-order": list_order.incompatible_orders,
             "dirty-update": list_order.dirty_updates,
+            "garbage-read": list_order.garbage_reads,
+            "misordered-appends": list_order.misordered_appends,
             **_SHARED,
             "internal": list_append.internal_inconsistencies,
             "future-read": list_append.future_reads,

@@ -1,26 +1,22 @@
-"""What the analyses of lists and of registers share: from a history to the report, within a budget."""
+"""What the analyses of lists and of registers share: from a history to its findings, within a budget."""
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
 from itertools import chain
-from typing import NamedTuple, TypeVar
+from typing import TypeVar
 
-from fencepost.checkers.anomaly_report import Anomaly, AnomalyReport
+from fencepost.checkers.anomaly_report import Anomaly
+from fencepost.checkers.decision import Evidence
 from fencepost.checkers.linearizability.budget import Budget, Exhausted
+from fencepost.checkers.transactions.consistency import PROCESS, REALTIME
 from fencepost.checkers.transactions.cycles import find_cycles
+from fencepost.checkers.transactions.evidence import evidence_of
 from fencepost.checkers.transactions.explanation import Wording, explain
 from fencepost.checkers.transactions.graph import DependencyGraph
-from fencepost.checkers.transactions.judgement import judge, variants_needed
 from fencepost.checkers.transactions.observations import Observations
 
 _Item = TypeVar("_Item")
-
-
-class Prepared(NamedTuple):
-    """A history that was read: its graph with the data edges, and the anomalies that need no graph, by their kinds."""
-
-    history: Observations
-    graph: DependencyGraph
-    found: Sequence[Iterable[Anomaly]]
 
 
 def metered(items: Iterable[_Item], budget: Budget) -> Iterator[_Item]:
@@ -30,34 +26,54 @@ def metered(items: Iterable[_Item], budget: Budget) -> Iterator[_Item]:
         yield item
 
 
-def analyse_transactions(
-    prepare: Callable[[], Prepared], wording: Wording, models: Sequence[str], also: Sequence[str], budget: Budget
-) -> AnomalyReport:
-    """The report on a history: the anomalies found without the graph, then the cycles in it.
+@dataclass(slots=True)
+class Findings:
+    """What an analysis has found so far.
 
-    The edges of processes and of real time are added here, as the models need them. If the budget runs out, the report
-    holds what was found until then.
+    forbidden: the kinds of anomaly that count.
     """
-    processes, real_time = variants_needed(models, also)
-    anomalies: list[Anomaly] = []
-    undecidable: list[str] = []
-    notes: list[str] = []
-    try:
-        history, graph, found = prepare()
+
+    forbidden: set[str]
+    budget: Budget
+    anomalies: list[Anomaly] = field(default_factory=list)
+    evidence: Evidence = field(default_factory=Evidence)
+    notes: list[str] = field(default_factory=list)
+
+    @property
+    def violated(self) -> bool:
+        """Whether an anomaly counts."""
+        return any(anomaly.kind in self.forbidden for anomaly in self.anomalies)
+
+    @contextmanager
+    def within_budget(self) -> Iterator[None]:
+        """End the block with a gap if the budget runs out. What was found until then stays."""
+        try:
+            yield
+        except Exhausted as exhausted:
+            self.evidence.gap(f"not everything was looked at within {exhausted}")
+
+    def admit(self, history: Observations) -> bool:
+        """Record the evidence of the history. False if nothing can be inferred from it."""
         if history.repeated:
-            return judge((), models, also, history.repeated[:1])
-        if next(history.reads(), None) is None:
-            undecidable.append("nothing was read by a transaction that is known to have committed: nothing was tested")
-        if processes:
+            self.evidence.gap(history.repeated[0])
+            return False
+        self.evidence = evidence_of(history, self.budget.spend)
+        return True
+
+    def add(self, anomalies: Iterable[Anomaly]) -> None:
+        """Record the anomalies one by one, so that they survive the end of the budget."""
+        for anomaly in anomalies:
+            self.anomalies.append(anomaly)
+
+    def search(self, graph: DependencyGraph, direct: Sequence[Iterable[Anomaly]], wording: Wording) -> None:
+        """Record the anomalies that need no graph (`direct`), then the cycles of the graph.
+
+        The edges of processes and of real time are added here, if a forbidden anomaly needs them.
+        """
+        real_time = any(kind.endswith(REALTIME) for kind in self.forbidden)
+        if real_time or any(kind.endswith(PROCESS) for kind in self.forbidden):
             graph.link_processes()
         if real_time:
             graph.link_real_time()
-        cycles = (explain(graph, cycle, wording) for cycle in find_cycles(graph, budget))
-        for anomaly in chain(chain.from_iterable(metered(found, budget)), cycles):
-            anomalies.append(anomaly)
-        notes = history.unwritten()
-        if not graph.edges:
-            undecidable.append("no transaction is known to depend on another: there is nothing to judge")
-    except Exhausted as exhausted:
-        undecidable.append(f"not everything was looked at within {exhausted}")
-    return judge(anomalies, models, also, undecidable, notes)
+        self.add(chain.from_iterable(metered(direct, self.budget)))
+        self.add(explain(graph, cycle, wording) for cycle in find_cycles(graph, self.budget))

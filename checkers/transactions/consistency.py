@@ -63,7 +63,7 @@ SINGLE_OBJECT = (
 
 #: model -> the anomalies that it forbids beyond those of weaker models and those that imply them.
 _FORBIDS = {
-    "read-uncommitted": ("G0", "duplicate-elements", "cyclic-versions"),
+    "read-uncommitted": ("G0", "duplicate-elements", "cyclic-versions", "garbage-read", "misordered-appends"),
     "read-committed": ("G1a", "G1b", "G1c"),
     "cursor-stability": ("lost-update",),
     "update-atomic": ("lost-update",),

@@ -1,34 +1,29 @@
-"""From anomalies to a verdict: which of them the models asked for forbid, and which models are ruled out."""
+"""From findings to a report: which anomalies the requested levels forbid, and which levels are ruled out."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
-from fencepost.checkers.anomaly_report import Anomaly, AnomalyReport, report
+from fencepost.checkers.anomaly_report import AnomalyReport, report
+from fencepost.checkers.transactions.analysis import Findings
 from fencepost.checkers.transactions.consistency import forbidden, impossible, weakest
 
-#: The model that histories are judged by unless another is asked for.
+#: The level that histories are checked against unless another is requested.
 DEFAULT_MODELS = ("strict-serializable",)
 
 
-def judge(
-    anomalies: Iterable[Anomaly], models: Sequence[str], also: Sequence[str], undecidable: Sequence[str] = (),
-    notes: Sequence[str] = (),
-) -> AnomalyReport:
+def conclude(findings: Findings, models: Sequence[str], also: Sequence[str]) -> AnomalyReport:
     """The report: anomalies that none of the models (nor `also`, which names anomalies) forbids are allowed."""
-    bad = forbidden(models, also)
-    if not bad:
-        undecidable = [*undecidable, f"of {' and '.join([*models, *also]) or 'nothing'} transactions give no evidence: "
-                                     "nothing was looked for"]
+    unchecked = [model for model in models if not forbidden([model])] + [
+        anomaly for anomaly in also if not forbidden((), [anomaly])]
+    if unchecked or not findings.forbidden:
+        findings.evidence.gap(
+            f"of {' and '.join(unchecked) or 'nothing'} transactions give no evidence: it was not checked; "
+            "docs/reference/isolation-levels.md lists the levels that are")
     permits = f"{' and '.join(models) or 'nothing that was asked for'} does not forbid it"
-    found = [anomaly if anomaly.kind in bad else replace(anomaly, allowed=permits) for anomaly in anomalies]
-    result = report(found, undecidable, notes)
+    found = [
+        anomaly if anomaly.kind in findings.forbidden else replace(anomaly, allowed=permits)
+        for anomaly in findings.anomalies]
+    result = report(found, notes=findings.notes, evidence=findings.evidence)
     result.impossible_models = impossible(sorted(result.counts))
     result.weakest_impossible = weakest(result.impossible_models)
     return result
-
-
-def variants_needed(models: Sequence[str], also: Sequence[str]) -> tuple[bool, bool]:
-    """Whether the verdict may depend on the order of processes, and on real time."""
-    bad = forbidden(models, also)
-    real_time = any(kind.endswith("-realtime") for kind in bad)
-    return real_time or any(kind.endswith("-process") for kind in bad), real_time

@@ -11,14 +11,17 @@ from typing import Any
 from fencepost.checkers.anomaly_report import Anomaly, AnomalyReport
 from fencepost.checkers.linearizability.budget import Budget, Unlimited
 from fencepost.checkers.linearizability.counterexample import plain_value
-from fencepost.checkers.transactions.analysis import Prepared, analyse_transactions, metered
+from fencepost.checkers.transactions.analysis import Findings, metered
+from fencepost.checkers.transactions.consistency import forbidden
 from fencepost.checkers.transactions.graph import RW, WR, WW, DependencyGraph, Evidence
-from fencepost.checkers.transactions.judgement import DEFAULT_MODELS
+from fencepost.checkers.transactions.judgement import DEFAULT_MODELS, conclude
 from fencepost.checkers.transactions.list_order import (
     ListOrder,
     dirty_updates,
     duplicate_elements,
+    garbage_reads,
     incompatible_orders,
+    misordered_appends,
 )
 from fencepost.checkers.transactions.observations import (
     Observations,
@@ -40,21 +43,20 @@ def analyse(
     consistency_models: what the history should satisfy; anomalies that none of them forbids are allowed.
     anomalies: names of anomalies that count beside those.
     budget: how much work it may cost; None for any.
-    The verdict is `unknown` if nothing can be inferred (no transaction depends on another, or a value was appended to
-    one key twice) or the budget ran out. Raises HistoryError for a micro-operation that is neither an append nor a
-    read, and InputError for an unknown model or anomaly.
+    The verdict is `unknown` if the history is no evidence (see `evidence`), an element was appended to one key twice,
+    or the budget ran out. Raises HistoryError for a micro-operation that is neither an append nor a read, and
+    InputError for an unknown model or anomaly.
     """
-    meter = budget or Unlimited()
-
-    def prepare() -> Prepared:
-        history = Observations(transactions(metered(calls, meter), "append"), tuple)
-        order = ListOrder(history)
-        return Prepared(history, _graph(order, meter), (
-            duplicate_elements(order), incompatible_orders(order), dirty_updates(order), aborted_reads(history),
-            intermediate_reads(history), internal_inconsistencies(history), future_reads(history),
-            lost_updates(history)))
-
-    return analyse_transactions(prepare, wording, consistency_models, anomalies, meter)
+    findings = Findings(forbidden(consistency_models, anomalies), budget or Unlimited())
+    with findings.within_budget():
+        history = Observations(transactions(metered(calls, findings.budget), "append"), tuple)
+        if findings.admit(history):
+            order = ListOrder(history)
+            findings.search(_graph(order, findings.budget), (
+                duplicate_elements(order), incompatible_orders(order), dirty_updates(order), garbage_reads(order),
+                misordered_appends(order), aborted_reads(history), intermediate_reads(history),
+                internal_inconsistencies(history), future_reads(history), lost_updates(history)), wording)
+    return conclude(findings, consistency_models, anomalies)
 
 
 def _graph(order: ListOrder, budget: Budget) -> DependencyGraph:

@@ -5,6 +5,7 @@ key gives the order of its versions. Appends that it does not show came after th
 nobody knows. Wherever a read is no beginning of the longest one, there is no such order: incompatible-order.
 """
 
+from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
@@ -75,7 +76,7 @@ def duplicate_elements(order: ListOrder) -> Iterator[Anomaly]:
     for transaction in order.history.possible:
         for f, key, value in transaction.operations:
             if f == READ and len(set(value)) != len(value):
-                repeated = [element for element in dict.fromkeys(value) if value.count(element) > 1]
+                repeated = [element for element, times in Counter(value).items() if times > 1]
                 yield Anomaly(
                     "duplicate-elements", f"{transaction.words()} read {key} = {shown(value)}, with "
                     f"{', '.join(map(repr, repeated))} more than once",
@@ -105,6 +106,51 @@ def dirty_updates(order: ListOrder) -> Iterator[Anomaly]:
                         (failed.number, writer.number, reader.number),
                         {"key": plain_value(key), "element": plain_value(element)})
                 failed = None
+
+
+def garbage_reads(order: ListOrder) -> Iterator[Anomaly]:
+    """garbage-read: a list holds an element that nobody appended, behind one that was appended in this history.
+
+        process 0   append x 1                ok
+        process 1   r x [1, 7]                ok       <- nobody appended 7
+
+    Unknown elements at the start of a list may be older than the history: they make the verdict UNKNOWN. One case a
+    key. `info`: an indeterminate transaction counts as a writer.
+    """
+    for key, (elements, reader) in order.longest.items():
+        appended = False
+        for element in elements:
+            if _writer(order.history, key, element) is not None:
+                appended = True
+            elif appended:
+                yield Anomaly(
+                    "garbage-read", f"{reader.words()} read {key} = {shown(elements)}, but no transaction appended "
+                    f"{element!r} to {key}", (reader.number,), {"key": plain_value(key), "value": plain_value(element)})
+                break
+
+
+def misordered_appends(order: ListOrder) -> Iterator[Anomaly]:
+    """misordered-appends: a list holds an append of a transaction without that transaction's earlier append before it.
+
+        process 0   append x 1, append x 2    ok
+        process 1   r x [2]                   ok       <- 1 was lost, or comes after 2
+
+    One case a key. `info`: the writer may be indeterminate.
+    """
+    for key, (elements, reader) in order.longest.items():
+        previous = order.history.previous.get(key)
+        if not previous:
+            continue
+        earlier: set[Any] = set()
+        for element in elements:
+            if element in previous and previous[element] not in earlier:
+                writer = order.history.possible[order.history.writers[key][element]]
+                yield Anomaly(
+                    "misordered-appends", f"{writer.words()} appended {previous[element]!r} and then {element!r} to "
+                    f"{key}, but {reader.words()} read {shown(elements)}", (writer.number, reader.number),
+                    {"key": plain_value(key), "elements": plain_value((previous[element], element))})
+                break
+            earlier.add(element)
 
 
 def _writer(history: Observations, key: Any, element: Any) -> Transaction | None:

@@ -18,6 +18,7 @@ class Observations:
     all: every transaction; possible: those that may have taken effect (`ok` and `info`).
     writers: key -> value -> the writer's place in `possible`; failed_writers: likewise, the transaction that failed.
     intermediate: key -> value -> the place of its writer, for values that the writer itself overwrote.
+    previous: key -> value -> the value that its writer had written to the key just before, if any.
     repeated: why nothing can be inferred, if a value was written to a key more than once.
     seen: what a read's value shows.
     """
@@ -28,6 +29,7 @@ class Observations:
         self.seen = seen
         self.writers: dict[Any, dict[Any, int]] = {}
         self.intermediate: dict[Any, dict[Any, int]] = {}
+        self.previous: dict[Any, dict[Any, Any]] = {}
         self.failed_writers: dict[Any, dict[Any, Transaction]] = {}
         self.repeated: list[str] = []
         for place, transaction in enumerate(self.possible):
@@ -36,23 +38,28 @@ class Observations:
             if transaction.type == FAIL:
                 for f, key, value in transaction.operations:
                     if f != READ:
-                        self._once(key, value, transaction)
+                        self._once(f, key, value, transaction)
                         self.failed_writers.setdefault(key, {})[value] = transaction
 
     def _index(self, place: int, transaction: Transaction) -> None:
         last: dict[Any, Any] = {}
         for f, key, value in transaction.operations:
             if f != READ:
-                self._once(key, value, transaction)
+                self._once(f, key, value, transaction)
                 self.writers.setdefault(key, {})[value] = place
                 if key in last:
                     self.intermediate.setdefault(key, {})[last[key]] = place
+                    self.previous.setdefault(key, {})[value] = last[key]
                 last[key] = value
 
-    def _once(self, key: Any, value: Any, transaction: Transaction) -> None:
+    def _once(self, f: str, key: Any, value: Any, transaction: Transaction) -> None:
         known = self.writers.get(key, {}).get(value)
         earlier = self.failed_writers.get(key, {}).get(value) if known is None else self.possible[known]
-        if earlier is not None:
+        if value is None and f == "w":
+            self.repeated.append(
+                f"{transaction.words()} wrote null to {key}, which stands for the initial state: unless each write "
+                "has a value of its own, nothing can be inferred")
+        elif earlier is not None:
             self.repeated.append(
                 f"{value!r} was written to {key} by {earlier.words()} and by {transaction.words()}: unless each "
                 "value is written once, nothing can be inferred")
@@ -66,10 +73,10 @@ class Observations:
                         yield place, operation
 
     def unwritten(self) -> list[str]:
-        """A note on what was read and nobody wrote, if there is anything of the kind.
+        """The gap for values that were read and that nobody wrote, if there are any.
 
-        It is no anomaly to Elle, and histories may lack what was there before them. Of a list, the longest reading is
-        looked at, and the last element of every other.
+        They may be older than the history, so they are not always an anomaly. Of a list, the longest read is looked
+        at, and the last element of every other.
         """
         longest: dict[Any, tuple[int, MicroOperation]] = {}
         found: dict[tuple[Any, Any], int] = {}

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.anomaly_report import Anomaly
 from fencepost.checkers.linearizability.counterexample import plain_value
+from fencepost.checkers.linearizability.pace import Spend, paced, unhurried
 from fencepost.checkers.transactions.graph import real_time_order, strong_components
 from fencepost.checkers.transactions.observations import Observations
 from fencepost.checkers.transactions.transaction import READ, Transaction, shown
@@ -71,9 +72,10 @@ class VersionOrders:
     touched: of each transaction of `history.possible`, what it did to which key.
     """
 
-    def __init__(self, history: Observations, assumptions: Mapping[str, bool]) -> None:
+    def __init__(self, history: Observations, assumptions: Mapping[str, bool], spend: Spend = unhurried) -> None:
         self.history = history
-        self.touched = [touches(transaction) for transaction in history.possible]
+        self._spend = spend
+        self.touched = [touches(transaction) for transaction in paced(history.possible, spend)]
         self.later: dict[Any, dict[Any, dict[Any, str]]] = {}
         self.cyclic: list[Anomaly] = []
         self._sources: dict[Any, list[str]] = {}
@@ -88,10 +90,10 @@ class VersionOrders:
     def _assume(self, source: str, ordered: Iterator[Ordered]) -> None:
         """Use what a source says, key by key, unless it closes a circle."""
         by_key: dict[Any, list[tuple[Any, Any]]] = {}
-        for key, earlier, later in ordered:
+        for key, earlier, later in paced(ordered, self._spend):
             if earlier != later:
                 by_key.setdefault(key, []).append((earlier, later))
-        for key, pairs in by_key.items():
+        for key, pairs in paced(by_key.items(), self._spend):
             merged = {version: dict(later) for version, later in self.later.get(key, {}).items()}
             for earlier, later in pairs:
                 merged.setdefault(earlier, {}).setdefault(later, _BECAUSE[source])

@@ -9,16 +9,16 @@ imply is assumed: a strictly serializable database has linearizable keys, and if
 strictly serializable. Source: Kingsbury and Alvaro, *Elle* (VLDB 2020), and elle.rw-register.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from fencepost.checkers.anomaly_report import Anomaly, AnomalyReport
-from fencepost.checkers.linearizability.budget import Budget, Unlimited
+from fencepost.checkers.linearizability.budget import Budget, Exhausted, Unlimited
 from fencepost.checkers.linearizability.counterexample import plain_value
-from fencepost.checkers.transactions.analysis import Prepared, analyse_transactions, metered
-from fencepost.checkers.transactions.consistency import canonical, implying
+from fencepost.checkers.transactions.analysis import Findings, metered
+from fencepost.checkers.transactions.consistency import canonical, forbidden, implying
 from fencepost.checkers.transactions.graph import RW, WR, WW, DependencyGraph, Evidence
-from fencepost.checkers.transactions.judgement import DEFAULT_MODELS
+from fencepost.checkers.transactions.judgement import DEFAULT_MODELS, conclude
 from fencepost.checkers.transactions.observations import (
     Observations,
     aborted_reads,
@@ -27,7 +27,6 @@ from fencepost.checkers.transactions.observations import (
 )
 from fencepost.checkers.transactions.register_versions import VersionOrders, cyclic_versions
 from fencepost.checkers.transactions.transaction import READ, shown, transactions
-from fencepost.checkers.verdict import INVALID, UNKNOWN, VALID
 from fencepost.histories.event import OK
 from fencepost.histories.pairing import Call
 
@@ -54,81 +53,79 @@ def analyse(
         used to order its versions. An assumption that it does not promise gives false alarms.
     implied_keys: assume what the models asked for imply of each key; what contradicts it counts against them.
     budget: how much work it may cost; None for any.
-    The verdict is `unknown` if nothing can be inferred (no transaction depends on another, or a value was written to
-    one key twice) or the budget ran out before all that was asked for was looked at. Raises HistoryError for a
-    micro-operation that is neither a write nor a read, and InputError for an unknown model or anomaly.
+    The verdict is `unknown` if the history is no evidence (see `evidence`), a value was written to one key twice, or
+    the budget ran out before all that was asked for was looked at. Raises HistoryError for a micro-operation that is
+    neither a write nor a read, and InputError for an unknown model or anomaly.
     """
-    meter = budget or Unlimited()
-    given = list(calls)
+    findings = Findings(forbidden(consistency_models, anomalies), budget or Unlimited())
     chosen = zip(_IMPLIED_BY, (wfr_keys, sequential_keys, linearizable_keys), strict=True)
-    asked = tuple(name for name, is_asked in chosen if is_asked)
-
-    def look(assumptions: Sequence[str]) -> AnomalyReport:
-        return _look(given, assumptions, consistency_models, anomalies, meter)
-
-    found = look(asked)
-    if found.verdict == INVALID or not given:
-        return found
+    asked = [name for name, is_asked in chosen if is_asked]
     implied = [name for name, model in _IMPLIED_BY.items() if implied_keys and name not in asked and any(
         canonical(one) in implying(model) for one in consistency_models)]
-    if implied:
-        with_all = look((*asked, *implied))
-        for number, name in enumerate(implied if with_all.verdict == INVALID else (), 1):
-            # The weakest model that is contradicted says the most.
-            contradiction = with_all if number == len(implied) else look((*asked, *implied[:number]))
-            if contradiction.verdict == INVALID:
-                return _contradicted(contradiction, name)
-        found.notes += [note for note in with_all.notes if note not in found.notes]
-        if with_all.verdict == UNKNOWN:  # the budget ran out
-            found.verdict = UNKNOWN
-    assumed = (*asked, *implied)
-    found.notes += _proposals(
-        look, assumed, [name for name in _IMPLIED_BY if name not in assumed], found.verdict == VALID)
-    return found
-
-
-def _contradicted(report: AnomalyReport, assumption: str) -> AnomalyReport:
-    """The report on anomalies that follow if a model holds, which it therefore does not."""
-    model = _IMPLIED_BY[assumption]
-    report.notes.append(f"if it were {model}, {_PROMISES[assumption]}: from that follows what is told here")
+    contradicted = None
+    with findings.within_budget():
+        history = Observations(transactions(metered(calls, findings.budget), "w"), _seen)
+        if findings.admit(history):
+            contradicted = _search_with_implied(history, asked, implied, findings)
+            if not findings.violated:
+                findings.notes += _proposals(history, [*asked, *implied], findings)
+    if contradicted is None:
+        return conclude(findings, consistency_models, anomalies)
+    model = _IMPLIED_BY[contradicted]
+    findings.notes.append(f"if it were {model}, {_PROMISES[contradicted]}: the anomalies follow from that")
+    report = conclude(findings, consistency_models, anomalies)
     report.impossible_models, report.weakest_impossible = implying(model), [model]
     return report
 
 
-def _proposals(
-    look: Callable[[Sequence[str]], AnomalyReport], assumed: Sequence[str], open_: Sequence[str], is_valid: bool
-) -> list[str]:
+def _search_with_implied(
+    history: Observations, asked: Sequence[str], implied: Sequence[str], findings: Findings
+) -> str | None:
+    """Record the anomalies. Returns the implied assumption without which none of them counts, if there is one."""
+    with_all = Findings(findings.forbidden, findings.budget)
+    # Fewer assumptions give fewer edges, so that one search is enough for a history without anomalies.
+    if implied and not _search(history, [*asked, *implied], with_all).anomalies:
+        return None
+    if _search(history, asked, findings).violated or not with_all.violated:
+        return None
+    for number, name in enumerate(implied[:-1], 1):  # the weakest model that is contradicted says the most
+        with_some = _search(history, [*asked, *implied[:number]], Findings(findings.forbidden, findings.budget))
+        if with_some.violated:
+            findings.anomalies = with_some.anomalies
+            return name
+    findings.anomalies = with_all.anomalies
+    return implied[-1]
+
+
+def _proposals(history: Observations, assumed: Sequence[str], findings: Findings) -> list[str]:
     """Which further assumptions would make it invalid, in words.
 
-    The verdict stands without them: a budget that runs out here is only told.
+    The verdict stands without them, so a budget that runs out here gives a note and no gap.
     """
-    if not open_:
-        return []
-    with_all = look((*assumed, *open_))
-    if is_valid and with_all.verdict == UNKNOWN:
-        return [f"whether further options would make it invalid is open: {with_all.notes[0]}"]
-    if with_all.verdict != INVALID:
-        return []
-    deciding = [name for name in open_ if look((*assumed, name)).verdict == INVALID]
+    def is_invalid_with(*further: str) -> bool:
+        return _search(history, [*assumed, *further], Findings(findings.forbidden, findings.budget)).violated
+
+    open_ = [name for name in _IMPLIED_BY if name not in assumed]
+    try:
+        if not open_ or not is_invalid_with(*open_):
+            return []
+        deciding = [name for name in open_ if is_invalid_with(name)]
+    except Exhausted as exhausted:
+        return [f"whether further options would make it invalid is open: not everything was looked at within "
+                f"{exhausted}"]
     return [f"with --option {name.replace('-', '_')} this is invalid: use it if the database promises that "
             f"{_PROMISES[name]}" for name in deciding] or [
         f"with {' and '.join('--option ' + name.replace('-', '_') for name in open_)} this is invalid: use them if the "
         f"database promises that {' and '.join(_PROMISES[name] for name in open_)}"]
 
 
-def _look(
-    calls: Iterable[Call], assumptions: Sequence[str], models: Sequence[str], also: Sequence[str], meter: Budget
-) -> AnomalyReport:
-    """One analysis, with these assumptions about the order of versions."""
-
-    def prepare() -> Prepared:
-        history = Observations(transactions(metered(calls, meter), "w"), _seen)
-        orders = VersionOrders(history, dict.fromkeys(assumptions, True))
-        return Prepared(history, _graph(orders, meter), (
-            cyclic_versions(orders), aborted_reads(history), intermediate_reads(history),
-            internal_inconsistencies(history), future_reads(history), lost_updates(history)))
-
-    return analyse_transactions(prepare, wording, models, also, meter)
+def _search(history: Observations, assumptions: Sequence[str], findings: Findings) -> Findings:
+    """The findings, with the anomalies that follow from these assumptions about the order of versions."""
+    orders = VersionOrders(history, dict.fromkeys(assumptions, True), findings.budget.spend)
+    findings.search(_graph(orders, findings.budget), (
+        cyclic_versions(orders), aborted_reads(history), intermediate_reads(history),
+        internal_inconsistencies(history), future_reads(history), lost_updates(history)), wording)
+    return findings
 
 
 def _seen(value: Any) -> tuple[Any, ...]:

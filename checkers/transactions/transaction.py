@@ -3,6 +3,8 @@
 An operation's value is a list of micro-operations: `["append", key, element]` and `["r", key, list]` on lists, or
 `["w", key, value]` and `["r", key, value]` on registers. A read's third part is null (or missing) in the invocation,
 and null in a completion of `ok` means the initial state: the empty list, or a register that was never written.
+`read` and `get` mean `r`; `write`, `put` and `set` mean `w`; `a` means `append`. The operation's own function name is
+not used.
 
 What `info` means: nobody knows whether the transaction took effect, so that its writes may be seen and need not be. Its
 reads prove nothing, even where its completion says what they returned: if it aborted, they may have shown anything.
@@ -18,6 +20,8 @@ from fencepost.histories.event import OK
 from fencepost.histories.pairing import Call
 
 READ = "r"
+#: Other spellings of the micro-operations.
+_SPELLINGS = {"read": READ, "get": READ, "write": "w", "put": "w", "set": "w", "a": "append"}
 
 
 class MicroOperation(NamedTuple):
@@ -34,6 +38,7 @@ class Transaction(NamedTuple):
     number: the index of its invocation in the history.
     call, ret: its interval; `ret` None if nobody knows whether it took effect.
     operations: its micro-operations in their order; reads only of an `ok` one.
+    mismatch: how an `ok` completion differs from the invocation, in words; empty if it does not.
     """
 
     number: int
@@ -42,6 +47,7 @@ class Transaction(NamedTuple):
     call: int
     ret: int | None
     operations: list[MicroOperation]
+    mismatch: str = ""
 
     def words(self) -> str:
         """The transaction in words."""
@@ -69,34 +75,77 @@ def transactions(calls: Iterable[Call], write: str) -> list[Transaction]:
 
     Raises HistoryError for a value that is no list of such micro-operations.
     """
-    return [
-        Transaction(call.index, call.process, call.type, call.call, call.ret, _micro_operations(call, write))
-        for call in calls]
+    return [_transaction(call, write) for call in calls]
 
 
-def _micro_operations(call: Call, write: str) -> list[MicroOperation]:
-    lists = write == "append"
+def _transaction(call: Call, write: str) -> Transaction:
     value = call.result if call.type == OK else completed_value(call)
+    if call.type != OK and not value and isinstance(call.argument, list | tuple):
+        value = call.argument
+    operations = _micro_operations(call, value, write, with_reads=call.type == OK)
+    mismatch = _mismatch(call, operations, write) if call.type == OK else ""
+    return Transaction(call.index, call.process, call.type, call.call, call.ret, operations, mismatch)
+
+
+def _mismatch(call: Call, completed: list[MicroOperation], write: str) -> str:
+    """What the invocation asked for and the completion lacks. Such a write or read would otherwise go unchecked."""
+    if not isinstance(call.argument, list | tuple):
+        return ""
+    if len(call.argument) > len(completed):
+        return f"{len(completed)} instead of {len(call.argument)}"
+    for asked, answered, operation in zip(call.argument, call.result, completed, strict=False):
+        if asked != answered and not (operation.f == READ and isinstance(asked, list) and asked[:2] == answered[:2]):
+            break
+    else:
+        return ""
+    present = {operation[:2] if operation.f == READ else operation for operation in completed}
+    for f, key, value in _micro_operations(call, call.argument, write, with_reads=True):
+        if ((f, key) if f == READ else (f, key, value)) not in present:
+            return f"the read of {key} is missing" if f == READ else f"the write of {value!r} to {key} is missing"
+    return ""
+
+
+def _micro_operations(call: Call, value: Any, write: str, *, with_reads: bool) -> list[MicroOperation]:
+    lists = write == "append"
     if not isinstance(value, list | tuple):
         raise HistoryError(
             f"line {call.line}, operation {call.index}: {call.f} has the value {value!r}, which is no list of "
-            f'micro-operations such as ["r", key, ...] and ["{write}", key, ...]')
+            f'micro-operations such as ["r", key, ...] and ["{write}", key, ...]; if it is no transaction, use '
+            f"--function {call.f}=ignore")
     operations = []
     for micro_operation in value:
+        advice = ""
         try:
-            f, key, *rest = micro_operation
+            f, key, *rest = micro_operation if isinstance(micro_operation, list | tuple) else ()
+            if f not in (READ, write):
+                advice = _advice(f, write)
+                f = _spelled(f)
             if f not in (READ, write) or len(rest) > 1 or (f == write and not rest):
                 raise ValueError
-            third = rest[0] if rest else None
+            third = hashable(rest[0]) if rest else None
             if f == write:
-                operations.append(MicroOperation(f, hashable(key), hashable(third)))
-            elif call.type == OK:
-                read = hashable(third)
-                if lists and not isinstance(read, tuple | None):
+                operations.append(MicroOperation(f, hashable(key), third))
+            elif with_reads:
+                if lists and not isinstance(third, tuple | None):
                     raise ValueError
-                operations.append(MicroOperation(f, hashable(key), () if lists and read is None else read))
+                operations.append(MicroOperation(f, hashable(key), () if lists and third is None else third))
         except (TypeError, ValueError):
             raise HistoryError(
                 f"line {call.line}, operation {call.index}: {micro_operation!r} is neither a read [\"r\", key, value] "
-                f"nor a write [\"{write}\", key, value]") from None
+                f"nor a write [\"{write}\", key, value]{advice}") from None
     return operations
+
+
+def _spelled(f: Any) -> str:
+    name = str(f).lower().lstrip(":")
+    return _SPELLINGS.get(name, name)
+
+
+def _advice(f: Any, write: str) -> str:
+    """What to do about a micro-operation with this name, if the name is the problem."""
+    name = _spelled(f)
+    if name in (READ, write) or not isinstance(f, str):
+        return ""
+    if name in ("w", "append"):
+        return f"; use --model {'rw-register' if name == 'w' else 'list-append'}, or --function {f}={write}"
+    return f"; if it is one of them, use --function {f}={READ} or --function {f}={write}"
