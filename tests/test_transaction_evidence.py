@@ -64,7 +64,7 @@ def test_a_write_of_null_cannot_be_told_from_the_initial_state() -> None:
 @pytest.mark.parametrize(("read", "misordered"), [("[1, 2, 3]", False), ("[2]", True), ("[2, 1, 3]", True)])
 def test_appends_of_one_transaction_keep_their_order(read: str, misordered: bool) -> None:
     report = lists(overlapping("0: append x 1 append x 2", "1: append x 3", f"2: r x {read}"))
-    assert report.kinds == ["misordered-appends"] * misordered
+    assert ("misordered-appends" in report.kinds, report.verdict) == (misordered, "invalid" if misordered else "valid")
 
 
 def test_a_requested_level_that_is_not_checked_is_a_gap_beside_one_that_is() -> None:
