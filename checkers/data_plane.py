@@ -3,6 +3,7 @@
 from typing import Any
 
 from fencepost.checkers.clients.consistent_read import ConsistentRead
+from fencepost.checkers.clients.duplicates import Duplicates
 from fencepost.checkers.clients.logs import ClientLogs
 from fencepost.checkers.clients.producer_order import ProducerOrder
 from fencepost.checkers.ledgers.records import Ledger
@@ -24,4 +25,5 @@ def build(header: dict[str, Any]) -> list[Checker]:
         Replication(header, ledger), IsrMembership(header, ledger), CommittedOffsets(header, ledger),
         ClientLogs(header, ledger), ProducerOrder(header, ledger),
         *([ConfiguredAcks(header, ledger)] if acks != "all" else []),
+        *([Duplicates(header, ledger)] if header.get("retries_without_idempotence") else []),
     ]

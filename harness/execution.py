@@ -103,6 +103,10 @@ def branches_of(mode: str) -> list[str]:
     return _CLUSTERS[mode].observations()
 
 
+def _retries(operation: dict[str, Any]) -> bool:
+    return bool(operation.get("retries")) and not operation.get("idempotent")
+
+
 class Execution:
     """A run that can be driven. `spec` is the complete one; `header` is what checkers are told."""
 
@@ -218,6 +222,7 @@ class Execution:
             "recovery_us": recovery_us(spec.mode, config),
             **({"times_divided_by": SHORTENED_BY} if spec.profile == SHORTENED else {}),
             **({"producer_properties": {"acks": config.producer.acks}} if spec.producer_properties else {}),
+            **({"retries_without_idempotence": True} if any(map(_retries, spec.workload or ())) else {}),
             "api_timeout_us": config.client.default_api_timeout_us,
             **({"zookeeper_properties": config.zookeeper_properties} if spec.mode in ON_ZOOKEEPER else {}),
             **asked_in_header(spec.faults or ()),

@@ -121,6 +121,8 @@ def draw_workload(
 def sent_as_configured(operations: Operations, producer: ClientConfig) -> Operations:
     """The operations, with every produce as a producer of that configuration sends it."""
     how = {"acks": producer.required_acks, "idempotent": producer.enable_idempotence}
+    if producer.retries and producer.required_acks and not producer.enable_idempotence:
+        how["retries"] = True
     return [{**operation, **how} if operation["f"] == "produce" else operation for operation in operations]
 
 

@@ -486,7 +486,8 @@ OPERATIONS: dict[str, str] = {
     "produce": (
         "key topic-partition. invoke value {records: [record id, ...], acks: 0|1|-1, idempotent: bool}; ok value "
         "adds {base_offset}; where they were sent as several batches, between which others' records may lie, also "
-        "{offsets, leader_epochs}, one for each record. epochs leader_epoch on ok."
+        "{offsets, leader_epochs}, one for each record. epochs leader_epoch on ok. The invoke value has retries: true "
+        "if the producer resends without idempotence."
     ),
     "poll": (
         "invoke value {group or null; instance: the group.instance.id that a real client has}; ok value {records: "

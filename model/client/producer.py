@@ -1,18 +1,20 @@
 """The producing side of a client (KafkaProducer).
 
-A plain producer sends once: after an answer that leaves it open whether the batch was written, sending again could
-write it twice. An idempotent one sends the same sequence again until it knows, or until `retries` or
-delivery.timeout.ms are over. Unless all was acknowledged it then goes on in its next epoch, with sequences from 0, so
-that no later batch depends on this one's fate; where a batch of that epoch was written, a late copy of the old one is
-fenced (KIP-360). A partition whose leader misses earlier batches gets the batch again in the next epoch, too
-(TransactionManager.canRetry) - but not if an attempt is in doubt: a host that loses power may keep a part of a batch
-here, where Kafka's log drops it whole.
+A plain producer sends once, unless its operation has `retries`. Then it resends after a timeout, a disconnect or a
+retriable error, until `retries` or delivery.timeout.ms are used up (Sender.canRetry), and can write a batch twice.
+
+An idempotent one sends the same sequence again until it knows, or until `retries` or delivery.timeout.ms are over.
+Unless all was acknowledged it then goes on in its next epoch, with sequences from 0, so that no later batch depends on
+this one's fate; where a batch of that epoch was written, a late copy of the old one is fenced (KIP-360). A partition
+whose leader misses earlier batches gets the batch again in the next epoch, too (TransactionManager.canRetry) - but not
+if an attempt is in doubt: a host that loses power may keep a part of a batch here, where Kafka's log drops it whole.
 
 An idempotent one may have several batches in flight, to several leaders, as the metadata is renewed between them. A
 leader that misses the ones before refuses a batch, which then goes again when those are acknowledged. One that knows
 nothing of the producer takes it; then they are refused until delivery.timeout.ms is over (KAFKA-14359).
 
-Left out: transactions. A broker takes the next request of a connection before it has answered the last.
+Left out: transactions, and several batches in flight without idempotence, so retries reorder nothing. A broker takes
+the next request of a connection before it has answered the last.
 """
 
 from typing import TYPE_CHECKING
@@ -44,6 +46,7 @@ class Producer:
     """Operations `produce`: {topic, partition, count, acks, idempotent}. Record ids are `p<process>-<number>`.
 
     Idempotent ones may have {batches, linger_us} too: so many batches of `count` records, each so long after the last.
+    Others may have {retries: true}.
     """
 
     def __init__(self, client: "ClientNode") -> None:
@@ -70,6 +73,8 @@ class Producer:
         number = data.get("batches", 1) if data["idempotent"] else 1
         records = client.new_records(data["count"] * number)
         value = {"records": records, "acks": data["acks"], "idempotent": data["idempotent"]}
+        if data.get("retries") and not data["idempotent"]:
+            value["retries"] = True
         timeout_us = client.producer_config.delivery_timeout_us
         client.invoke(operation, f"{data['topic']}-{data['partition']}", value, timeout_us)
         self._batches = Batches(records, number, self._next_sequence(operation))
@@ -181,7 +186,7 @@ class Producer:
             batch.in_doubt -= 1
         else:
             client.metadata.forget_leader(operation.data["topic"], operation.data["partition"])
-        if not operation.data["idempotent"] or batch.sent > config.retries:
+        if not (operation.data["idempotent"] or operation.data.get("retries")) or batch.sent > config.retries:
             self._batches.refusal = error
         elif definite:
             if error in _WORTH_A_RETRY or (error in _SEQUENCE_LOST and self._may_follow(operation, batch)):
