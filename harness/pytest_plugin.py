@@ -8,6 +8,7 @@ It registers itself when Fencepost is installed, so it imports nothing of Fencep
 """
 
 import argparse
+from collections.abc import Generator, Hashable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -15,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 if TYPE_CHECKING:
+    from fencepost.checkers.decision import Evidence
     from fencepost.harness.property.trial import ClusterUnderTest
 
 _MARKER = (
@@ -31,6 +33,7 @@ class CommandLine:
 
     folder: where pytest was started, which the store's path begins from. test: the id that pytest gives it.
     width: what is left of a line on the terminal for the words of a failure; None where there is none.
+    examples: while a test runs, the evidence of its Hypothesis examples, by what they test (see `property.examples`).
     """
 
     seed: int | None = None
@@ -38,6 +41,7 @@ class CommandLine:
     folder: Path = Path()
     test: str = ""
     width: int | None = None
+    examples: "dict[Hashable, Evidence] | None" = None
 
 
 #: For tests that no fixture reaches, such as those of a state machine.
@@ -63,6 +67,26 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Note which test is under way: `cluster` may be that of a whole class."""
     given.test = item.nodeid
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call() -> Generator[None, None, None]:
+    """Fail a Hypothesis test whose examples all passed, if none of them tested anything."""
+    outer, examples = given.examples, dict[Hashable, "Evidence"]()
+    given.examples = examples
+    try:
+        yield
+    finally:
+        given.examples = outer
+    if examples:
+        from fencepost.checkers.decision import VALID, decide
+
+        reasons = [
+            f"  {reason} ({number} {'time' if number == 1 else 'times'})" for evidence in examples.values()
+            if decide(False, evidence) != VALID for reason, number in evidence.left_out.items()]
+        if reasons:
+            pytest.fail("\n".join(["UNKNOWN: no example of this test could have found a violation", *reasons]),
+                        pytrace=False)
 
 
 def pytest_sessionstart(session: pytest.Session) -> None:

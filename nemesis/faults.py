@@ -23,18 +23,22 @@ What else a fault needs or may have is said by its kind, and nothing beyond that
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import InitVar, dataclass, field, fields, replace
 from typing import Any
 
+from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.nemesis.fields import ASKED, AT, BEYOND, DRAWS, DURATION, FIELDS, FaultError
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.modes import is_there
 from fencepost.nemesis.other_words import KIND_WORDS
+from fencepost.nemesis.spellings import stored_form
 from fencepost.nemesis.targets import check_target
 
 _COMMON = ("kind", "name", "at_us", "at_point", "duration_us", "target", "draws", "asked", "beyond")
 _TRIGGER = ("point", "count", "from_us", "delay_us", "by")
+#: The default of an argument for which "not given" differs from every value.
+_NOT_GIVEN: Any = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,13 +46,15 @@ class Trigger:
     """`delay_us` after the `count`-th passing of `point` (counted from 1, from `from_us` on).
 
     by: only the node counts that the fault of that name struck; None: every node.
+    is_generated: a Hypothesis strategy chose it, so a fault that waits for it in vain does not fail a test.
     """
 
     point: str
-    count: int
+    count: int = 1
     from_us: int = 0
     delay_us: int = 0
     by: str | None = None
+    is_generated: bool = field(default=False, compare=False, repr=False)
 
     def to_data(self) -> dict[str, Any]:
         """As a fault's data holds it."""
@@ -66,15 +72,19 @@ class Fault:
 
     Exactly one of `at_us` and `at_point` is set. A later fault may target the node that the one of that `name` struck.
     draws: the number of the stream from which the fault's choices are drawn; None: its place in the schedule.
-    asked: somebody wants it whatever it destroys. beyond: it may destroy what the protocol promises to keep.
+    asked: somebody wants it whatever it destroys; None unless it is given. beyond: it may destroy what the protocol
+    promises to keep.
+
+    It takes the spellings of schedule files too: `Fault("kill", at="1s", duration="500ms", target="leader orders-0")`,
+    and a dict as `at_point`. They are converted at once; InputError is raised for one that cannot be read.
     """
 
     kind: str
-    duration_us: int
+    duration_us: int = _NOT_GIVEN
     at_us: int | None = None
     at_point: Trigger | None = None
-    target: Mapping[str, Any] = field(default_factory=dict)
-    other: Mapping[str, Any] | None = None
+    target: Any = field(default_factory=dict)
+    other: Any = None
     others: str | None = None
     direction: str | None = None
     name: str | None = None
@@ -92,8 +102,36 @@ class Fault:
     rate_ppm: int | None = None
     remains: bool | None = None
     draws: int | None = None
-    asked: bool = False
+    asked: bool = _NOT_GIVEN
     beyond: bool = False
+    at: InitVar[str | None] = None
+    duration: InitVar[str | None] = None
+    delay: InitVar[str | None] = None
+    latency: InitVar[str | None] = None
+    period: InitVar[str | None] = None
+    offset: InitVar[str | None] = None
+
+    def __post_init__(
+        self, at: str | None, duration: str | None, delay: str | None, latency: str | None, period: str | None,
+        offset: str | None,
+    ) -> None:
+        times = {"at": at, "duration": duration, "delay": delay, "latency": latency, "period": period, "offset": offset}
+        written: dict[str, Any] = {name: text for name, text in times.items() if text is not None}
+        written |= {f"{name}_us": value for name in written if (value := getattr(self, f"{name}_us")) is not None}
+        written |= {name: value for name in ("target", "other", "at_point")
+                    if isinstance(value := getattr(self, name), dict if name == "at_point" else str)}
+        where = f"Fault({self.kind!r})"
+        for name, value in stored_form(written, where).items():
+            try:
+                object.__setattr__(self, name, _trigger(value, where) if name == "at_point" else value)
+            except FaultError as error:
+                raise InputError(str(error)) from None
+        if not isinstance(self.at_point, Trigger | None):
+            raise InputError(f'{where}: at_point must be a Trigger or a dict, such as {{"point": "broker.appended"}}')
+        if self.duration_us is _NOT_GIVEN:
+            if not self.remains and self.kind in KINDS and KINDS[self.kind].lasts:
+                raise InputError(f'{where}: the fault has no duration; give it one, such as duration="1s"')
+            object.__setattr__(self, "duration_us", 0)
 
     @property
     def destroys(self) -> bool:
@@ -111,7 +149,7 @@ class Fault:
     def __repr__(self) -> str:
         """As one would write it: without what was not given."""
         given = [f"{item.name}={value!r}" for item in fields(self)[2:]
-            if (value := getattr(self, item.name)) not in (None, {}) and value is not False]
+                 if (value := getattr(self, item.name)) not in (item.default, {})]
         return f"Fault({', '.join([repr(self.kind), repr(self.duration_us), *given])})"
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
@@ -129,14 +167,17 @@ class Fault:
             data["at_point"] = self.at_point.to_data()
         data["duration_us"] = self.duration_us
         if self.target:
-            data["target"] = dict(self.target)
+            data["target"] = dict(self.target) if isinstance(self.target, Mapping) else self.target
         for name in FIELDS:
             value = getattr(self, name)
             if value is not None:
                 data[name] = dict(value) if isinstance(value, Mapping) else value
         if self.draws is not None:
             data["draws"] = self.draws
-        data.update((name, True) for name in ("asked", "beyond") if getattr(self, name))
+        if self.asked is not _NOT_GIVEN:
+            data["asked"] = self.asked
+        if self.beyond:
+            data["beyond"] = True
         return data
 
 
@@ -185,7 +226,7 @@ def fault_from_data(data: Any, where: str) -> Fault:
         AT.read(data["at_us"], "at_us", where) if "at_us" in data else None,
         _trigger(data["at_point"], where) if "at_point" in data else None, _target(data, where), name=name,
         draws=DRAWS.read(data["draws"], "draws", where) if "draws" in data else None,
-        asked=ASKED.read(data.get("asked", False), "asked", where),
+        asked=ASKED.read(data["asked"], "asked", where) if "asked" in data else _NOT_GIVEN,
         beyond=BEYOND.read(data.get("beyond", False), "beyond", where), **_own_fields(data, where))
 
 

@@ -129,7 +129,7 @@ def test_steps_are_shown_as_one_would_write_them() -> None:
     with pytest.raises(AssertionError, match="a fault") as caught:
         run_state_machine_as_test(Refusing, settings=settings(FEW, phases=[Phase.generate, Phase.shrink]))
     notes = "\n".join(caught.value.__notes__)
-    shown = "Fault('isolate', 50000, at_us=0, target={'role': 'leader', 'partition': 'orders-0'})"
+    shown = "Fault('isolate', 50000, at_us=0, target={'role': 'leader', 'partition': 'orders-0'}, draws=0)"
     assert f"\nstate.inject(fault={shown})\nstate.calm()\nstate.teardown()" in notes
     assert notes.count("state.inject") == 1
 

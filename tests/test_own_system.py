@@ -153,8 +153,9 @@ def test_a_system_that_never_answers_fails() -> None:
         with pytest.raises(NotLinearizable, match=r"never answered \(connection refused\), though no fault"):
             exercise(Dead(), plan).assert_linearizable("register")
         assert exercise(Dead(), plan).check("register").verdict == "unknown"
-    exercise(Dead(), [[Call(9, "cut")], [Call(0, "read")]]).assert_linearizable("register")
-    exercise(Dead(), []).assert_linearizable("register")
+    for plan in ([[Call(9, "cut")], [Call(0, "read")]], []):
+        with pytest.raises(NotLinearizable, match="nothing was tested"):
+            exercise(Dead(), plan).assert_linearizable("register")
 
 
 def test_a_process_that_ends_at_once_fails() -> None:

@@ -98,7 +98,8 @@ def test_hypothesis_shows_faults_and_operations_in_one_line_each() -> None:
     with pytest.raises(AssertionError) as caught:
         fails()
     notes = "\n".join(caught.value.__notes__)
-    assert "schedule=[Fault('kill', 50000, at_us=1000000, target={'role': 'leader', 'partition': 'orders-0'})]" in notes
+    target = "{'role': 'leader', 'partition': 'orders-0'}"
+    assert f"schedule=[Fault('kill', 50000, at_us=1000000, target={target}, draws=0)]" in notes
     assert "workload=[{'at_us': 1000000, 'client': 0, 'f': 'poll'" in notes
 
 

@@ -53,7 +53,7 @@ def _rounds(plan: Iterable[Iterable[Call | tuple[Any, ...]]]) -> list[list[Call]
 
 
 def _carry_out(system: System, rounds: list[list[Call]], timeout_s: float) -> Recording:
-    recording, lost, begin_ns = Recording(), set[int](), time.monotonic_ns()
+    recording, lost, begin_ns = Recording(system=type(system).__qualname__), set[int](), time.monotonic_ns()
     for calls in rounds:
         _round(system, [call for call in calls if call.client not in lost], timeout_s, recording, lost)
     recording.operations = sorted(

@@ -2,6 +2,8 @@
 
 A drawn fault shrinks to an earlier, shorter and milder one (a cut link is milder than a killed process, a moment in
 time plainer than a point of the protocol), and a schedule to one of fewer faults.
+
+A generated fault has `draws`, like one that the nemesis generates. That marks it as one that may be skipped.
 """
 
 from collections.abc import Sequence
@@ -38,18 +40,27 @@ _COUNTS = (1, 2, 3, 5, 8)
 _KEPT = 15
 
 
+class GeneratedTarget(dict[str, Any]):
+    """A target that a strategy chose: a fault for which no node fits it does not fail a test."""
+
+
+class GeneratedFaults(list[Fault]):
+    """A schedule that a strategy chose. An empty one tests nothing, unlike a `[]` that somebody wrote."""
+
+
 def targets(mode: str = "kraft", topics: Sequence[str] = TOPICS) -> st.SearchStrategy[dict[str, Any]]:
     """Whom a fault strikes, by the role that it has at that moment."""
     partitions = (*partition_names(tuple(topics)), _OFFSETS_PARTITION)
     in_mode = ("zookeeper", "zookeeper-leader", "zookeeper-follower") if mode == "zk" else ("controller",)
     return st.sampled_from((
         *({"role": role, "partition": name} for role in ("leader", "leader", "follower") for name in partitions),
-        *({"role": role} for role in (*_ROLES, *in_mode))))
+        *({"role": role} for role in (*_ROLES, *in_mode)))).map(GeneratedTarget)
 
 
 def triggers(mode: str = "kraft", from_us: int = BEGIN_US) -> st.SearchStrategy[Trigger]:
     """A moment of the protocol: the n-th time that a named point of the model is passed from a time on."""
-    return st.sampled_from([Trigger(point, count, from_us) for count in _COUNTS for point in _points(mode)])
+    return st.sampled_from([
+        Trigger(point, count, from_us, is_generated=True) for count in _COUNTS for point in _points(mode)])
 
 
 def faults(
@@ -81,8 +92,8 @@ def fault_at(
     if KINDS[kind].has_target:
         fields = {"target": target, **fields}
     if point is None:
-        return Fault(kind, length_us, at_us, **fields)
-    return Fault(kind, length_us, None, Trigger(point[0], point[1], at_us), **fields)
+        return Fault(kind, length_us, at_us, draws=0, **fields)
+    return Fault(kind, length_us, None, Trigger(point[0], point[1], at_us), draws=0, **fields)
 
 
 def later(fault: Fault, by_us: int) -> Fault:
@@ -133,7 +144,7 @@ def stories(
     story = draw(st.sampled_from(ZK_STORYLINES if mode == "zk" else STORYLINES))
     at_us = draw(_grid(BEGIN_US, max(BEGIN_US, duration_us // 2), _AT_US))
     told = story(HypothesisDraws(draw), _rhythm(mode, duration_us), partition, at_us)
-    return without_dangling(fault for fault in told if draw(st.integers(0, _KEPT)))
+    return numbered(without_dangling(fault for fault in told if draw(st.integers(0, _KEPT))))
 
 
 @st.composite
@@ -147,7 +158,12 @@ def schedules(
     """
     single = faults(mode, duration, topics, kinds).map(_alone)
     parts = draw(st.lists(single if kinds else single | stories(mode, duration, topics), max_size=max_size))
-    return in_order(without_dangling(fault for part in parts for fault in part))
+    return numbered(in_order(without_dangling(fault for part in parts for fault in part)))
+
+
+def numbered(schedule: Sequence[Fault]) -> GeneratedFaults:
+    """The faults, each with a random stream of its own."""
+    return GeneratedFaults(replace(fault, draws=place) for place, fault in enumerate(schedule))
 
 
 def _alone(fault: Fault) -> list[Fault]:

@@ -109,7 +109,7 @@ class Turns:
 
     def run(self) -> Recording:
         """All calls, to their ends."""
-        recording = Recording(unit="steps")
+        recording = Recording(unit="steps", system=type(self._system).__qualname__)
         try:
             while (ready := self._ready()):
                 self._turn(self._choose(ready), recording)

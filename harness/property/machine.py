@@ -26,6 +26,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
+from hypothesis import currently_in_test_context
 from hypothesis import strategies as st
 from hypothesis.errors import HypothesisException
 from hypothesis.stateful import RuleBasedStateMachine, rule
@@ -33,17 +34,19 @@ from hypothesis.stateful import RuleBasedStateMachine, rule
 from fencepost.harness import pytest_plugin
 from fencepost.harness.execution import Execution
 from fencepost.harness.property.defaults import BEGIN_US, DURATION, SHAPE, TOPICS, partition_names
+from fencepost.harness.property.examples import expect, note_tested
 from fencepost.harness.property.fault_strategies import fault_at, later
 from fencepost.harness.property.marked import OPTIONS, specs_of
 from fencepost.harness.property.operation_strategies import framed_from
 from fencepost.harness.property.trial import Trial, try_out
 from fencepost.harness.property.untraced import untraced
-from fencepost.harness.spec import RunSpec, check_faults, check_workload
+from fencepost.harness.property.written_faults import check_written, read_faults
+from fencepost.harness.spec import RunSpec, check_workload
 from fencepost.harness.words import read_duration
 from fencepost.harness.workload import membership
 from fencepost.histories.event import COMPLETIONS, Event
 from fencepost.model.cluster import SimulatedCluster
-from fencepost.nemesis.faults import Fault
+from fencepost.nemesis.faults import Fault, fault_from_data
 
 #: Each step takes so long; a run has at least so many microseconds in which steps may fall.
 STEP_US, _SHORTEST_US = 10_000, 2_000_000
@@ -99,6 +102,10 @@ class ClusterMachine(RuleBasedStateMachine):
         self._faults: list[dict[str, Any]] = []
         self._operations: list[dict[str, Any]] = []
         self._seen: Execution | None = None
+        #: The cluster is not healed before the last fault has begun.
+        self._last_fault_us = 0
+        name = type(self).__name__
+        expect(name, f"{name}.teardown() does not call super().teardown(), which checks the run")
 
     # --- steps ----------------------------------------------------------------------------------------------------
 
@@ -124,10 +131,22 @@ class ClusterMachine(RuleBasedStateMachine):
         self.operate("commit-offsets", client, **{**membership(client), "topics": list(self.topics)})
 
     @rule(fault=_FAULTS)
-    def inject(self, fault: Fault) -> None:
-        """A fault strikes. Its times count from this step: `at_us=0` is now."""
-        check_faults([fault.to_data()], type(self).__name__)
-        self._step(self._faults, later(fault, self._now_us).to_data())
+    def inject(self, fault: Fault | Mapping[str, Any]) -> None:
+        """Inject a fault, which may be a dict as in schedule files. Its times count from this step: `at_us=0` is now.
+
+        Hypothesis chooses the order of rules, so in its examples any fault may be skipped, such as the second kill of
+        one broker. Raises InputError for a fault that could never be injected.
+        """
+        where = type(self).__name__
+        (data,) = read_faults([fault], self.mode, where)
+        if data.get("target", {}).get("role") != "previous":
+            check_written(replace(self._base, duration_us=_FAR_US, faults=[data]), where)
+        timed = later(fault_from_data(data, where), self._now_us)
+        self._last_fault_us = max(self._last_fault_us, timed.begin_us)
+        step = timed.to_data()
+        if "draws" in data or currently_in_test_context():
+            step = {name: value for name, value in step.items() if name != "asked"} | {"draws": len(self._faults)}
+        self._step(self._faults, step)
 
     @rule(milliseconds=st.sampled_from([100, 300, 1_000]))
     def wait(self, milliseconds: int) -> None:
@@ -181,6 +200,7 @@ class ClusterMachine(RuleBasedStateMachine):
 
         When a rule or an invariant has failed, its error is left as it is and told how to replay the run.
         """
+        note_tested(type(self).__name__)
         failure = sys.exception()
         if failure is self._before:
             self._run().assert_valid()
@@ -188,9 +208,9 @@ class ClusterMachine(RuleBasedStateMachine):
             failure.add_note(f"The run up to here, healed: {self._run().replay()[0]}")
 
     def _run(self) -> Trial:
-        spec = self._spec(max(self._now_us, _SHORTEST_US))
+        spec = self._spec(max(self._now_us, self._last_fault_us + STEP_US, _SHORTEST_US))
         test = pytest_plugin.given.test.removesuffix("::runTest") or type(self).__module__
-        return try_out(spec, f"{test}::{type(self).__name__}[seed{spec.seed}]")
+        return try_out(spec, f"{test}::{type(self).__name__}[seed{spec.seed}]", callable(self.inject))
 
     def _spec(self, heal_us: int) -> RunSpec:
         spec = replace(self._base, duration_us=heal_us, faults=list(self._faults))

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from hypothesis import strategies as st
 
 from fencepost.harness.property.defaults import BEGIN_US, DURATION, SHAPE, TOPICS
-from fencepost.harness.property.fault_strategies import fault_at, later
+from fencepost.harness.property.fault_strategies import fault_at, later, numbered
 from fencepost.harness.property.operation_strategies import USUAL, ClientOperation, bursts, operation_at
 from fencepost.harness.words import read_duration
 from fencepost.nemesis.faults import Fault
@@ -53,4 +53,4 @@ def scenarios(
             scenario.workload.extend(
                 ClientOperation({**operation, "at_us": operation["at_us"] + at_us - BEGIN_US}) for operation in step)
             at_us = scenario.workload[-1]["at_us"]
-    return scenario
+    return Scenario(numbered(scenario.faults), scenario.workload)

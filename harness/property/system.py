@@ -13,13 +13,23 @@ mistake, of the adaptor or of the system, and is raised.
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
-from fencepost.checkers.linearizability import Analysis, Findings, Model, Operation, Undecided, linearizable
-from fencepost.checkers.linearizability.models import make_model
-from fencepost.checkers.verdict import UNKNOWN, VALID
+from fencepost.checkers.decision import VALID, Evidence, decide
+from fencepost.checkers.linearizability import (
+    Analysis,
+    Findings,
+    Model,
+    Operation,
+    Undecided,
+    evidence_of,
+    linearizable,
+)
+from fencepost.checkers.linearizability.models import Register, make_model
+from fencepost.harness.property.examples import defer, note_tested
 from fencepost.harness.property.untraced import untraced
+from fencepost.histories.escaping import printable
 
 #: So many operations are shown.
 _SHOWN = 60
@@ -34,8 +44,8 @@ class Unclear(Exception):
 
 
 class NotLinearizable(AssertionError):
-    """What a system answered cannot be explained, or it answered nothing at all; the message has the counterexample and
-    what the clients saw."""
+    """What a system answered cannot be explained, or it tests nothing; the message has the counterexample or the
+    reason, and what the clients saw."""
 
 
 class System:
@@ -86,14 +96,19 @@ class Recording:
     """What the clients saw.
 
     operations: in the order of their calls. unit: of their times, which count from the beginning of the plan.
-    disturbed: whether a fault was invoked.
+    disturbed: whether a fault was invoked, and not refused.
     unclear: the last reason why the outcome of a call is unknown.
+    refused, refused_faults: the calls that raised `Refused`. refusal: the last reason. system: the name of its class.
     """
 
     operations: list[Operation] = field(default_factory=list)
     unit: str = "ns"
     disturbed: bool = False
     unclear: str = ""
+    refused: list["Call"] = field(default_factory=list)
+    refused_faults: list["Call"] = field(default_factory=list)
+    refusal: str = ""
+    system: str = ""
 
     @property
     def is_dead(self) -> bool:
@@ -102,37 +117,95 @@ class Recording:
 
     def keep(self, system: "System", call: "Call", called: int, returned: int, outcome: "Outcome") -> None:
         """Record how a call ended."""
-        if call.f in system.faults:
+        if not outcome.kept:
+            (self.refused_faults if call.f in system.faults else self.refused).append(call)
+            self.refusal = outcome.why
+        elif call.f in system.faults:
             self.disturbed = True
-        elif outcome.kept:
+        else:
             self.operations.append(operation_of(call, called, returned, outcome))
             self.unclear = outcome.why or self.unclear
 
     def check(self, model: str | Model, initial: Any = None) -> Analysis:
-        """Judge the operations by a model, or by one of Fencepost's by its name (`fencepost check --models`).
+        """Check the operations against a model, or one of Fencepost's by its name (`fencepost check --models`).
 
         initial: the object's first content, for a model that is named. Raises InputError for a name that none has.
-        The verdict on a system that never answered, though no fault was invoked, is `unknown`.
+        The verdict is `unknown` if nothing was tested. To a register, None is a value like any other.
         """
         with untraced():
-            if self.is_dead:
-                reason = f"the plan, for the system never answered ({self.unclear})"
-                undecided = Undecided(None, len(self.operations), 0, 0, reason)
-                return Analysis(UNKNOWN, len(self.operations), Findings([], [undecided], 0, "none"))
-            return linearizable(self.operations, make_model(model, initial) if isinstance(model, str) else model)
+            made = _model(model, initial)
+            analysis = linearizable(self.operations, made)
+            if analysis.deaths or analysis.undecided:
+                return analysis
+            evidence = self._evidence(made)
+            evidence.gap(*self._fault_evidence().gaps)
+            undecided = [Undecided(None, len(self.operations), 0, 0, f"the plan, because {reason}")
+                         for reason in evidence.reasons]
+            findings = Findings([], undecided, analysis.explored, analysis.engine)
+            return Analysis(decide(False, evidence), len(self.operations), findings)
 
     def assert_linearizable(self, model: str | Model, initial: Any = None) -> "Recording":
-        """Raise NotLinearizable, with the counterexample, unless the verdict is `valid`; also if the system never
-        answered, though no fault was invoked. See `check`."""
+        """Raise NotLinearizable, with the counterexample or the reason, unless the verdict of `check` is `valid`.
+
+        A Hypothesis example that tests nothing is left out. The test fails if all its examples are.
+        """
         __tracebackhide__ = True
+        with untraced():
+            made = _model(model, initial)
+            analysis = linearizable(self.operations, made)
+            failure = analysis.explain() if analysis.deaths or analysis.undecided else self._untested(made)
+        if failure:
+            note_tested((self.system, made.name))
+            raise NotLinearizable(f"{failure}\nwhat the clients saw:\n{self.words()}")
+        return self
+
+    def _untested(self, model: Model) -> str:
+        """Why this recording tests nothing; empty if it does, or if other examples of the test may."""
+        # Reads alone, or a plan without faults, are a test by themselves. They do not make up for other examples, in
+        # which every update or every fault was refused.
+        has_updates = not all(map(model.readonly, self.operations))
+        for subject, evidence, counts in (
+            ((self.system, model.name), self._evidence(model), has_updates),
+            ((self.system, model.name, "faults"), self._fault_evidence(), self.disturbed),
+        ):
+            if decide(False, evidence) != VALID:
+                reason = printable("; ".join(evidence.reasons))
+                if not defer(subject, reason):
+                    return reason
+            elif counts:
+                note_tested(subject)
+        return ""
+
+    def _evidence(self, model: Model) -> Evidence:
+        """What could have contradicted the model."""
+        evidence = evidence_of(self.operations, model, [call.f for call in self.refused])
         if self.is_dead:
             why = f" ({self.unclear})" if self.unclear else ""
-            raise NotLinearizable(f"the system never answered{why}, though no fault was invoked: nothing was tested. "
-                                  f"Did it start?\nwhat the clients saw:\n{self.words()}")
-        analysis = self.check(model, initial)
-        if analysis.verdict != VALID:
-            raise NotLinearizable(f"{analysis.explain()}\nwhat the clients saw:\n{self.words()}")
-        return self
+            evidence.gaps = [f"the system never answered{why}, though no fault was invoked: nothing was tested. "
+                             "Did it start?"]
+        elif self.refused and not self.operations:
+            evidence.gaps = [f"nothing was tested: the system refused every call ({self.refusal})"]
+        elif not evidence.gaps and (functions := self._updates_without_effect(model)):
+            evidence.gap(f"nothing was tested: no {' and no '.join(functions)} succeeded, so the system never changed")
+        return evidence
+
+    def _updates_without_effect(self, model: Model) -> list[str]:
+        """The functions that were called to change the object, if no call is known to have done so."""
+        returned = [one for one in self.operations if not one.crashed]
+        others = [*(one for one in self.operations if one.crashed),
+                  *(Operation(0, None, call.f, call.argument) for call in self.refused)]
+        functions = sorted({one.f for one in others if not model.readonly(one)})
+        if not functions or not all(map(model.readonly, returned)):
+            return []
+        # An indeterminate update took effect if the answers cannot be explained without it.
+        return [] if linearizable(returned, model).deaths else functions
+
+    def _fault_evidence(self) -> Evidence:
+        evidence = Evidence({"plans": 1})
+        if self.refused_faults and not self.disturbed:
+            functions = ", ".join(sorted({call.f for call in self.refused_faults}))
+            evidence.gap(f"no fault was injected: the system refused {functions}")
+        return evidence
 
     def words(self) -> str:
         """The operations, one a line."""
@@ -142,11 +215,18 @@ class Recording:
 
     def _line(self, operation: Operation) -> str:
         end = "outcome unknown" if operation.ret is None else f"to {operation.ret} {self.unit}"
-        return f"  client {operation.process}  {operation.call} {end}  {operation.words()}"
+        return printable(f"  client {operation.process}  {operation.call} {end}  {operation.words()}")
+
+
+def _model(model: str | Model, initial: Any) -> Model:
+    """In a history file a read of nil may be a missing answer. Here it is what `invoke` returned, so it is checked."""
+    made = make_model(model, initial) if isinstance(model, str) else model
+    return replace(made, nil_reads="literal") if isinstance(made, Register) else made
 
 
 class Outcome(NamedTuple):
-    """How a call ended. known: whether anybody knows what it did. kept: whether the history has it. why: it is unknown.
+    """How a call ended. known: whether anybody knows what it did. kept: whether the history has it. why: it is unknown,
+    or was refused.
     """
 
     known: bool
@@ -158,7 +238,7 @@ class Outcome(NamedTuple):
 def outcome_of(system: System, error: Exception) -> Outcome:
     """What it means that a call raised this. Raises it again if that is a mistake."""
     if isinstance(error, Refused):
-        return Outcome(True, False)
+        return Outcome(True, False, why=str(error) or type(error).__name__)
     if isinstance(error, (Unclear, *system.unclear)):
         return Outcome(False, True, why=str(error) or type(error).__name__)
     raise error

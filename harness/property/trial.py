@@ -8,22 +8,29 @@ from dataclasses import dataclass, replace
 from io import StringIO
 from typing import Any
 
+from fencepost.checkers.conclusion import NO_FAULT_INJECTED
 from fencepost.checkers.verdict import VALID
+from fencepost.harness.property.examples import defer, note_tested
+from fencepost.harness.property.fault_strategies import GeneratedFaults
 from fencepost.harness.property.keeping import keep
 from fencepost.harness.property.operation_strategies import framed
 from fencepost.harness.property.untraced import untraced
+from fencepost.harness.property.written_faults import Faults, check_written, read_faults
 from fencepost.harness.pytest_plugin import given
 from fencepost.harness.run import RunResult, report, run
-from fencepost.harness.spec import RunSpec, check_spec
+from fencepost.harness.skips import skip_line
+from fencepost.harness.spec import RunSpec
 from fencepost.harness.words import count
 from fencepost.histories.errors import StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import event_line
 from fencepost.model.shape import Shape
-from fencepost.nemesis.faults import Fault, fault_from_data
+from fencepost.nemesis.faults import fault_from_data
 
 #: How many faults, operations and events an assertion shows, and how much of a line.
 _SHOWN, _LINE = 8, 200
+#: What the examples of a Hypothesis test have to test together.
+_FAULTS = "faults"
 
 
 class ClusterFailure(AssertionError):
@@ -35,10 +42,12 @@ class Trial:
     """One run of a cluster under test, judged.
 
     result: all that the run gave. test: whose run it is; it is kept under that name if it fails.
+    expects_faults: its schedule was generated, so a test needs an example in which it is not empty.
     """
 
     result: RunResult
     test: str
+    expects_faults: bool = False
 
     @property
     def verdict(self) -> str:
@@ -57,13 +66,27 @@ class Trial:
         return list(dict.fromkeys(broken))
 
     def assert_valid(self) -> "Trial":
-        """Raise ClusterFailure unless every rule held and could be judged; `unknown` is no pass."""
+        """Raise ClusterFailure unless the verdict is `valid`; `unknown` is no pass.
+
+        A Hypothesis example in which no generated fault was injected is left out. The test fails if all are.
+        """
         __tracebackhide__ = True
+        only_skipped = self.result.evidence.reasons == [NO_FAULT_INJECTED] and not self.rules
+        if only_skipped and self._is_generated and defer(_FAULTS, NO_FAULT_INJECTED):
+            return self
+        if self.result.spec.faults or self.verdict != VALID:
+            note_tested(_FAULTS)
+        elif self.expects_faults:
+            defer(_FAULTS, "the generated schedule was empty; allow more examples, or larger ones")
         if self.verdict != VALID:
             with untraced():
                 words = self._words()
             raise ClusterFailure(words)
         return self
+
+    @property
+    def _is_generated(self) -> bool:
+        return all("draws" in fault for fault in self.result.spec.faults or ())
 
     def kept(self) -> str:
         """Store the run, and return the command that replays it. Raises StoreError."""
@@ -89,8 +112,8 @@ class Trial:
         text = StringIO()
         page = Page(text, given.width)
         print_verdict(page, data)
-        if self.result.crash is not None:
-            page.line(f"  {self.result.crash.words()}")
+        if not data["violations"]:
+            page.listed("skipped", [skip_line(skip) for skip in data["skipped"][:_SHOWN]], 2)
         events = (data["violations"][0]["events"] if data["violations"] else [])[-_SHOWN:]
         page.listed("event", [_short(event_line(self.result.events[index])) for index in events], 2)
         bugs = f", with {', '.join(spec.bugs)}" if spec.bugs else ""
@@ -122,28 +145,29 @@ class ClusterUnderTest:
         return f"<{_test_name()}: a cluster in {self.spec.mode} mode, {count(self.spec.shape.brokers, 'broker')}>"
 
     def run(
-        self, faults: Iterable[Fault | Mapping[str, Any]] | None = None,
+        self, faults: Faults | None = None,
         workload: Iterable[dict[str, Any]] | None = None, *, seed: int | None = None, shape: Shape | None = None,
         properties: Mapping[str, str] | None = None,
     ) -> Trial:
         """Run the cluster and judge its history.
 
-        faults: as the strategies draw them, or as `spec.json` holds them; None: drawn from the seed.
+        faults: `Fault`s, or dicts as in schedule files; None: generated from the seed. The verdict is `unknown` if a
+            hand-written fault cannot be injected.
         workload: the clients' operations; topics are created before, and everything is read at the end. None: drawn.
         seed, shape, properties: instead of those that the marker gives.
-        Raises InputError, in one line, for what cannot be run.
+        Raises InputError, in one line, for what cannot be run, such as a fault that `fencepost run` refuses.
         """
         spec = replace(
             self.spec, seed=self.spec.seed if seed is None else seed, shape=shape or self.spec.shape,
             properties=self.spec.properties if properties is None else dict(properties))
         if faults is not None:
-            plain = [fault.to_data() if isinstance(fault, Fault) else dict(fault) for fault in faults]
-            spec = replace(spec, faults=plain)
+            spec = replace(spec, faults=read_faults(faults, spec.mode, _test_name()))
         spec = replace(spec, workload=None if workload is None else list(workload))
-        check_spec(spec, _test_name())
+        check_written(spec, _test_name())
         if spec.workload is not None:
             spec = replace(spec, workload=framed(spec.workload, spec))
-        return try_out(spec, given.test if seed is None else f"{given.test} seed{seed}")
+        test = given.test if seed is None else f"{given.test} seed{seed}"
+        return try_out(spec, test, isinstance(faults, GeneratedFaults))
 
 
 def _test_name() -> str:
@@ -151,10 +175,10 @@ def _test_name() -> str:
     return given.test.partition("::")[2] or "cluster"
 
 
-def try_out(spec: RunSpec, test: str) -> Trial:
+def try_out(spec: RunSpec, test: str, expects_faults: bool = False) -> Trial:
     """Run a spec, without Hypothesis following every line."""
     with untraced():
-        return Trial(run(spec), test)
+        return Trial(run(spec), test, expects_faults)
 
 
 def _short(text: str) -> str:

@@ -1,0 +1,41 @@
+"""The evidence of a whole Hypothesis test.
+
+Hypothesis begins with the smallest example, which often tests nothing: no fault, or a single write. Such an example
+must not fail a correct system. A test in which every example is like that must fail.
+
+With the pytest plugin, the examples of a test are added up, and the test fails after the last one. Without it, an
+example that tests nothing is rejected, and Hypothesis fails the test if it finds no other.
+"""
+
+from collections.abc import Hashable
+
+from hypothesis import currently_in_test_context, event, reject
+
+from fencepost.checkers.decision import Evidence
+from fencepost.harness.pytest_plugin import given
+
+
+def note_tested(subject: Hashable) -> None:
+    """Count an example that has tested the subject, such as a system with a model."""
+    if given.examples is not None and currently_in_test_context():
+        given.examples.setdefault(subject, Evidence()).check("examples")
+
+
+def defer(subject: Hashable, reason: str) -> bool:
+    """Leave out an example that has not tested the subject, for that reason.
+
+    Returns False outside of Hypothesis: no other example follows, so the caller has to fail.
+    """
+    if not currently_in_test_context():
+        return False
+    event(reason)
+    if given.examples is None:
+        reject()
+    expect(subject, reason)
+    return True
+
+
+def expect(subject: Hashable, reason: str) -> None:
+    """Have the pytest plugin fail the test with that reason, unless one of its examples tests the subject."""
+    if given.examples is not None and currently_in_test_context():
+        given.examples.setdefault(subject, Evidence()).leave_out(reason)

@@ -1,0 +1,45 @@
+"""The faults that a test passes to a cluster, read by the same rules as a schedule file on the command line."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from typing import Any
+
+from fencepost.harness.property.fault_strategies import GeneratedTarget
+from fencepost.harness.schedule_file import asked, mode_for, read_schedule
+from fencepost.harness.spec import RunSpec, check_faults, check_spec
+from fencepost.histories.errors import InputError
+from fencepost.nemesis.faults import Fault
+
+#: A list of faults, or the object of a schedule file.
+Faults = Iterable[Fault | Mapping[str, Any]] | Mapping[str, Any]
+
+
+def read_faults(faults: Faults, mode: str, where: str) -> list[dict[str, Any]]:
+    """The faults as a spec stores them. Those that were not generated are `asked`: the run needs each of them.
+
+    Raises InputError, in one line, for a fault that cannot be read.
+    """
+    if isinstance(faults, Mapping) and isinstance(faults.get("faults"), list):
+        mode_for(dict(faults), mode, where)
+        faults = faults["faults"]
+    if isinstance(faults, Mapping | str) or not isinstance(faults, Iterable):
+        raise InputError(f"{where}: faults must be a list, such as [Fault(...)], not {faults!r:.60}")
+    schedule: list[dict[str, Any]] = read_schedule([_plain(*placed) for placed in enumerate(faults)], where)
+    check_faults(schedule, where)
+    return asked(schedule)
+
+
+def check_written(spec: RunSpec, where: str) -> None:
+    """Raise InputError, in one line, for a spec that `fencepost run` would refuse."""
+    try:
+        check_spec(spec, where, hand_written=True)
+    except InputError as error:
+        raise InputError(str(error).replace("--duration", "duration in @pytest.mark.fencepost")) from None
+
+
+def _plain(place: int, fault: Any) -> Any:
+    if not isinstance(fault, Fault):
+        return dict(fault) if isinstance(fault, Mapping) else fault
+    has_generated_part = isinstance(fault.target, GeneratedTarget) or isinstance(fault.other, GeneratedTarget) or (
+        fault.at_point is not None and fault.at_point.is_generated)
+    return (replace(fault, draws=place) if has_generated_part and fault.draws is None else fault).to_data()
