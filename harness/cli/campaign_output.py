@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 _OF_RUNS = (
     "controllers", "zookeepers", "brokers", "clients", "combined", "duration", "profile", "schedule",
     "server_properties", "env_file", "zookeeper_properties", "producer_properties", "consumer_properties",
-    "topic_config", "consumer_property", "no_excuses")
+    "cluster_file", "client_library", "spring_profile", "topic_config", "consumer_property", "no_excuses")
 #: How many seeds of one rule get a line.
 MAX_SEEDS = 10
 #: A bug of each mode that a campaign catches within its first seeds.

@@ -5,20 +5,19 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from fencepost.harness.cli.options import CLUSTER_FILES
+from fencepost.harness.cluster_files.clients import read_client
+from fencepost.harness.cluster_files.combined import read_cluster_files
+from fencepost.harness.cluster_files.description import Description, Node
+from fencepost.harness.cluster_files.fitted import given_cluster
+from fencepost.harness.cluster_files.forms import Form, recognize
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.checked import GivenProperties, read_old_consumer_properties, read_topic_properties
 from fencepost.model.configuration.checked_zookeeper import GivenZooKeeper, read_zookeeper_properties
-from fencepost.model.configuration.client import read_client_file
-from fencepost.model.configuration.cluster import GivenCluster, read_cluster
-from fencepost.model.configuration.environment import (
-    container_properties,
-    filled_in,
-    kafka_properties,
-    read_environment,
-)
+from fencepost.model.configuration.cluster import GivenCluster
 from fencepost.model.configuration.known import RELEASE_OF_MODE
 from fencepost.model.configuration.node import mode_of
-from fencepost.model.configuration.properties_file import Property, PropertyError, read_properties_file
+from fencepost.model.configuration.properties_file import Property, PropertyError
 
 if TYPE_CHECKING:
     from typing import TypeVar
@@ -52,41 +51,29 @@ class Configuration:
                 for remark in given.remarks]
 
 
-def node_files(options: dict[str, Any]) -> list[tuple[str, list[Property]]]:
-    """The nodes that --server-properties and --env-file describe: (what errors call it, its properties).
+def describe_cluster(options: dict[str, Any]) -> Description:
+    """The cluster of --cluster-file, --server-properties and --env-file, or the one at --bootstrap-server.
 
-    A folder holds one file a node. With --server-properties the environment is that of every node and wins over its
-    file, as in the images; without, each environment is a node. Raises PropertyError for what cannot be read.
+    Raises InputError, in one line, for what cannot be read.
     """
-    environments = [(str(path), read_environment(path)) for path in options["env_file"]]
-    paths = [path for given in options["server_properties"] for path in _files(given)]
-    if not paths:
-        for source, variables in environments:
-            if not kafka_properties(variables):
-                raise PropertyError(f"{source}: there is no property in this file, such as KAFKA_NODE_ID=1")
-        return [(source, container_properties(variables)) for source, variables in environments]
-    shared = [variable for _, variables in environments for variable in variables]
-    return [(str(path), filled_in([*_not_empty(path), *kafka_properties(shared)], shared)) for path in paths]
+    paths = [path for name in CLUSTER_FILES for path in options.get(name, ())]
+    return read_cluster_files(paths)
 
 
-def _not_empty(path: Path) -> list[Property]:
-    """The properties of a server's file, which always has some."""
-    properties = read_properties_file(path)
-    if not properties:
-        raise PropertyError(f"{path}: there is no property in this file")
-    return properties
+def node_files(options: dict[str, Any]) -> list[Node]:
+    """The nodes of `describe_cluster`: (what errors call it, its properties)."""
+    return describe_cluster(options).nodes
 
 
-def _files(path: Path) -> list[Path]:
-    if not path.is_dir():
-        return [path]
-    found = sorted(file for file in path.iterdir() if file.suffix == ".properties")
-    if not found:
-        raise PropertyError(f"{path}: this folder has no file *.properties")
-    return found
+def properties_of(path: Path, form: Form) -> list[Property]:
+    """The properties of a file of that form. Raises PropertyError, in one line, for a file of another form."""
+    file = recognize(path)
+    if file.form is not form:
+        raise file.refusal(form.value)
+    return file.properties
 
 
-def mode_of_nodes(nodes: Iterable[tuple[str, list[Property]]]) -> str | None:
+def mode_of_nodes(nodes: Iterable[Node]) -> str | None:
     """The mode that the nodes' files are for; None where none says. Raises PropertyError where they do not agree."""
     modes = {mode: source for source, properties in nodes if (mode := mode_of(properties)) is not None}
     if len(modes) > 1:
@@ -95,9 +82,7 @@ def mode_of_nodes(nodes: Iterable[tuple[str, list[Property]]]) -> str | None:
     return next(iter(modes), None)
 
 
-def read_configuration(
-    options: dict[str, Any], nodes: list[tuple[str, list[Property]]], mode: str
-) -> Configuration:
+def read_configuration(options: dict[str, Any], description: Description, mode: str) -> Configuration:
     """Read all files and properties. Raises PropertyError, a line for each thing that is wrong with any of them."""
     wrong: list[str] = []
     release = RELEASE_OF_MODE[mode]
@@ -109,22 +94,31 @@ def read_configuration(
             wrong.extend(error.args)
             return nothing
 
-    def read_client(option: str, scope: str) -> GivenProperties:
+    def client(option: str, scope: str) -> GivenProperties:
         path = options[option]
-        return GivenProperties() if path is None else read(
-            lambda: read_client_file(read_properties_file(path), scope, release), GivenProperties())
+        return GivenProperties() if path is None else read(lambda: read_client(
+            path, scope, release, options["client_library"], options["spring_profile"]), GivenProperties())
 
-    path = options["zookeeper_properties"]
+    def read_ensemble() -> GivenZooKeeper:
+        path, given = options["zookeeper_properties"], description.zookeeper_properties
+        if path is not None:
+            return read_zookeeper_properties(properties_of(path, Form.ZOOKEEPER), str(path))
+        return read_zookeeper_properties(given, given[0].origin) if given and mode == "zk" else GivenZooKeeper()
+
+    for name in ("client_library", "spring_profile"):
+        if options[name] and not (options["producer_properties"] or options["consumer_properties"]):
+            raise InputError(f"--{name.replace('_', '-')}: use it with --producer-properties or --consumer-properties")
+    nodes = description.nodes
     configuration = Configuration(
-        read(lambda: read_cluster(nodes, mode), GivenCluster()) if nodes else GivenCluster(),
-        GivenZooKeeper() if path is None else read(
-            lambda: read_zookeeper_properties(_not_empty(path), str(path)), GivenZooKeeper()),
+        read(lambda: given_cluster(description, mode, options["brokers"] is not None), GivenCluster())
+        if nodes else GivenCluster(),
+        read(read_ensemble, GivenZooKeeper()),
         read(lambda: read_topic_properties(
             named(options["topic_config"], "--topic-config", "min.insync.replicas=2")), GivenProperties()),
         read(lambda: read_old_consumer_properties(
             named(options["consumer_property"], "--consumer-property", "offsets.storage=zookeeper")),
             GivenProperties()),
-        read_client("producer_properties", "producer"), read_client("consumer_properties", "consumer"),
+        client("producer_properties", "producer"), client("consumer_properties", "consumer"),
         nodes[0][0] if nodes else "options")
     if wrong:
         raise PropertyError(*wrong)

@@ -8,14 +8,20 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import click
 
 from fencepost.harness.cli import completion
+from fencepost.harness.cli.plain import say
 from fencepost.harness.cli.values import TIME, Choice, FileOrName, Name, Whole
 from fencepost.histories.errors import InputError
 
 if TYPE_CHECKING:
     from fencepost.harness.cli.configuration_files import Configuration
+    from fencepost.harness.cluster_files.description import Description
+    from fencepost.harness.cluster_files.placement import WeakPartitions
+    from fencepost.harness.cluster_files.topics import Topic
     from fencepost.harness.spec import RunSpec
 
 PROFILES = ("campaign", "kafka-defaults")
+#: The options that take the files of a cluster. Each takes every form.
+CLUSTER_FILES = ("cluster_file", "server_properties", "env_file")
 _CLIENTS = 6
 
 
@@ -51,14 +57,26 @@ _SPEC_OPTIONS = (
     click.option("--schedule", type=FileOrName(completion.schedules), metavar="FILE|EXAMPLE",
                  help="A JSON file with the faults, an example by its name (see `fencepost faults examples`), or the "
                  "spec.json of a stored run, which repeats that run."),
+    click.option("--cluster-file", type=path_type(), multiple=True,
+                 help="A file or folder that describes your cluster: server.properties, a container's environment, "
+                 "Docker Compose, Strimzi, Bitnami's Helm values, or the output of kafka-topics or kafka-configs "
+                 "--describe. The form is recognized by the content. Repeat it to combine files."),
     click.option("--server-properties", type=path_type(), multiple=True,
-                 help="A server.properties file, as Kafka reads it; again for each other node, or a folder of them."),
+                 help="A server.properties file, as Kafka reads it; again for each other node, or a folder of them. "
+                 "It also takes the other forms of --cluster-file."),
     click.option("--env-file", type=path_type(), multiple=True,
-                 help="The environment of a Kafka container (KAFKA_..., or KAFKA_CFG_...), as NAME=value lines."),
+                 help="The environment of a Kafka container (KAFKA_..., or KAFKA_CFG_...), as NAME=value lines. It "
+                 "also takes the other forms of --cluster-file."),
     click.option("--zookeeper-properties", type=path_type(),
                  help="A zookeeper.properties (zoo.cfg) file, as ZooKeeper reads it."),
-    click.option("--producer-properties", type=path_type(), help="The properties of producers, as a file."),
-    click.option("--consumer-properties", type=path_type(), help="The properties of consumers, as a file."),
+    click.option("--producer-properties", type=path_type(),
+                 help="The properties of producers (Java or librdkafka), or Spring's application.properties or .yml."),
+    click.option("--consumer-properties", type=path_type(), help="The same for consumers."),
+    click.option("--client-library", type=Choice(["java", "librdkafka"]),
+                 help="Whose names and defaults the clients' files have.  [default: librdkafka if a file has a name "
+                 "that only it knows, else java]"),
+    click.option("--spring-profile", multiple=True, metavar="NAME",
+                 help="An active profile of Spring's configuration.  [default: spring.profiles.active]"),
     click.option("--topic-config", type=Name("name=value", completion.topic_properties, "min.insync.replicas=2"),
                  multiple=True, help="A property of the topics."),
     click.option("--consumer-property", multiple=True, metavar="NAME=VALUE",
@@ -77,43 +95,63 @@ def spec_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return command
 
 
+def live_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add the options with which `build_spec` reads a running cluster instead of files."""
+    address = click.option(
+        "--bootstrap-server", metavar="HOST:PORT,...",
+        help="Read brokers, racks, the quorum, settings and topics from this running cluster. It only gets read "
+        "requests.")
+    security = click.option(
+        "--command-config", type=path_type(),
+        help="With --bootstrap-server: the properties for TLS and SASL, as Kafka's own tools take them.")
+    return address(security(command))
+
+
 class Asked(NamedTuple):
     """What the options ask for.
 
     not_modelled: the properties given that have no effect. may_decide: those of them that might change the verdict if
     they were modelled -> what they do. plugins: those of them that Kafka itself does not know.
+    topics: the user's topics, without Kafka's internal ones. weak_partitions: those worse off than their topic's
+    settings suggest. release: the user's Kafka release, such as "3.7" or "3.7.1", if the input shows it.
+    auto_offset_reset: of the user's consumers, if their file is given. notes: what was assumed or left out.
     """
 
     spec: "RunSpec"
     not_modelled: list[str]
     may_decide: dict[str, str]
     plugins: list[str]
+    topics: "tuple[Topic, ...]" = ()
+    weak_partitions: "tuple[WeakPartitions, ...]" = ()
+    release: str | None = None
+    auto_offset_reset: str | None = None
+    notes: tuple[str, ...] = ()
 
 
-def build_spec(seed: int, options: dict[str, Any], has_seed: bool = True) -> Asked:
+def build_spec(seed: int, options: dict[str, Any], has_seed: bool = True, each_topic: bool = False) -> Asked:
     """The spec that the options ask for, and what of them has no effect.
 
     has_seed: False if the seed is only a default, so that the seed of a stored run comes first.
+    each_topic: the caller simulates each of `Asked.topics` itself; otherwise the spec has the weakest one's settings.
     Raises InputError, in one line, for anything that cannot be.
     """
-    from fencepost.harness.cli.configuration_files import node_files, read_configuration
+    from fencepost.harness.cli.configuration_files import describe_cluster, read_configuration
     from fencepost.harness.example_schedules import schedule_file
     from fencepost.harness.schedule_file import asked, is_spec, mode_for, read_schedule
     from fencepost.harness.spec import RunSpec, check_faults, check_shape, check_spec
     from fencepost.histories.store import read_json
     from fencepost.model.bugs.catalogue import composer_with
-    from fencepost.model.configuration.explained import may_decide
 
     schedule, source = None, "options"
     if options["schedule"] is not None:
         path = schedule_file(options["schedule"])
         schedule, source = read_json(path), str(path)
-    nodes = node_files(options)
-    options = {**options, "mode": mode_for(schedule, _mode(options, nodes), source)}
+    description = describe_cluster(options)
+    options = {**options, "mode": mode_for(schedule, _mode(options, description.nodes), source)}
     keeper = "zk" if options["mode"] == "migration" else options["mode"]
-    configuration = read_configuration(options, nodes, keeper)
+    configuration = read_configuration(options, description, keeper)
     cluster, producers = configuration.cluster, configuration.producers
-    shape = _shape(options, configuration)
+    shape = _with_racks(_shape(options, configuration), configuration, description)
     check_shape(shape, "options")
     _check_selection(options)
     if options["duration"] is not None and options["duration"] < 1_000_000:
@@ -135,14 +173,50 @@ def build_spec(seed: int, options: dict[str, Any], has_seed: bool = True) -> Ask
         draws_cluster=faults is None and not _describes_cluster(options),
     )
     spec, differences = _with_stored(spec, schedule, source, options, has_seed)
-    check_spec(spec, "--topic-config", source, not is_spec(schedule))
+    answer = _answer(spec, configuration, description, options)
+    with_weakest = _with_weakest_topic(answer)
+    check_spec(with_weakest.spec, "--topic-config", source, not is_spec(schedule))
     composer_with(spec.bugs, spec.mode)
-    for remark in [*configuration.remarks, *differences]:
-        click.echo(f"fencepost: {remark}", err=True)
-    given = {"broker": cluster.given, "producer": producers, "consumer": configuration.consumers}
+    answer = answer if each_topic else with_weakest
+    for remark in [*answer.notes, *differences]:
+        say(f"fencepost: {remark}", err=True)
+    return answer
+
+
+def _answer(
+    spec: "RunSpec", configuration: "Configuration", description: "Description", options: dict[str, Any]
+) -> Asked:
+    """The spec with all else that the files and the cluster said."""
+    from fencepost.harness.cluster_files.fitted import real_racks
+    from fencepost.harness.cluster_files.placement import weak_partitions
+    from fencepost.harness.cluster_files.topics import INTERNAL_TOPICS, MIN_ISR
+    from fencepost.model.configuration.explained import may_decide
+
+    brokers, consumers = configuration.cluster.given, configuration.consumers
+    given = {"broker": brokers, "producer": configuration.producers, "consumer": consumers}
     deciding = {name: does for scope, properties in given.items()
-                for name, does in may_decide(properties.items.values(), spec.mode, scope).items()}
-    return Asked(spec, configuration.without_effect, deciding, cluster.given.plugins)
+                for name, does in may_decide(properties.items.values(), spec.mode, scope).items()
+                if name in properties.without_effect}
+    reset = consumers.items["auto.offset.reset"].value.lower() if "auto.offset.reset" in consumers.items else "latest"
+    return Asked(
+        spec, configuration.without_effect, deciding, brokers.plugins,
+        tuple(topic for topic in description.topics if topic.name not in INTERNAL_TOPICS),
+        weak_partitions(description.topics, real_racks(description), int(spec.properties.get(MIN_ISR, "1"))),
+        description.release, None if options["consumer_properties"] is None else reset,
+        tuple(dict.fromkeys([*description.notes, *configuration.remarks])))
+
+
+def _with_weakest_topic(asked: Asked) -> Asked:
+    """A run has one setting for all its topics."""
+    from fencepost.harness.cluster_files.topics import weakest, with_topic
+
+    if not asked.topics:
+        return asked
+    topic = weakest(asked.spec, asked.topics)
+    which = f"the weakest of {len(asked.topics)} topics; `fencepost advise` assesses each" if (
+        len(asked.topics) > 1) else "the only topic that is described"
+    note = f"{topic.origin}: the run's topics have the replicas and settings of {topic.name}, {which}"
+    return asked._replace(spec=with_topic(asked.spec, topic), notes=(*asked.notes, note))
 
 
 def _with_stored(
@@ -165,8 +239,8 @@ def _with_stored(
 
 def _describes_cluster(options: dict[str, Any]) -> bool:
     """Whether the user says what cluster it is: then the seed generates nothing of it."""
-    return any(options[name] for name in (
-        "controllers", "zookeepers", "brokers", "combined", "profile", "server_properties", "env_file",
+    return any(options.get(name) for name in (
+        "controllers", "zookeepers", "brokers", "combined", "profile", *CLUSTER_FILES, "bootstrap_server",
         "zookeeper_properties", "producer_properties", "consumer_properties", "topic_config", "consumer_property"))
 
 
@@ -177,6 +251,9 @@ def _mode(options: dict[str, Any], nodes: list[Any]) -> str | None:
     asked, said = options["mode"], mode_of_nodes(nodes)
     if (asked, said) == ("migration", "zk"):
         return "migration"
+    if (asked, said) == ("migration", "kraft"):
+        raise InputError(f"{nodes[0][0]}: process.roles is for KRaft, so there is nothing to migrate; give the file "
+                         "that a broker on ZooKeeper reads, or leave the migration out")
     if None not in (asked, said) and asked != said:
         why = "process.roles is for KRaft" if said == "kraft" else "zookeeper.connect is for brokers on ZooKeeper"
         raise InputError(f"{nodes[0][0]}: {why}; leave --mode {asked} out, or use --mode {said}")
@@ -187,7 +264,7 @@ def _profile(options: dict[str, Any]) -> str:
     """A cluster by the user's own files is that cluster, unless the campaign's values are asked for."""
     from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED
 
-    if not any(options[name] for name in ("server_properties", "env_file", "zookeeper_properties")):
+    if not any(options.get(name) for name in (*CLUSTER_FILES, "bootstrap_server", "zookeeper_properties")):
         return options["profile"] or "campaign"
     return {None: SHORTENED, "kafka-defaults": AS_CONFIGURED}.get(options["profile"], "campaign")
 
@@ -222,8 +299,8 @@ def _shape(options: dict[str, Any], configuration: "Configuration") -> Any:
                              f"{options['zookeepers']}; leave --zookeepers out")
         return Shape(
             options["controllers"] or 3, _first_given(options["brokers"], said.brokers, max(3, said.replicas)),
-            options["clients"], zookeepers=_first_given(options["zookeepers"], ensemble.servers, 3),
-            own_broker_ids=said.broker_ids)
+            options["clients"], own_broker_ids=said.broker_ids,
+            zookeepers=_first_given(options["zookeepers"], ensemble.servers, said.zookeepers, 3))
     for name in ("zookeepers", "zookeeper_properties"):
         if options[name] is not None:
             raise InputError(f"--{name.replace('_', '-')}: use it with --mode zk")
@@ -237,6 +314,15 @@ def _shape(options: dict[str, Any], configuration: "Configuration") -> Any:
     brokers = _first_given(options["brokers"], said.brokers, max(controllers if combined else 3, said.replicas))
     return Shape(controllers, brokers, options["clients"], combined, own_broker_ids=said.broker_ids,
                  own_controller_ids=said.controller_ids)
+
+
+def _with_racks(shape: Any, configuration: "Configuration", description: "Description") -> Any:
+    """The shape with the racks of its nodes. Where zones are assumed, ZooKeeper's servers are spread over them, too."""
+    said = configuration.cluster
+    zones = sorted({rack for rack in said.racks if rack}) if description.has_assumed_racks and said.zookeepers else []
+    return replace(
+        shape, racks=said.racks, controller_racks=said.controller_racks,
+        zookeeper_racks=tuple(zones[index % len(zones)] for index in range(shape.zookeepers)) if zones else ())
 
 
 def _first_given(*values: int | None) -> int:

@@ -2,8 +2,8 @@
 
 Apache's and Confluent's images read KAFKA_LOG_DIRS as log.dirs, Bitnami's KAFKA_CFG_LOG_DIRS; two underscores stand for
 one, three for a hyphen. Variables that are settings of the image itself are left out. Images add what nobody gave:
-Confluent's listens wherever the broker is advertised, and Bitnami's begins with Kafka's example file, by which the
-offsets topic has one replica.
+Confluent's listens wherever the broker is advertised, and Bitnami's and wurstmeister's begin with Kafka's example file,
+by which the offsets topic has one replica.
 """
 
 import re
@@ -12,6 +12,12 @@ from pathlib import Path
 
 from fencepost.model.configuration.properties_file import Property, PropertyError, read_text
 
+#: The makers of images that differ from Apache's and Confluent's.
+BITNAMI, WURSTMEISTER = "Bitnami", "wurstmeister"
+#: Where config/server.properties of Kafka's releases differs from the defaults in what matters here.
+EXAMPLE_FILE = {
+    "offsets.topic.replication.factor": "1", "transaction.state.log.replication.factor": "1",
+    "transaction.state.log.min.isr": "1"}
 _LINE = re.compile(r"(?:export\s+)?([A-Za-z_][A-Za-z0-9_.-]*)\s*(?:=(.*))?", re.ASCII)
 #: Settings of the images and of Kafka's start scripts, which are no properties.
 _OF_THE_IMAGE = re.compile(
@@ -26,38 +32,47 @@ _WITHOUT_CFG = frozenset((
     "listeners", "log.dirs", "log.flush.interval.messages", "log.flush.interval.ms", "log.retention.bytes",
     "log.retention.hours", "message.max.bytes", "node.id", "num.partitions", "offsets.topic.replication.factor",
     "process.roles", "transaction.state.log.min.isr", "transaction.state.log.replication.factor", "zookeeper.connect"))
-_BITNAMIS_OWN = {
-    "offsets.topic.replication.factor": "1", "transaction.state.log.replication.factor": "1",
-    "transaction.state.log.min.isr": "1", "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"}
+_ADDED_BY = {BITNAMI: {**EXAMPLE_FILE, "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"},
+             WURSTMEISTER: EXAMPLE_FILE}
+#: A value in quotes or without, and a comment after it.
+_COMMENTED = re.compile(r"""("[^"]*"|'[^']*'|[^"'#]*[^"'#\s])\s+#.*""")
 _HOST = re.compile(r"://(\[[^\]]*\]|[^:,]*):")
 #: ${NAME}, ${provider:path:NAME}, and Compose's ${NAME:-default} and ${NAME-default}.
 _VARIABLE = re.compile(r"\$\{(?:([A-Za-z_]\w*):?-([^}]*)|(?:[^}:]*:)*([^}:]+))\}", re.ASCII)
 
 
-def read_environment(path: Path) -> list[Property]:
-    """The variables of a file, in order. Raises PropertyError for a line that is none."""
+def read_environment(path: Path, as_compose: bool = False) -> list[Property]:
+    """The variables of a file, in order. Raises PropertyError for a line that is none.
+
+    as_compose: as Compose reads it, which also takes `NAME: value` and values of several lines; these are cut short.
+    """
     variables = []
     for number, line in enumerate(read_text(path).splitlines(), 1):
         text = line.strip()
         if not text or text.startswith("#"):
             continue
-        match = _LINE.fullmatch(text)
+        match = _LINE.fullmatch(re.sub(r"^(\w+)\s*:", r"\1=", text) if as_compose else text)
+        if match is None and as_compose:
+            continue
         if match is None:
             raise PropertyError(f"{path} line {number}: must be NAME=value, such as KAFKA_NODE_ID=1")
         if match[2] is not None:
-            variables.append(Property(match[1], _unquoted(match[2].strip()), f"{path} line {number}"))
+            commented = _COMMENTED.fullmatch(match[2].strip())
+            value = commented[1] if commented else match[2].strip()
+            variables.append(Property(match[1], unquoted(value), f"{path} line {number}"))
     return variables
 
 
-def _unquoted(value: str) -> str:
+def unquoted(value: str) -> str:
+    """The value without the quotes around it."""
     is_quoted = len(value) > 1 and value[0] == value[-1] and value[0] in "'\""
     return value[1:-1] if is_quoted else value
 
 
-def kafka_properties(variables: Iterable[Property]) -> list[Property]:
-    """What an image makes of them."""
+def kafka_properties(variables: Iterable[Property], maker: str | None = None) -> list[Property]:
+    """What an image makes of them. maker: whose image it is; None to tell Bitnami's by KAFKA_CFG_ variables."""
     listed = list(variables)
-    bitnami = _is_bitnamis(listed)
+    bitnami = (maker or _maker(listed)) == BITNAMI
     properties = []
     for item in listed:
         prefix = "KAFKA_CFG_" if item.name.startswith("KAFKA_CFG_") else "KAFKA_"
@@ -66,22 +81,26 @@ def kafka_properties(variables: Iterable[Property]) -> list[Property]:
         name = item.name[len(prefix):].lower().replace("_", ".").replace("...", "-").replace("..", "_")
         for dotted, underscored in _UNDERSCORED:
             name = name.replace(dotted, underscored)
-        if not bitnami or prefix == "KAFKA_CFG_" or name in _WITHOUT_CFG:
+        if (prefix == "KAFKA_CFG_") == bitnami or (bitnami and name in _WITHOUT_CFG):
             properties.append(Property(name, item.value, item.origin))
     return properties
 
 
-def _is_bitnamis(variables: Iterable[Property]) -> bool:
-    return any(item.name.startswith("KAFKA_CFG_") for item in variables)
+def _maker(variables: Iterable[Property]) -> str | None:
+    return BITNAMI if any(item.name.startswith("KAFKA_CFG_") for item in variables) else None
 
 
-def container_properties(variables: Iterable[Property]) -> list[Property]:
-    """All properties of a container that has no file: those of its environment, and what the image adds to them."""
+def container_properties(variables: Iterable[Property], maker: str | None = None) -> list[Property]:
+    """All properties of a container that has no file: those of its environment, and what the image adds to them.
+
+    maker: as for `kafka_properties`.
+    """
     listed = list(variables)
-    properties = filled_in(kafka_properties(listed), listed)
+    maker = maker or _maker(listed)
+    properties = filled_in(kafka_properties(listed, maker), listed)
     given = {item.name: item for item in properties}
-    if _is_bitnamis(listed):
-        return [*properties, *(Property(name, value, "Bitnami's image") for name, value in _BITNAMIS_OWN.items()
+    if maker in _ADDED_BY:
+        return [*properties, *(Property(name, value, f"{maker}'s image") for name, value in _ADDED_BY[maker].items()
                                if name not in given)]
     advertised, roles = given.get("advertised.listeners"), given.get("process.roles")
     if advertised is not None and "listeners" not in given and (roles is None or roles.value != "controller"):

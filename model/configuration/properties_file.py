@@ -12,6 +12,7 @@ from pathlib import Path
 from fencepost.histories.errors import InputError
 from fencepost.histories.text import decoded
 
+MOST_BYTES = 64 * 2**20
 _BLANKS = " \t\f"
 _ESCAPES = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
 
@@ -42,11 +43,14 @@ def read_properties_file(path: Path) -> list[Property]:
 
 
 def read_text(path: Path) -> str:
-    """The text of a file. Raises PropertyError when it cannot be read."""
+    """The text of a file. Raises PropertyError when it cannot be read, or has more than MOST_BYTES."""
     try:
-        content = path.read_bytes()
+        with path.open("rb") as file:
+            content = file.read(MOST_BYTES + 1)
     except OSError as error:
         raise PropertyError(f"{path}: cannot be read: {error.strerror or error}") from None
+    if len(content) > MOST_BYTES:
+        raise PropertyError(f"{path}: a file of more than {MOST_BYTES // 2**20} MiB is not read as a configuration")
     try:
         return decoded(content)
     except UnicodeDecodeError:

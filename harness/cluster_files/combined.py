@@ -1,0 +1,206 @@
+"""One description of a cluster from files of any forms, and from a running cluster's settings."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from fencepost.harness.cluster_files.compose import read_compose
+from fencepost.harness.cluster_files.described_configs import Section, read_described_configs
+from fencepost.harness.cluster_files.described_topics import read_described_topics
+from fencepost.harness.cluster_files.description import (
+    IDENTITY,
+    RACK,
+    Description,
+    Node,
+    node_id_of,
+    with_plain_listeners,
+)
+from fencepost.harness.cluster_files.forms import File, Form, recognize
+from fencepost.harness.cluster_files.helm import read_helm
+from fencepost.harness.cluster_files.running import broker_properties, reported_topic_settings
+from fencepost.harness.cluster_files.strimzi import read_strimzi
+from fencepost.harness.cluster_files.topics import OFFSETS_TOPIC, Topic
+from fencepost.model.configuration.environment import (
+    container_properties,
+    filled_in,
+    kafka_properties,
+    read_environment,
+)
+from fencepost.model.configuration.known import (
+    TOPIC_PROPERTIES,
+    is_known_to_brokers,
+    known_names,
+    server_fields,
+)
+from fencepost.model.configuration.properties_file import Property, PropertyError
+
+_WANTED = ("a server.properties, a container's environment, a Compose file, Strimzi's resources, Bitnami's Helm "
+           "values, or the output of kafka-topics or kafka-configs --describe")
+_OF_CLUSTERS = (Form.SERVER, Form.ENVIRONMENT, Form.COMPOSE, Form.STRIMZI, Form.HELM, Form.DESCRIBED, Form.ZOOKEEPER)
+_SUFFIXES = (".properties", ".yaml", ".yml", ".json", ".txt", ".env")
+
+
+def read_cluster_files(paths: Iterable[Path]) -> Description:
+    """What these files and folders say together. What a tool reported of the running cluster wins over the rest.
+
+    Raises PropertyError, in one line, for a file of a form that is not read and for files of different clusters.
+    """
+    notes: list[str] = []
+    files = [file for path in paths for file in (_folder(path, notes) if path.is_dir() else [recognize(path)])]
+    for file in files:
+        if file.form not in _OF_CLUSTERS:
+            is_clients = file.form in (Form.CLIENT, Form.SPRING)
+            raise file.refusal("it with --producer-properties or --consumer-properties" if is_clients else _WANTED)
+    by_form = {form: [file for file in files if file.form is form] for form in Form}
+    description = _declared(by_form)
+    description.notes[:0] = notes
+    for file in by_form[Form.ZOOKEEPER]:
+        if not description.nodes:
+            raise file.refusal("it with --zookeeper-properties, or together with the brokers' files")
+        description.zookeeper_properties = file.properties
+    _add_described(by_form[Form.DESCRIBED], description)
+    if description.topics and not description.nodes:
+        _add_unknown_brokers(description)
+    return description
+
+
+def _folder(path: Path, notes: list[str]) -> list[File]:
+    """The files of nodes in a folder: its *.properties, or else all that describe a cluster."""
+    try:
+        listed = sorted(file for file in path.iterdir() if file.suffix.lower() in _SUFFIXES and file.is_file())
+    except OSError as error:
+        raise PropertyError(f"{path}: cannot be read: {error.strerror or error}") from None
+    files = [recognize(file) for file in listed if file.suffix.lower() == ".properties"]
+    if not any(file.form is Form.SERVER for file in files):
+        files = [recognize(file) for file in listed]
+    taken = [file for file in files if file.form in _OF_CLUSTERS and file.form is not Form.ZOOKEEPER]
+    if not taken:
+        raise PropertyError(f"{path}: this folder has no file *.properties of a broker, and no other file that "
+                            "describes a cluster")
+    skipped = [file for file in listed if file not in {one.path for one in taken}]
+    if skipped:
+        notes.append(f"{path}: not read: {', '.join(file.name for file in skipped)}")
+    return taken
+
+
+def _declared(by_form: dict[Form, list[File]]) -> Description:
+    """The cluster of the files that somebody wrote."""
+    strimzi = read_strimzi([document for file in by_form[Form.STRIMZI] for document in file.documents])
+    forms = [form for form in (Form.COMPOSE, Form.HELM, Form.STRIMZI, Form.SERVER, Form.ENVIRONMENT)
+             if by_form[form] and (form is not Form.STRIMZI or strimzi.nodes)]
+    if len(forms) > 1 and forms not in ([Form.COMPOSE, Form.ENVIRONMENT], [Form.SERVER, Form.ENVIRONMENT]):
+        first, second = (by_form[form][0] for form in forms[:2])
+        raise PropertyError(f"{first.path} is {first.form.value} and {second.path} is {second.form.value}; both "
+                            "describe the nodes, so give one of them")
+    if Form.STRIMZI in forms:
+        return strimzi
+    environments = [(file, read_environment(file.path, as_compose=Form.COMPOSE in forms))
+                    for file in by_form[Form.ENVIRONMENT]]
+    shared = [variable for _, variables in environments for variable in variables]
+    if Form.COMPOSE in forms:
+        description = read_compose(
+            [(file.path, one) for file in by_form[Form.COMPOSE] for one in file.documents if isinstance(one, dict)],
+            shared)
+    elif Form.HELM in forms:
+        files = by_form[Form.HELM]
+        description = read_helm(
+            [one for file in files for one in file.documents if isinstance(one, dict)], str(files[0].path))
+    elif Form.SERVER in forms:
+        # The environment is that of every node and wins over its file, as in the images.
+        description = Description(has_node_files=True, nodes=[
+            (str(file.path), filled_in([*file.properties, *kafka_properties(shared)], shared))
+            for file in by_form[Form.SERVER]])
+    else:
+        description = Description([_container(*one) for one in environments], has_node_files=bool(environments))
+    description.topics += strimzi.topics
+    return description
+
+
+def _container(file: File, variables: list[Property]) -> Node:
+    of_clients = known_names("producer") | known_names("consumer")
+    if not any(item.name in server_fields() or (is_known_to_brokers(item.name) and item.name not in of_clients)
+               for item in kafka_properties(variables)):
+        raise PropertyError(f"{file.path}: there is no property in this file that a broker reads, such as "
+                            "KAFKA_NODE_ID=1; it seems to be the environment of another program")
+    return str(file.path), container_properties(variables)
+
+
+def _add_described(files: Sequence[File], description: Description) -> None:
+    topics = {topic.name: topic for topic in description.topics}
+    sections: list[Section] = []
+    for file in files:
+        described = read_described_topics(file.text, str(file.path), description.notes)
+        own = read_described_configs(file.text, str(file.path))
+        if not described and not own:
+            raise PropertyError(f"{file.path}: this output describes no broker and no topic; give that of "
+                                "`kafka-configs --describe --all --entity-type brokers`")
+        topics |= {topic.name: topic for topic in described}
+        sections += own
+    for section in sections:
+        if section.kind == "topic":
+            topic = topics.get(section.name, Topic(section.name, origin=section.origin))
+            settings = {**({} if section.is_complete else dict(topic.settings)),
+                        **dict(reported_topic_settings(section.settings))}
+            topics[topic.name] = replace(topic, settings=tuple(sorted(settings.items())))
+    description.topics = list(topics.values())
+    of_brokers = [section for section in sections if section.kind == "broker"]
+    if description.nodes:
+        description.nodes = [(name, _overridden(properties, of_brokers)) for name, properties in description.nodes]
+    elif of_brokers:
+        _add_reported_brokers(of_brokers, description)
+    says_something = any(topic.replicas or topic.settings for topic in description.topics) or any(
+        item.name in server_fields() for _, properties in description.nodes for item in properties)
+    if sections and not (says_something or description.is_whole or description.has_node_files or any(
+            section.is_complete for section in of_brokers)):
+        raise PropertyError(f"{files[0].path}: this output of kafka-configs shows no setting that decides about "
+                            "losses; describe the brokers with --all, or give their files, too")
+
+
+def _overridden(properties: list[Property], sections: Sequence[Section]) -> list[Property]:
+    """A node's properties under those reported for all brokers, and under its own, or else another broker's."""
+    own = [section for section in sections if section.name == str(node_id_of(properties))]
+    others = [section for section in sections if section.name and section.is_complete][:1]
+    if node_id_of(properties) is None:
+        others = others or [section for section in sections if section.name][:1]
+    borrowed = [] if any(section.is_complete for section in own) else others
+    for section in [*(section for section in sections if not section.name), *borrowed, *own]:
+        fixed = IDENTITY if section in own else {*IDENTITY, RACK}
+        reported = {item.name for item, _ in section.settings if item.name in server_fields()}
+        properties = [*(item for item in properties if item.name not in reported),
+                      *(item for item in broker_properties(section.settings) if item.name not in fixed)]
+    return properties
+
+
+def _add_reported_brokers(sections: Sequence[Section], description: Description) -> None:
+    """A node for each broker that kafka-configs described."""
+    common = [setting for section in sections if not section.name for setting in section.settings]
+    names = list(dict.fromkeys(section.name for section in sections if section.name)) or [""]
+    source = sections[0].origin.partition(" line ")[0]
+    for name in names:
+        own = [section for section in sections if section.name == name and name]
+        properties = broker_properties([*common, *(setting for section in own for setting in section.settings)])
+        if name.isdigit() and node_id_of(properties) is None:
+            properties.append(Property("node.id", name, own[0].origin))
+        description.nodes.append(
+            (f"{source} (broker {name})" if name else source, with_plain_listeners(properties, source)))
+    if not any(section.is_complete for section in sections):
+        description.notes.append(f"{source}: without --all, kafka-configs does not show the settings of the brokers' "
+                                 "files; Kafka's defaults are assumed for them")
+    elif len(names) == 1:
+        description.notes.append(f"{source}: it describes one broker; all brokers are assumed to have its settings")
+
+
+def _add_unknown_brokers(description: Description) -> None:
+    """Only topics are known. What the offsets topic shares with all of them is taken for a setting of the brokers."""
+    topics = description.topics
+    source = topics[0].origin.partition(" line ")[0]
+    shared = set.intersection(*(set(topic.settings) for topic in topics))
+    has_offsets = any(topic.name == OFFSETS_TOPIC for topic in topics)
+    properties = [Property(TOPIC_PROPERTIES[name], value, source) for name, value in sorted(shared) if has_offsets]
+    brokers = len(description.placed_brokers)
+    if 0 < brokers < 3 and not has_offsets:
+        properties.append(Property("offsets.topic.replication.factor", str(brokers), "assumed"))
+    description.nodes.append((source, properties))
+    description.notes.append(
+        f"{source}: it describes only topics; the other settings are assumed to be Kafka's defaults, with 3 "
+        "controllers or ZooKeeper servers and no racks; give the brokers' files, too")

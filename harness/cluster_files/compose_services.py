@@ -1,0 +1,159 @@
+"""The services of Compose files, as `docker compose config` would print them.
+
+Variables get their values from `.env` beside the first file and from the environment files that the user gave. The
+environment of this process is not read, so the same files always give the same answer.
+"""
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from fencepost.harness.cluster_files.images import Image, image_of
+from fencepost.harness.cluster_files.interpolation import UNSET, interpolated
+from fencepost.harness.cluster_files.yaml_tree import (
+    Text,
+    at,
+    count_at,
+    flag_at,
+    list_at,
+    mapping_at,
+    overlaid,
+    text_at,
+    yaml_documents,
+)
+from fencepost.model.configuration.environment import read_environment, unquoted
+from fencepost.model.configuration.properties_file import Property, PropertyError, read_text
+
+_MOST_NESTED = 10
+
+
+@dataclass(frozen=True, slots=True)
+class Service:
+    """One service. command: with its entry point. mounts: path in the container -> path on the host.
+
+    missing_files: (where it is named, its path) of each env_file that is not there.
+    """
+
+    name: str
+    origin: str
+    image: Image
+    variables: list[Property]
+    missing_files: list[tuple[str, Path]]
+    command: str
+    mounts: dict[str, Path]
+    replicas: int
+    has_profile: bool
+
+
+def read_services(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -> list[Service]:
+    """The services of (path, document) pairs; a later file overrides an earlier one. given: values for variables.
+
+    Raises PropertyError for an included or extended file that cannot be read.
+    """
+    default = files[0][0].parent / ".env"
+    values: dict[str, str] = {}
+    for item in [*(_dotenv(default) if default.is_file() else ()), *given]:
+        values[item.name] = interpolated(item.value, values)
+    merged: dict[Text, Any] = {}
+    for path, document in files:
+        for name, service in _services(path, document, values, 0).items():
+            merged[name] = _merged(merged.get(name, {}), service)
+    return [_service(name, service, values) for name, service in merged.items()]
+
+
+def _dotenv(path: Path) -> list[Property]:
+    return read_environment(path, as_compose=True)
+
+
+def _own_services(document: Any) -> dict[Text, Any]:
+    services = mapping_at(document, "services") if "services" in document else document
+    return {name: service for name, service in services.items()
+            if isinstance(service, dict) and not name.startswith("x-")}
+
+
+def _services(path: Path, document: Any, values: Mapping[str, str], depth: int) -> dict[Text, Any]:
+    services: dict[Text, Any] = {}
+    for entry in list_at(document, "include"):
+        for name in list_at(entry, "path") if isinstance(entry, dict) else [entry]:
+            if isinstance(name, Text):
+                services |= _services(*_other_file(name, values, depth), values, depth + 1)
+    return services | {name: _extended(path, document, service, values, depth)
+                       for name, service in _own_services(document).items()}
+
+
+def _path(name: Text, values: Mapping[str, str]) -> Path:
+    """A path is relative to the file that names it."""
+    return Path(name.source).parent / UNSET.sub(r"${\1}", interpolated(name, values))
+
+
+def _other_file(name: Text, values: Mapping[str, str], depth: int) -> tuple[Path, Any]:
+    path = _path(name, values)
+    if depth >= _MOST_NESTED:
+        raise PropertyError(f"{name.origin}: include and extends go in a circle, or more than {_MOST_NESTED} deep")
+    if not path.is_file():
+        raise PropertyError(f"{name.origin}: {path} is not there; give the output of `docker compose config` instead")
+    return path, next((one for one in yaml_documents(read_text(path), str(path)) if isinstance(one, dict)), {})
+
+
+def _extended(path: Path, document: Any, service: Any, values: Mapping[str, str], depth: int) -> Any:
+    name = text_at(service, "extends") or text_at(service, "extends", "service")
+    if name is None:
+        return _merged({}, service)
+    file = text_at(service, "extends", "file")
+    if file is not None:
+        path, document = _other_file(file, values, depth)
+    base = _own_services(document).get(name)
+    if base is None or depth >= _MOST_NESTED:
+        raise PropertyError(f"{name.origin}: the service {name} is not in {path}, or extends itself")
+    return _merged(_extended(path, document, base, values, depth + 1), service)
+
+
+def _merged(base: Any, service: Any) -> Any:
+    """Variables are merged by name, and files and volumes are added."""
+    environment = at(service, "environment")
+    if isinstance(environment, list):
+        pairs = [(entry, *entry.partition("=")) for entry in environment if isinstance(entry, Text)]
+        listed = {Text(name.strip(), entry.source, entry.line): value if equals else None
+                  for entry, name, equals, value in pairs}
+        environment = {**listed, **{name: value for entry in environment if isinstance(entry, dict)
+                                    for name, value in entry.items()}}
+    added = {key: [*list_at(base, key), *list_at(service, key)] for key in ("env_file", "volumes")}
+    return overlaid(base, {**service, **added, "environment": environment if isinstance(environment, dict) else {}})
+
+
+def _service(name: Text, service: Any, values: Mapping[str, str]) -> Service:
+    variables: list[Property] = []
+    missing = []
+    for entry in service["env_file"]:
+        file = text_at(entry, "path") or text_at(entry)
+        if file is not None and _path(file, values).is_file():
+            variables += [Property(item.name, interpolated(item.value, values), item.origin)
+                          for item in _dotenv(_path(file, values))]
+        elif file is not None and flag_at(entry, "required") is not False:
+            missing.append((file.origin, _path(file, values)))
+    for key, value in service["environment"].items():
+        # A name alone passes the variable through.
+        text = interpolated(value, values) if isinstance(value, str) else values.get(key)
+        if text is not None:
+            variables.append(Property(str(key), unquoted(text.strip()), key.origin))
+    words = [word for key in ("entrypoint", "command") for word in list_at(service, key) if isinstance(word, str)]
+    scale = text_at(service, "deploy", "replicas") or text_at(service, "scale")
+    replicas = None if scale is None else count_at(
+        {"replicas": Text(interpolated(scale, values), scale.source, scale.line)}, "replicas")
+    return Service(
+        str(name), name.origin, image_of(UNSET.sub("", interpolated(text_at(service, "image") or "", values))),
+        variables, missing, interpolated(" ".join(words), values), _mounts(service, values),
+        1 if replicas is None else replicas, bool(list_at(service, "profiles")))
+
+
+def _mounts(service: Any, values: Mapping[str, str]) -> dict[str, Path]:
+    mounts = {}
+    for volume in service["volumes"]:
+        host, target = text_at(volume, "source"), text_at(volume, "target")
+        if isinstance(volume, Text) and (match := re.fullmatch(r"(.+?):(/[^:]*)(?::[\w,]+)?", volume)):
+            host, target = (Text(part, volume.source, volume.line) for part in match.groups())
+        if host is not None and target is not None and host.startswith((".", "/", "$", "~")):
+            mounts[target.rstrip("/")] = _path(host, values)
+    return mounts

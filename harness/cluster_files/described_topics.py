@@ -1,0 +1,113 @@
+"""The output of `kafka-topics --describe`, from Kafka 0.8 to 4.x, also with its tabs turned into spaces."""
+
+import re
+from dataclasses import dataclass, field
+
+from fencepost.harness.cluster_files.description import topic_settings
+from fencepost.harness.cluster_files.topics import Partition, Topic, usual_replicas
+from fencepost.model.configuration.properties_file import Property, PropertyError
+
+_START = re.compile(r"^[ \t\xa0]*Topic:[ \t\xa0]*\S+\s+(?:TopicId|PartitionCount|Partition):", re.I | re.MULTILINE)
+_LABELS = ("TopicId|Topic|PartitionCount|ReplicationFactor|Configs|Partition|Leader|Adding Replicas|Removing Replicas"
+           "|Replicas|Isr|Offline|LastKnownElr|Elr|Observers|LiveObservers|MarkedForDeletion")
+_LABEL = re.compile(rf"(?:^|\s)({_LABELS}):", re.IGNORECASE)
+_NUMBER = re.compile(r"\d{1,10}", re.ASCII)
+#: A comma begins a new setting only before `name=`: values such as `compact,delete` have commas, too.
+_SETTING = re.compile(r"(?:^|,)\s*([A-Za-z][\w.-]*)=")
+
+
+@dataclass(slots=True)
+class _Seen:
+    """What the lines of one topic have said. fields: those of its first line."""
+
+    origin: str
+    fields: dict[str, str] = field(default_factory=dict)
+    partitions: dict[int, Partition] = field(default_factory=dict)
+
+
+def is_described(text: str) -> bool:
+    """Whether a line of the text is of this output."""
+    return _START.search(text) is not None
+
+
+def read_described_topics(text: str, source: str, notes: list[str]) -> list[Topic]:
+    """The topics of the text. Other lines, such as the command and warnings, are skipped.
+
+    notes: gets a line if the output is not complete. Raises PropertyError for a line that is cut off or wrong.
+    """
+    seen: dict[str, _Seen] = {}
+    for number, line in _joined_lines(text):
+        origin = f"{source} line {number}"
+        parts = _LABEL.split(line)
+        fields = {label.lower(): value.strip() for label, value in zip(parts[1::2], parts[2::2], strict=True)}
+        if not fields.get("topic") or not fields.keys() & {"partition", "partitioncount"}:
+            raise PropertyError(f"{origin}: this line is cut off; save the output of kafka-topics --describe again")
+        topic = seen.setdefault(fields["topic"], _Seen(origin))
+        if "partition" in fields:
+            partition = _partition(fields, origin)
+            topic.partitions[partition.number] = partition
+        else:
+            topic.origin, topic.fields = origin, fields
+    topics = [_topic(name, one) for name, one in seen.items() if one.fields.get("markedfordeletion") != "true"]
+    partial = [topic.name for topic in topics if len(topic.placement) != topic.partitions]
+    if partial:
+        notes.append(f"{source}: lines are missing for {len(partial)} of {len(topics)} topics, first {partial[0]}; "
+                     "partitions and settings that are not shown are not checked")
+    return topics
+
+
+def _joined_lines(text: str) -> list[tuple[int, str]]:
+    """The lines that begin with `Topic:`, each with the lines into which a terminal or an editor wrapped it."""
+    lines: list[tuple[int, str]] = []
+    is_open = False
+    for number, raw in enumerate(text.replace("\xa0", " ").split("\n"), 1):
+        line = raw.strip()
+        if line.lower().startswith("topic:"):
+            lines.append((number, line))
+            is_open = True
+        elif is_open and (_LABEL.match(line) or re.fullmatch(r"[\w.,=*:-]+(\s+\w+:.*)?", line)):
+            is_in_a_word = "=" in lines[-1][1].rsplit(maxsplit=1)[-1] and not _LABEL.match(line)
+            lines[-1] = lines[-1][0], f"{lines[-1][1]}{'' if is_in_a_word else ' '}{line}"
+        else:
+            is_open = False
+    return lines
+
+
+def _numbers(fields: dict[str, str], label: str, origin: str, low: int = 0, high: int = 1000) -> tuple[int, ...]:
+    """The numbers of a field, which has from `low` to `high` of them."""
+    words = fields.get(label.lower(), "?").replace(",", " ").split()
+    if not low <= len(words) <= high or not all(map(_NUMBER.fullmatch, words)):
+        raise PropertyError(f"{origin}: {label} is missing or is no number; save the output of kafka-topics "
+                            "--describe again")
+    return tuple(map(int, words))
+
+
+def _partition(fields: dict[str, str], origin: str) -> Partition:
+    """During a reassignment the replicas that are being added do not count before they are in sync."""
+    isr = _numbers(fields, "Isr", origin)
+    adding = _numbers(fields, "Adding Replicas", origin) if "adding replicas" in fields else ()
+    replicas = tuple(one for one in _numbers(fields, "Replicas", origin, 1) if one in isr or one not in adding)
+    is_offline = fields.get("leader", "").lower() in ("none", "-1")
+    return Partition(_numbers(fields, "Partition", origin, 1, 1)[0], replicas, isr,
+                     None if is_offline else _numbers(fields, "Leader", origin, 1, 1)[0])
+
+
+def _topic(name: str, seen: _Seen) -> Topic:
+    """The tool takes ReplicationFactor from the first partition, so it counts only if partitions are not all shown."""
+    placement = tuple(seen.partitions[number] for number in sorted(seen.partitions))
+    if not seen.fields:
+        return Topic(name, None, usual_replicas(placement), (), placement, seen.origin)
+    partitions = _numbers(seen.fields, "PartitionCount", seen.origin, 1, 1)[0]
+    stated = _numbers(seen.fields, "ReplicationFactor", seen.origin, 1, 1)[0]
+    replicas = usual_replicas(placement) if len(placement) == partitions else stated
+    if not replicas:
+        raise PropertyError(f"{seen.origin}: ReplicationFactor must be at least 1")
+    settings = topic_settings(listed_settings(seen.fields.get("configs", ""), seen.origin))
+    return Topic(name, partitions, replicas, settings, placement, seen.origin)
+
+
+def listed_settings(text: str, origin: str) -> list[Property]:
+    """The properties of a list `name=value,name=value`."""
+    parts = _SETTING.split(text)
+    return [Property(name.lower(), value.strip(" ,"), origin)
+            for name, value in zip(parts[1::2], parts[2::2], strict=True)]

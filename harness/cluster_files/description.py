@@ -1,0 +1,143 @@
+"""What a reader of one form says about a cluster, and the parts from which readers build it."""
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from fencepost.harness.cluster_files.topics import Topic
+from fencepost.harness.cluster_files.yaml_tree import Text, as_flag
+from fencepost.model.configuration.checked import read_topic_properties
+from fencepost.model.configuration.known import TOPIC_PROPERTIES, kinds
+from fencepost.model.configuration.properties_file import Property, PropertyError
+from fencepost.model.configuration.values import whole_number
+
+#: What messages call a node, and its properties.
+Node = tuple[str, list[Property]]
+
+RACK = "broker.rack"
+MOST_PARTITIONS = 10_000_000
+#: So many zones are assumed where a file turns rack awareness on and does not name the racks.
+ASSUMED_ZONES = 3
+#: How a node is reached. Images, charts and operators complete these when they start a node, and no answer depends on
+#: them, so they are replaced instead of checked.
+_OF_LISTENERS = frozenset((
+    "listeners", "advertised.listeners", "listener.security.protocol.map", "inter.broker.listener.name",
+    "security.inter.broker.protocol", "controller.listener.names", "control.plane.listener.name",
+    "early.start.listeners"))
+#: Which node it is, and where the metadata is kept.
+IDENTITY = frozenset((
+    "process.roles", "node.id", "broker.id", "controller.quorum.voters", "controller.quorum.bootstrap.servers",
+    "zookeeper.connect"))
+_FLOAT = re.compile(r"-?\d{1,19}(\.\d{1,19})?e\+?\d{1,2}|-?\d{1,19}\.0", re.ASCII)
+
+
+@dataclass(slots=True)
+class Description:
+    """A cluster, as far as its files or the running cluster show it.
+
+    is_whole: `nodes` are all its nodes, and not examples. has_assumed_racks: the names of the racks are made up.
+    has_node_files: `nodes` are the files with which nodes start, so Kafka's checks at its start apply in full.
+    zookeepers: the number of voting ZooKeeper servers. zookeeper_properties: their settings, by ZooKeeper's names.
+    release: Kafka's release, such as "3.7" or "3.7.1". notes: what was assumed or left out, one line each.
+    """
+
+    nodes: list[Node] = field(default_factory=list)
+    is_whole: bool = False
+    has_node_files: bool = False
+    has_assumed_racks: bool = False
+    topics: list[Topic] = field(default_factory=list)
+    zookeepers: int | None = None
+    zookeeper_properties: list[Property] = field(default_factory=list)
+    release: str | None = None
+    notes: list[str] = field(default_factory=list)
+
+    @property
+    def placed_brokers(self) -> tuple[int, ...]:
+        """The ids of the brokers that have a replica of some topic, sorted."""
+        return tuple(sorted(
+            {broker for topic in self.topics for partition in topic.placement for broker in partition.replicas}))
+
+
+def values_of(properties: Iterable[Property]) -> dict[str, str]:
+    """Name -> its last value."""
+    return {item.name: item.value for item in properties}
+
+
+def node_id_of(properties: Iterable[Property]) -> int | None:
+    """A node's id; None if it has none, or leaves it to ZooKeeper."""
+    values = values_of(properties)
+    node_id = whole_number(values.get("node.id") or values.get("broker.id", ""))
+    return None if node_id is None or node_id < 0 else node_id
+
+
+def roles_of(properties: Iterable[Property]) -> set[str]:
+    """A node's roles. A node without process.roles is a broker."""
+    return set(re.findall(r"\w+", values_of(properties).get("process.roles", ""))) or {"broker"}
+
+
+def with_plain_listeners(properties: Sequence[Property], origin: str) -> list[Property]:
+    """A node's properties with the simplest listeners for its roles in place of its own."""
+    values, roles = values_of(properties), roles_of(properties)
+    kept = [item for item in properties if item.name not in _OF_LISTENERS]
+    if not values.get("process.roles") and values.get("zookeeper.metadata.migration.enable", "").lower() != "true":
+        return kept
+    listeners = [listener for role, listener in (("broker", "PLAINTEXT://:9092"), ("controller", "CONTROLLER://:9093"))
+                 if role in roles]
+    return [*kept, Property("listeners", ",".join(listeners), origin),
+            Property("controller.listener.names", "CONTROLLER", origin)]
+
+
+def counted_nodes(source: str, members: Sequence[tuple[int, str, Sequence[Property]]]) -> list[Node]:
+    """The nodes of a form that counts them. members: (id, process.roles, settings); no roles means on ZooKeeper."""
+    voters = ",".join(f"{node_id}@node-{node_id}:9093" for node_id, roles, _ in members if "controller" in roles)
+    nodes = []
+    for node_id, roles, settings in members:
+        identity = {"process.roles": roles, "node.id": str(node_id), "controller.quorum.voters": voters} if roles else {
+            "broker.id": str(node_id), "broker.id.generation.enable": "false", "zookeeper.connect": "zookeeper:2181"}
+        properties = [*(item for item in settings if item.name not in IDENTITY),
+                      *(Property(name, value, source) for name, value in identity.items())]
+        nodes.append((f"{source} (node {node_id})", with_plain_listeners(properties, source)))
+    return nodes
+
+
+def spread_over_zones(description: Description, zones: int, origin: str) -> None:
+    """Put the brokers into so many made-up racks in turn, and likewise the controllers that are no brokers."""
+    ranked = sorted((properties for _, properties in description.nodes),
+                    key=lambda properties: "controller" not in roles_of(properties))
+    for is_broker in (True, False):
+        for index, properties in enumerate(one for one in ranked if ("broker" in roles_of(one)) == is_broker):
+            properties.append(Property(RACK, f"zone-{index % zones + 1}", origin))
+    description.has_assumed_racks = True
+
+
+def yaml_properties(mapping: Mapping[Text, Any]) -> list[Property]:
+    """The properties of a mapping, as Kubernetes and Helm would hand them to Kafka.
+
+    Raises PropertyError for a nested mapping, which is no value of a property.
+    """
+    properties = []
+    for key, value in mapping.items():
+        if isinstance(value, dict):
+            raise PropertyError(f"{key.origin}: {key}: must be one property with its value, such as "
+                                "min.insync.replicas: 2")
+        if value is not None:
+            text = ",".join(map(str, value)) if isinstance(value, list) else value.strip()
+            properties.append(Property(str(key), kafka_value(key, text), key.origin))
+    return properties
+
+
+def kafka_value(name: str, text: str) -> str:
+    """A YAML scalar as the value of this property: `no` is false for a boolean, and 1e+06 is whole for a number."""
+    if kinds(name) == {"boolean"} and as_flag(text) is not None:
+        return str(as_flag(text)).lower()
+    if kinds(name) & {"short", "int", "long"} and _FLOAT.fullmatch(text):
+        return str(int(float(text)))
+    return text
+
+
+def topic_settings(properties: Iterable[Property]) -> tuple[tuple[str, str], ...]:
+    """`Topic.settings` from all of a topic's properties. Raises PropertyError for a value that Kafka refuses."""
+    modelled = read_topic_properties(item for item in properties if item.name in TOPIC_PROPERTIES).modelled
+    return tuple(sorted(
+        (name, value.lower() if value.isalpha() else str(int(value))) for name, value in modelled.items()))

@@ -1,0 +1,114 @@
+"""The model's cluster for a description: its nodes are counted, and its topics are fitted to its brokers."""
+
+from dataclasses import replace
+
+from fencepost.harness.cluster_files.description import RACK, Description, Node, node_id_of, roles_of, values_of
+from fencepost.harness.cluster_files.topics import OFFSETS_TOPIC
+from fencepost.harness.spec import MAX_BROKERS
+from fencepost.model.configuration.cluster import GivenCluster, read_cluster
+from fencepost.model.configuration.known import server_fields
+from fencepost.model.configuration.properties_file import Property
+from fencepost.model.configuration.values import whole_number
+from fencepost.model.shape import FIRST_CONTROLLER_ID
+
+_REPLICATION, _OFFSETS_REPLICATION = "default.replication.factor", "offsets.topic.replication.factor"
+_DEFAULT_OFFSETS_REPLICATION = 3
+
+
+def given_cluster(description: Description, mode: str, has_broker_count: bool) -> GivenCluster:
+    """The cluster of that mode. Adds to the description's notes, and fits the replicas of its topics.
+
+    has_broker_count: the user gave the number of brokers, so it is not taken from the placement of replicas.
+    Raises PropertyError, a line for each thing with which a node would not start.
+    """
+    nodes = _with_real_offsets_topic(description)
+    if description.is_whole:
+        nodes = _within_brokers(nodes, description)
+    cluster = read_cluster(nodes, mode)
+    given = cluster.given
+    if not description.has_node_files:
+        given.remarks[:] = [line for line in given.remarks if "so Kafka would not start with it" not in line]
+    unused = {item.name: item for _, properties in nodes for item in properties
+              if item.name in server_fields() and item.name not in (*given.modelled, *given.without_effect)}
+    description.notes += [f"{item.origin}: {name} is not set on the nodes that decide it, so Kafka's default counts"
+                          for name, item in unused.items()]
+    if description.zookeepers is not None:
+        given.remarks[:] = [line for line in given.remarks if "zookeeper.connect" not in line]
+        cluster = replace(cluster, zookeepers=description.zookeepers)
+    if description.is_whole and cluster.brokers is None:
+        given.remarks[:] = [line for line in given.remarks if RACK not in line]
+        return replace(cluster, brokers=(cluster.controllers or 1) if cluster.combined else 1)
+    return cluster if description.is_whole or has_broker_count else _with_placed_brokers(cluster, description)
+
+
+def real_racks(description: Description) -> dict[int, str]:
+    """Broker id -> its rack, for the brokers whose id and rack are known and not assumed."""
+    racks = {node_id_of(properties): next((item for item in reversed(properties) if item.name == RACK), None)
+             for _, properties in description.nodes if "broker" in roles_of(properties)}
+    return {} if description.has_assumed_racks else {
+        node_id: rack.value for node_id, rack in racks.items()
+        if node_id is not None and rack is not None and rack.value and rack.origin != "assumed"}
+
+
+def _with_real_offsets_topic(description: Description) -> list[Node]:
+    """Once the offsets topic exists, it keeps its replicas whatever the brokers' setting says."""
+    topic = next((topic for topic in description.topics if topic.name == OFFSETS_TOPIC and topic.placement), None)
+    if topic is None:
+        return description.nodes
+    stated = {values_of(properties).get(_OFFSETS_REPLICATION) for _, properties in description.nodes} - {None}
+    if stated - {str(topic.replicas)}:
+        description.notes.append(f"{topic.origin}: {OFFSETS_TOPIC} has a replication factor of {topic.replicas}; that "
+                                 f"counts, and not {_OFFSETS_REPLICATION}")
+    real = Property(_OFFSETS_REPLICATION, str(topic.replicas), topic.origin)
+    return [(name, [*properties, real]) for name, properties in description.nodes]
+
+
+def _within_brokers(nodes: list[Node], description: Description) -> list[Node]:
+    """No more brokers than the model holds, and no more replicas than brokers."""
+    notes = description.notes
+    brokers = [node for node in nodes if "broker" in roles_of(node[1])]
+    if len(brokers) > MAX_BROKERS:
+        notes.append(f"the cluster has {len(brokers)} brokers; the first {MAX_BROKERS} are simulated")
+        left_out = set(map(id, sorted(brokers, key=lambda node: "controller" not in roles_of(node[1]))[MAX_BROKERS:]))
+        nodes = [node for node in nodes if id(node) not in left_out]
+    count = min(len(brokers), MAX_BROKERS)
+
+    def fitted(item: Property) -> list[Property]:
+        if item.name not in (_REPLICATION, _OFFSETS_REPLICATION) or (whole_number(item.value) or 0) <= count:
+            return [item]
+        if (item.name, item.value) == (_OFFSETS_REPLICATION, str(_DEFAULT_OFFSETS_REPLICATION)):
+            return []  # as Kafka's default, the model runs it and says that no group can work
+        notes.append(f"{item.origin}: with {item.name}={item.value} Kafka cannot create a topic, because the number of "
+                     f"brokers is {count}; {count} is simulated")
+        return [replace(item, value=str(count))]
+
+    too_large = [topic for topic in description.topics if (topic.replicas or 0) > count]
+    if too_large:
+        notes.append(f"{too_large[0].origin}: {len(too_large)} topics, first {too_large[0].name}, have more replicas "
+                     f"than there are brokers; a replication factor of {count} is simulated")
+        description.topics = [replace(topic, replicas=count) if (topic.replicas or 0) > count else topic
+                              for topic in description.topics]
+    return [(name, [one for item in {item.name: item for item in properties}.values() for one in fitted(item)])
+            for name, properties in nodes]
+
+
+def _with_placed_brokers(cluster: GivenCluster, description: Description) -> GivenCluster:
+    """The cluster with at least the brokers on which its topics have, or need, replicas."""
+    ids = description.placed_brokers
+    needed = min(MAX_BROKERS, max([len(ids), *(topic.replicas or 0 for topic in description.topics)]))
+    if cluster.brokers is not None:
+        if needed <= cluster.brokers:
+            return cluster
+        description.notes.append(f"the topics show {needed} brokers and the files {cluster.brokers}; {needed} are "
+                                 "simulated, without racks")
+        return replace(cluster, brokers=needed, broker_ids=(), racks=(), controller_racks=())
+    if not needed:
+        return cluster
+    offsets = int(cluster.given.modelled.get(_OFFSETS_REPLICATION, _DEFAULT_OFFSETS_REPLICATION))
+    brokers = max(needed, cluster.replicas, offsets, 0 if ids else 3,
+                  (cluster.controllers or 3) if cluster.combined else 0)
+    if ids:
+        description.notes.append(f"the number of brokers, {brokers}, is taken from the replicas of the topics; "
+                                 "--brokers changes it")
+    has_own_ids = len(ids) == brokers and ids[-1] < FIRST_CONTROLLER_ID
+    return replace(cluster, brokers=brokers, broker_ids=ids if has_own_ids else ())

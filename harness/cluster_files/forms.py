@@ -1,0 +1,224 @@
+"""Recognizes the form of a file by its content. The name of the file does not count.
+
+Java reads any text as a properties file. So a text is taken for one only if it has no other known form and its lines
+hold settings of Kafka's.
+"""
+
+import re
+from dataclasses import dataclass, field
+from enum import Enum
+from pathlib import Path
+from typing import Any
+
+from fencepost.harness.cluster_files import described_configs, described_topics, helm, librdkafka, spring, strimzi
+from fencepost.harness.cluster_files.yaml_tree import NotYaml, at, mapping_at, text_at, yaml_documents
+from fencepost.model.configuration.known import (
+    is_known_to_brokers,
+    known_names,
+    known_zookeeper_names,
+    mistyped,
+    server_fields,
+    zookeeper_fields,
+)
+from fencepost.model.configuration.properties_file import Property, PropertyError, parse_properties, read_text
+
+
+class Form(Enum):
+    """The forms that are read, with their names in messages."""
+
+    SERVER = "a broker's properties"
+    ENVIRONMENT = "a container's environment"
+    COMPOSE = "a Docker Compose file"
+    STRIMZI = "Strimzi's resources"
+    HELM = "values of Bitnami's Helm chart"
+    DESCRIBED = "the output of kafka-topics or kafka-configs"
+    ZOOKEEPER = "a ZooKeeper server's properties"
+    CLIENT = "a client's properties"
+    SPRING = "a Spring application's configuration"
+    OTHER = "another form"
+
+
+@dataclass(frozen=True, slots=True)
+class File:
+    """A file and its form. other: what it seems to be, for Form.OTHER. documents: of a file in YAML.
+
+    text: with Unix line ends. It may hold secrets.
+    """
+
+    path: Path
+    form: Form
+    text: str = field(repr=False)
+    other: str = ""
+    documents: list[Any] = field(default_factory=list, repr=False)
+
+    @property
+    def properties(self) -> list[Property]:
+        """Its lines as Java reads them. Raises PropertyError for a wrong escape."""
+        return parse_properties(self.text, str(self.path))
+
+    def refusal(self, wanted: str) -> PropertyError:
+        """The error for a file of the wrong form. wanted: what to give instead."""
+        if self.other == _EMPTY:
+            return PropertyError(f"{self.path}: there is no property in this file; give {wanted}")
+        return PropertyError(f"{self.path}: this seems to be {self.other or self.form.value}; give {wanted}")
+
+
+_EMPTY = "an empty file"
+_TEMPLATE = "a template (Helm, Jinja) that is not rendered"
+#: Forms that are not read, by a line that only they have.
+_BY_A_LINE = tuple((name, re.compile(pattern, re.MULTILINE)) for name, pattern in (
+    ("a shell script", r"\A#! ?/"),
+    ("XML or HTML", r"\A\s*<[?!\w]"),
+    ("a Dockerfile", r"^FROM \S+( +(?i:as) \S+)?$"),
+    ("a Terraform file", r'^(?:(?:resource|module|variable|provider|data)(?: "[^"\n]*")+|terraform|locals) \{'),
+    ("a JAAS file", r"^(?:Kafka)?(?:Server|Client) *\{"),
+    ("a key or certificate in PEM", r"\A\s*-----BEGIN "),
+    ("a log of Kafka's", r"^\[\d{4}-\d\d-\d\d [\d:,.]+\] (?:INFO|WARN|ERROR|DEBUG) "),
+    ("a systemd unit", r"^\[(?:Unit|Service)\]$"),
+    ("an Ansible inventory", r"^\[[\w-]+:(?:vars|children)\]$|^\S+ +ansible_\w+="),
+))
+#: Files in the form of properties that other programs read, by the beginning of a name.
+_BY_A_NAME = (
+    ("a log4j configuration", ("log4j.", "rootLogger.", "appender.")),
+    ("a Schema Registry's properties", ("kafkastore.",)),
+    ("Kafka Connect's properties", ("key.converter", "value.converter", "connector.class", "offset.storage.")),
+    ("MirrorMaker's properties", ("clusters",)),
+    ("a log directory's meta.properties", ("directory.id",)),
+)
+_COMMENT = re.compile(r"\s*(?:[#!].*)?")
+_ASSIGNMENT = re.compile(r"\s*(?:export\s+)?[^\s:=]+\s*=")
+_VARIABLE = re.compile(r"\s*(?:export\s+)?[A-Za-z_]\w*\s*(?:=.*)?", re.ASCII)
+_KAFKA_VARIABLE = re.compile(r"\s*(?:export\s+)?(?:KAFKA_\w+|SPRING_KAFKA_\w+)\s*=", re.ASCII)
+_SECTION = re.compile(r"\[[\w .:-]+\]\s*")
+_STRUCTURE = re.compile(r"""\s*(?:["']?[\w./-]+["']?:\s*(?:[#&|>].*)?|- .*|---\s*|[{\[]\s*(?:["{\[].*)?)""")
+_NAME = re.compile(r"[\w.\[\]-]+")
+
+
+def recognize(path: Path) -> File:
+    """Read a file and tell its form. Raises PropertyError if it cannot be read, or is YAML with an error."""
+    text = read_text(path).replace("\r\n", "\n").replace("\r", "\n")
+    lines = [line for line in text.split("\n") if not _COMMENT.fullmatch(line)]
+    found: Form | str | None = None
+    documents: list[Any] = []
+    if "\0" in text:
+        found = "a binary file"
+    elif not lines:
+        found = _EMPTY
+    elif described_topics.is_described(text) or described_configs.is_described(text):
+        found = Form.DESCRIBED
+    else:
+        found = next((name for name, pattern in _BY_A_LINE if pattern.search(text)), None)
+    if found is None and _may_be_yaml(lines):
+        try:
+            documents = yaml_documents(text, str(path))
+            found = _of_yaml(documents, text, path)
+        except NotYaml:
+            if "{{" in text or "{%" in text:
+                found = _TEMPLATE
+            elif lines[0].lstrip().startswith("{"):
+                found = "JSON"
+            elif _is_structured(lines):
+                raise
+    found = found or _of_lines(lines, text, str(path))
+    return File(path, found, text, "", documents) if isinstance(found, Form) else File(path, Form.OTHER, text, found)
+
+
+def _may_be_yaml(lines: list[str]) -> bool:
+    """Whether the outermost lines are not mostly `name=value`."""
+    outer = [line for line in lines if not line[0].isspace()] or lines[:1]
+    return 2 * sum(1 for line in outer if _ASSIGNMENT.match(line)) < len(outer)
+
+
+def _is_structured(lines: list[str]) -> bool:
+    """Whether a line opens a nested value. `name:` alone may also be a property without a value."""
+    return any(_STRUCTURE.fullmatch(line) and not is_known_to_brokers(line.strip(" :")) for line in lines)
+
+
+def _of_yaml(documents: list[Any], text: str, path: Path) -> Form | str | None:
+    """None for a text that is no structure: flat `name: value` lines are properties, too."""
+    mappings = [document for document in documents if isinstance(document, dict)]
+    if strimzi.resources(documents):
+        return Form.STRIMZI
+    kind = next((kind for one in mappings if "apiVersion" in one and (kind := text_at(one, "kind"))), None)
+    if kind is not None:
+        return f"a Kubernetes manifest ({kind[:40]})"
+    if any(spring.is_springs(key) for mapping in mappings for key in mapping):
+        return Form.SPRING
+    top = mappings[0] if mappings else {}
+    if helm.is_bitnamis(top, f"{path.name} {text}"):
+        return Form.HELM
+    # The first layout of Compose has its services at the top.
+    if mapping_at(top, "services") or (top and all(text_at(top, key, "image") or at(top, key, "build") for key in top)):
+        return Form.COMPOSE
+    if text.lstrip().startswith(("{", "[")) and any(isinstance(one, dict | list) for one in documents):
+        return None if _SECTION.fullmatch(text.strip()) else "JSON"
+    if any(at(top, key, part) for key in top for part in ("hosts", "children", "vars")):
+        return "an Ansible inventory"
+    if any(at(play, "hosts") for one in documents if isinstance(one, list) for play in one):
+        return "an Ansible playbook"
+    if top.keys() & {"replicaCount", "configurationOverrides", "image", "cp-kafka"}:
+        return "values of a Helm chart other than Bitnami's for Kafka"
+    is_nested = any(isinstance(value, dict | list) for mapping in mappings for value in mapping.values())
+    if is_nested or any(isinstance(document, list) for document in documents):
+        return "YAML of an unknown kind"
+    return None
+
+
+def _of_lines(lines: list[str], text: str, source: str) -> Form | str:
+    variables = [line for line in lines if _KAFKA_VARIABLE.match(line)]
+    if any("SPRING_KAFKA_" in line for line in variables):
+        return Form.SPRING
+    try:
+        names = [item.name for item in parse_properties(text, source)]
+    except PropertyError:
+        names = [match[0] for line in lines if (match := _NAME.match(line.lstrip()))]
+    is_a_node = "process.roles" in names or {"zookeeper.connect", "broker.id"} <= set(names)
+    if not is_a_node:
+        if variables:
+            is_script = any(re.search(r"\bdocker |\.sh\b|^(?:if|fi|for|exec|set|cd)\b", line)
+                            for line in lines if not _VARIABLE.fullmatch(line))
+            return "a shell script" if is_script else Form.ENVIRONMENT
+        if any(_SECTION.fullmatch(line) for line in lines):
+            return "an INI file or an Ansible inventory"
+        if any(map(spring.is_springs, names)):
+            return Form.SPRING
+    if any(line.lstrip().startswith("{%") for line in lines):
+        return _TEMPLATE
+    form = _of_names(set(names), is_a_node)
+    is_prose = 2 * sum(map(_is_setting, lines)) < len(lines) and "\\\n" not in text
+    if isinstance(form, Form) and not is_a_node and is_prose:
+        return "a text or script that only mentions Kafka's settings"
+    if form is not None:
+        return form
+    if all(_VARIABLE.fullmatch(line) for line in lines) and all("=" in line for line in lines):
+        return Form.ENVIRONMENT
+    meant = next(((name, near) for name in names[:20] if (near := mistyped(name[:100], "broker"))), None)
+    return "a text without any Kafka setting" + (f" (did you mean {meant[1]} for {meant[0]}?)" if meant else "")
+
+
+def _is_setting(line: str) -> bool:
+    return bool(re.match(r"\s*[\w.\[\]-]+\s*[=:]|\s*\w+\.[\w.]+\s+\S+\s*$", line))
+
+
+def _of_names(names: set[str], is_a_node: bool) -> Form | str | None:
+    """Whose properties these are; None if nobody's."""
+    of_clients = known_names("producer") | known_names("consumer") | known_names("admin") | librdkafka.OWN_NAMES
+    of_brokers = {name for name in names if is_known_to_brokers(name) or name in server_fields()}
+    if {"version", "cluster.id"} <= names and not is_a_node:
+        return "a log directory's meta.properties"
+    # Clients of old and Kafka's companions have `listeners` and `zookeeper.connect`, too.
+    if is_a_node or any(not name.startswith(("listeners", "zookeeper.", "port", "host.name", "ssl.", "sasl."))
+                        for name in of_brokers - of_clients):
+        return Form.SERVER
+    for other, beginnings in _BY_A_NAME:
+        if any(name.startswith(beginnings) for name in names):
+            return other
+    if (names & of_clients) - of_brokers:
+        return Form.CLIENT
+    if of_brokers - of_clients:
+        return Form.SERVER
+    if any(name in known_zookeeper_names() or name in zookeeper_fields() or re.fullmatch(r"server\.\d+", name)
+           for name in names - of_brokers):
+        return Form.ZOOKEEPER
+    # Names that both have, such as request.timeout.ms or those of TLS, decide nothing about a cluster.
+    return Form.CLIENT if of_brokers else None

@@ -1,0 +1,218 @@
+"""Values of Bitnami's Helm chart for Kafka, with the chart's defaults for what they leave out.
+
+Charts up to 23 have `replicaCount` and one value for each common setting. Charts from 24 have `controller` and
+`broker`, and take settings as `extraConfig`, `extraConfigYaml` (to 31) or `overrideConfiguration` (from 32).
+"""
+
+from collections.abc import Sequence
+from functools import reduce
+from typing import Any
+
+from fencepost.harness.cluster_files.description import (
+    ASSUMED_ZONES,
+    MOST_PARTITIONS,
+    Description,
+    counted_nodes,
+    kafka_value,
+    spread_over_zones,
+    topic_settings,
+    yaml_properties,
+)
+from fencepost.harness.cluster_files.images import image_of, release_in
+from fencepost.harness.cluster_files.topics import Topic
+from fencepost.harness.cluster_files.yaml_tree import (
+    Text,
+    at,
+    count_at,
+    flag_at,
+    list_at,
+    mapping_at,
+    overlaid,
+    text_at,
+    yaml_documents,
+)
+from fencepost.model.configuration.environment import BITNAMI, kafka_properties
+from fencepost.model.configuration.known import server_fields
+from fencepost.model.configuration.properties_file import Property, PropertyError, parse_properties
+
+_CHART = "the defaults of Bitnami's chart"
+#: The values of charts up to 23 that matter -> (property, the chart's default).
+_OLD_VALUES = {
+    "defaultReplicationFactor": ("default.replication.factor", "1"),
+    "offsetsTopicReplicationFactor": ("offsets.topic.replication.factor", "1"),
+    "transactionStateLogReplicationFactor": ("transaction.state.log.replication.factor", "1"),
+    "transactionStateLogMinIsr": ("transaction.state.log.min.isr", "1"),
+    "numPartitions": ("num.partitions", "1"),
+    "logFlushIntervalMessages": ("log.flush.interval.messages", "10000"),
+    "logFlushIntervalMs": ("log.flush.interval.ms", "1000"),
+    "logsDirs": ("log.dirs", "/bitnami/kafka/data"),
+}
+_OVERRIDES = ("extraConfig", "extraConfigYaml", "overrideConfiguration", "secretConfig")
+#: Only this chart has these.
+_OWN_KEYS = (
+    ("kraft",), ("overrideConfiguration",), ("extraConfigYaml",), ("externalZookeeper",), ("listeners", "client"),
+    ("listeners", "interbroker"), ("controller", "controllerOnly"), ("controller", "overrideConfiguration"),
+    ("provisioning", "topics"), ("defaultReplicationFactor",), ("offsetsTopicReplicationFactor",))
+#: Other charts have these, too.
+_COMMON_KEYS = (("controller", "replicaCount"), ("broker", "replicaCount"), ("zookeeper", "replicaCount"),
+                ("extraConfig",), ("extraEnvVars",))
+_Members = list[tuple[int, str, Sequence[Property]]]
+
+
+def _values(top: Any) -> Any:
+    """The chart's values, which are under `kafka` where it is a dependency of another chart."""
+    return mapping_at(top, "kafka") or top
+
+
+def is_bitnamis(top: Any, text: str) -> bool:
+    """Whether a YAML document holds values of this chart. text: the file with its name."""
+    values = _values(top)
+    repository = text_at(values, "image", "repository")
+    if repository is not None and image_of(repository).maker == BITNAMI:
+        return True
+    if text_at(values, "image") or (repository is not None and "kafka" not in repository) or "services" in top:
+        return False
+    common = sum(at(values, *keys) is not None for keys in _COMMON_KEYS)
+    if any(at(values, *keys) is not None for keys in _OWN_KEYS):
+        return True
+    is_about_kafka = "kafka" in text.lower() or any(name in text for name in server_fields())
+    has_both = all(at(values, group, "replicaCount") for group in ("controller", "broker")) and "bookkeeper" not in top
+    return "configurationOverrides" not in values and (has_both or (common > 0 and is_about_kafka))
+
+
+def read_helm(documents: Sequence[Any], source: str) -> Description:
+    """The cluster that the chart makes of these values; a later document wins, as with `helm -f`.
+
+    Raises PropertyError if the settings are in a ConfigMap instead, or a value is wrong.
+    """
+    values = reduce(overlaid, map(_values, documents))
+    description = Description(is_whole=True, release=release_in(text_at(values, "image", "tag") or ""))
+    for group in (values, at(values, "controller"), at(values, "broker")):
+        if (name := text_at(group, "existingConfigmap")) is not None:
+            raise PropertyError(f"{name.origin}: the settings are in a ConfigMap; give its server.properties instead")
+        for key in ("existingSecretConfig", "extraEnvVarsCM", "extraEnvVarsSecret"):
+            if (name := text_at(group, key)) is not None:
+                description.notes.append(f"{name.origin}: {key} is assumed to hold no setting that matters here")
+    is_new = any(key in values for key in ("controller", "broker", "sasl", *_OVERRIDES)) or bool(
+        mapping_at(values, "listeners")) or not any(key in values for key in ("replicaCount", *_OLD_VALUES))
+    members = (_new_layout if is_new else _old_layout)(values, source, description.notes)
+    if not any(roles != "controller" for _, roles, _ in members):
+        raise PropertyError(f"{source}: these values give no broker; set broker.replicaCount")
+    description.nodes = counted_nodes(source, members)
+    if not members[0][1]:
+        servers = [host for entry in list_at(values, "externalZookeeper", "servers") for host in str(entry).split(",")]
+        is_external = flag_at(values, "zookeeper", "enabled") is False or (is_new and servers)
+        if is_external and len(servers) < 2:
+            description.notes.append(f"{source}: the size of the external ZooKeeper ensemble is not here; 3 servers "
+                                     "are assumed")
+        description.zookeepers = (len(servers) if len(servers) > 1 else 3) if is_external else (
+            count_at(values, "zookeeper", "replicaCount", low=1) or 1)
+    if text_at(values, "brokerRackAssignment") or flag_at(values, "brokerRackAwareness", "enabled"):
+        spread_over_zones(description, ASSUMED_ZONES, source)
+        description.notes.append(f"{source}: the values do not say which zones there are; {ASSUMED_ZONES} are assumed, "
+                                 "with the nodes spread evenly")
+    if flag_at(values, "provisioning", "enabled"):
+        description.topics = [_topic(topic, values, source) for topic in list_at(values, "provisioning", "topics")]
+    _note_unread(values, is_new, description.notes)
+    return description
+
+
+def _has_zookeeper(values: Any) -> bool:
+    return bool(flag_at(values, "zookeeper", "enabled") or list_at(values, "externalZookeeper", "servers"))
+
+
+def _old_layout(values: Any, source: str, notes: list[str]) -> _Members:
+    notes.append(f"{source}: read as values of Bitnami's chart 23 or older, with its defaults for the rest")
+    settings = _properties(at(values, "config"))
+    if not settings:  # a file of one's own replaces all variables
+        for key, (name, default) in _OLD_VALUES.items():
+            text = text_at(values, key)
+            # The chart writes large numbers as _10000, to keep Helm from making floats of them.
+            settings.append(Property(name, default, _CHART) if text is None else
+                            Property(name, kafka_value(name, text.strip().lstrip("_")), text.origin))
+        settings += _environment(values)
+    is_kraft = flag_at(values, "kraft", "enabled")
+    if is_kraft is None:
+        is_kraft = flag_at(values, "zookeeper", "enabled") is False and not _has_zookeeper(values)
+        if not is_kraft and not _has_zookeeper(values):
+            notes.append(f"{source}: ZooKeeper is assumed, the default up to chart 21; kraft.enabled says otherwise")
+    first = count_at(values, "minId") or count_at(values, "minBrokerId") or 0
+    return [(first + index, "broker,controller" if is_kraft else "", settings)
+            for index in range(count_at(values, "replicaCount", low=1) or 1)]
+
+
+def _new_layout(values: Any, source: str, notes: list[str]) -> _Members:
+    notes.append(f"{source}: read as values of Bitnami's chart 24 or newer, with its defaults for the rest")
+    is_kraft = flag_at(values, "kraft", "enabled") is not False and not flag_at(
+        values, "broker", "zookeeperMigrationMode")
+    roles = {"controller": "controller" if flag_at(values, "controller", "controllerOnly") else "broker,controller",
+             "broker": "broker" if is_kraft else ""}
+    members: _Members = []
+    for group, default_count, default_first in (("controller", 3, 0), ("broker", 0, 100))[0 if is_kraft else 1:]:
+        own = mapping_at(values, group)
+        variables = [*_environment(values), *_environment(own)]
+        if variables:
+            notes.append(f"{variables[0].origin}: extraEnvVars are applied; images from 2023 ignore them with chart 24 "
+                         "and newer")
+        settings = [*(_properties(at(own, "config")) or _properties(at(values, "config"))),
+                    *(item for key in _OVERRIDES for part in (values, own) for item in _properties(at(part, key))),
+                    *variables]
+        count, first = count_at(own, "replicaCount"), count_at(own, "minId", high=2**30)
+        members += [((default_first if first is None else first) + index, roles[group], settings)
+                    for index in range(default_count if count is None else count)]
+    if is_kraft and not any("controller" in roles for _, roles, _ in members):
+        if not _has_zookeeper(values):
+            raise PropertyError(f"{source}: these values give no controller; set controller.replicaCount")
+        return [(node_id, "", settings) for node_id, _, settings in members]
+    return members
+
+
+def _properties(value: Any) -> list[Property]:
+    """Settings that are written as a mapping, or as the text of a properties file or of YAML."""
+    if isinstance(value, list):
+        return [item for entry in value for item in _properties(entry)]
+    if not isinstance(value, Text):
+        return yaml_properties(value or {})
+    # A block begins in the line after its key.
+    text = "\n" * (value.line if "\n" in value else value.line - 1) + value
+    if "=" not in value and "{{" not in value:
+        return [item for document in yaml_documents(text, value.source) for item in yaml_properties(
+            document if isinstance(document, dict) else {})]
+    return parse_properties(text, value.source)
+
+
+def _environment(values: Any) -> list[Property]:
+    variables = []
+    for entry in list_at(values, "extraEnvVars"):
+        name, value = text_at(entry, "name"), text_at(entry, "value")
+        if name is not None:
+            # A value from a Secret is refused later, but only if the setting matters.
+            variables.append(Property(str(name), "(valueFrom)" if value is None else value.strip(), name.origin))
+    return [item for item in kafka_properties(variables, BITNAMI)
+            if item.value != "(valueFrom)" or item.name in server_fields()]
+
+
+def _topic(topic: Any, values: Any, source: str) -> Topic:
+    name = text_at(topic, "name")
+    if name is None:
+        raise PropertyError(f"{source}: each of provisioning.topics needs a name")
+    partitions = count_at(topic, "partitions", low=1, high=MOST_PARTITIONS) or count_at(
+        values, "provisioning", "numPartitions", low=1, high=MOST_PARTITIONS)
+    replicas = count_at(topic, "replicationFactor", low=1) or count_at(
+        values, "provisioning", "replicationFactor", low=1)
+    return Topic(str(name), partitions or 1, replicas or 1,
+                 topic_settings(yaml_properties(mapping_at(topic, "config"))), origin=name.origin)
+
+
+def _note_unread(values: Any, is_new: bool, notes: list[str]) -> None:
+    """Name the values that look like settings and have no effect in this chart."""
+    squeezed = {name.replace(".", "") for name in server_fields()}
+    old = {"replicaCount", *_OLD_VALUES}
+    keys = [key for key in values if (is_new or key not in old) and (
+        key in old or key == "configurationOverrides" or key.lower().replace(".", "") in squeezed)]
+    keys = [key for key in keys if key not in ("authorizerClassName", "superUsers", "allowEveryoneIfNoAclFound",
+                                               "interBrokerProtocolVersion")]
+    if keys:
+        notes.append(f"{keys[0].origin}: this chart ignores {', '.join(keys)}")
+    if is_new and "extraConfig" in values and text_at(values, "extraConfig"):
+        notes.append(f"{values['extraConfig'].origin}: extraConfig is applied; chart 32 and newer ignore it")

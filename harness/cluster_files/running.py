@@ -1,0 +1,48 @@
+"""Settings as a running broker reports them, to `kafka-configs` or to Fencepost: all of them, defaults too."""
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from fencepost.harness.cluster_files.description import IDENTITY, RACK, topic_settings
+from fencepost.model.configuration.explained import may_decide
+from fencepost.model.configuration.known import server_fields
+from fencepost.model.configuration.modelled import NEVER, field_text
+from fencepost.model.configuration.properties_file import Property
+
+#: The model has no counterpart for the release's own value of these.
+_OF_THE_RELEASE = ("inter.broker.protocol.version", "eligible.leader.replicas.enable")
+
+
+class Reported(NamedTuple):
+    """A setting in effect. is_default: nobody set it, so it is the default of the broker's release."""
+
+    item: Property
+    is_default: bool
+
+
+def broker_properties(settings: Iterable[Reported]) -> list[Property]:
+    """The settings that can change an answer. The others, secrets among them, are dropped here.
+
+    A default is kept where the broker's release has another one than the model.
+    """
+    listed = [setting for setting in settings if setting.item.value]
+    values = {item.name: item.value for item, _ in listed}
+    deciding = {*may_decide([item for item, _ in listed], "zk"), *IDENTITY, RACK, "log.dirs"}
+    if values.get("process.roles"):
+        deciding -= {"broker.id"} if "node.id" in values else set()
+    else:
+        deciding -= {"node.id"}
+    kept = []
+    for item, is_default in listed:
+        field = server_fields().get(item.name)
+        differs = field is not None and item.value != field_text(field, field.default)
+        if (differs and item.name not in _OF_THE_RELEASE) if is_default else (field or item.name in deciding):
+            kept.append(item)
+    # Generated ids are above reserved.broker.max.id, which Kafka refuses in a file.
+    return [*kept, *(Property("broker.id.generation.enable", "false", item.origin) for item in kept
+                     if item.name == "broker.id" and item.value.isdigit() and int(item.value) > 1000)]
+
+
+def reported_topic_settings(settings: Iterable[Reported]) -> tuple[tuple[str, str], ...]:
+    """`Topic.settings`, without the default of never flushing. Raises PropertyError for a value that Kafka refuses."""
+    return topic_settings(item for item, is_default in settings if not (is_default and item.value == str(NEVER)))

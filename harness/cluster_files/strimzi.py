@@ -1,0 +1,172 @@
+"""Strimzi's resources `Kafka`, `KafkaNodePool` and `KafkaTopic`, on ZooKeeper or KRaft."""
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from fencepost.harness.cluster_files.description import (
+    ASSUMED_ZONES,
+    MOST_PARTITIONS,
+    Description,
+    counted_nodes,
+    spread_over_zones,
+    topic_settings,
+    yaml_properties,
+)
+from fencepost.harness.cluster_files.images import release_in
+from fencepost.harness.cluster_files.topics import Topic
+from fencepost.harness.cluster_files.yaml_tree import Text, at, count_at, list_at, mapping_at, text_at
+from fencepost.model.configuration.known import zookeeper_fields
+from fencepost.model.configuration.properties_file import Property, PropertyError
+
+_KINDS = ("kafka", "kafkanodepool", "kafkatopic")
+#: The operator ignores these in `config` (KafkaClusterSpec.FORBIDDEN_PREFIXES), as far as they matter here.
+_IGNORED = ("broker.id", "broker.rack", "node.id", "process.roles", "log.dir", "authorizer.", "super.user",
+            "zookeeper.connect", "zookeeper.metadata.migration.enable", "controller.quorum.voters")
+_ROLES = ("broker", "controller")
+
+
+def resources(documents: Sequence[Any]) -> list[Any]:
+    """The resources of the three kinds, also from lists as `kubectl get -o yaml` prints them."""
+    found = [item for document in documents for item in (list_at(document, "items") or [document])]
+    return [item for item in found if _kind(item) in _KINDS and "strimzi.io" in (text_at(item, "apiVersion") or "")]
+
+
+def _kind(resource: Any) -> str:
+    return (text_at(resource, "kind") or "").lower()
+
+
+def _name(resource: Any) -> str:
+    return str(text_at(resource, "metadata", "name") or "(no name)")
+
+
+def _origin(resource: Any) -> str:
+    kind: Text = resource["kind"]
+    return kind.origin
+
+
+def read_strimzi(documents: Sequence[Any]) -> Description:
+    """The one cluster of these documents, which may come from several files.
+
+    Raises PropertyError for several clusters, for node pools without their `Kafka`, and for wrong values.
+    """
+    found = resources(documents)
+    clusters = [resource for resource in found if _kind(resource) == "kafka"]
+    if len(clusters) > 1:
+        raise PropertyError(f"{_origin(clusters[1])}: a second Kafka resource ({_name(clusters[1])}, after "
+                            f"{_name(clusters[0])}); give the resources of one cluster")
+    description = Description()
+    if clusters:
+        own = (None, _name(clusters[0]))
+        others = [one for one in found if one is not clusters[0]
+                  and text_at(one, "metadata", "labels", "strimzi.io/cluster") not in own]
+        if others:
+            description.notes.append(f"{_origin(others[0])}: {len(others)} resources, first {_name(others[0])}, are "
+                                     f"labelled for another cluster than {own[1]} and are left out")
+            left_out = set(map(id, others))
+            found = [one for one in found if id(one) not in left_out]
+    pools = [resource for resource in found if _kind(resource) == "kafkanodepool"]
+    if clusters:
+        _read_cluster(clusters[0], pools, description)
+    elif pools:
+        raise PropertyError(f"{_origin(pools[0])}: a KafkaNodePool has no settings; give its Kafka resource, too")
+    description.topics = [_topic(resource) for resource in found if _kind(resource) == "kafkatopic"]
+    return description
+
+
+def _read_cluster(cluster: Any, pools: list[Any], description: Description) -> None:
+    source, kafka = cluster["kind"].source, at(cluster, "spec", "kafka")
+    if not isinstance(kafka, dict):
+        raise PropertyError(f"{_origin(cluster)}: this Kafka resource has no spec.kafka; give the whole resource")
+    annotations = {name: (text_at(cluster, "metadata", "annotations", f"strimzi.io/{name}") or "").lower()
+                   for name in ("kraft", "node-pools")}
+    on_zookeeper = at(cluster, "spec", "zookeeper") is not None and annotations["kraft"] != "enabled"
+    settings = _settings(kafka, description.notes)
+    members = list(_members(pools, settings, on_zookeeper, description.notes)
+                   ) if annotations["node-pools"] != "disabled" else []
+    if not members:
+        replicas = count_at(kafka, "replicas", low=1)
+        if replicas is None:
+            raise PropertyError(f"{_origin(cluster)}: the nodes of {_name(cluster)} are not here; give its "
+                                "KafkaNodePool resources, too")
+        own = [*settings, *_storage(kafka, "the brokers", description.notes)]
+        members = [(node_id, "" if on_zookeeper else "broker,controller", own) for node_id in range(replicas)]
+        if not on_zookeeper:
+            description.notes.append(f"{source}: neither spec.zookeeper nor a KafkaNodePool is here; {replicas} nodes "
+                                     "that are both broker and controller are assumed")
+    if not on_zookeeper and not any("controller" in roles for _, roles, _ in members):
+        raise PropertyError(f"{_origin(cluster)}: no KafkaNodePool has the role controller; give all pools")
+    description.nodes, description.is_whole = counted_nodes(source, members), True
+    if on_zookeeper:
+        description.zookeepers = count_at(cluster, "spec", "zookeeper", "replicas", low=1)
+        given = yaml_properties(mapping_at(cluster, "spec", "zookeeper", "config"))
+        description.zookeeper_properties = [item for item in given if item.name in zookeeper_fields()]
+    description.release = release_in(text_at(kafka, "version") or text_at(cluster, "status", "kafkaVersion") or "")
+    _read_racks(kafka, description)
+
+
+def _settings(kafka: Any, notes: list[str]) -> list[Property]:
+    if at(kafka, "config") and not mapping_at(kafka, "config"):
+        where = next(key for key in kafka if key == "config").origin
+        raise PropertyError(f"{where}: config must be a mapping, with lines such as min.insync.replicas: 2")
+    given = yaml_properties(mapping_at(kafka, "config"))
+    ignored = [item for item in given
+               if item.name.startswith(_IGNORED) and item.name != "zookeeper.connection.timeout.ms"]
+    notes += [f"{item.origin}: Strimzi ignores {item.name} in config" for item in ignored]
+    return [item for item in given if item not in ignored]
+
+
+def _members(
+    pools: list[Any], settings: list[Property], on_zookeeper: bool, notes: list[str]
+) -> Iterator[tuple[int, str, list[Property]]]:
+    """The nodes of the pools. Those without an id in the status of their pool get the lowest free ones."""
+    known = [[count_at({"nodeIds": one}, "nodeIds", high=2**31 - 1) for one in list_at(pool, "status", "nodeIds")]
+             for pool in pools]
+    taken = {node_id for ids in known for node_id in ids}
+    free = (node_id for node_id in range(2**31) if node_id not in taken)
+    for pool, ids in zip(pools, known, strict=True):
+        roles = {str(role).strip().lower() for role in list_at(pool, "spec", "roles")}
+        replicas = count_at(pool, "spec", "replicas")
+        if replicas is None or not roles or not roles <= set(_ROLES):
+            raise PropertyError(f"{_origin(pool)}: the KafkaNodePool {_name(pool)} needs spec.replicas, and spec.roles "
+                                "with broker, controller or both")
+        if on_zookeeper and "broker" not in roles:
+            notes.append(f"{_origin(pool)}: the cluster is still on ZooKeeper, so the controllers of {_name(pool)} are "
+                         "left out")
+            continue
+        storage = _storage(at(pool, "spec"), f"the nodes of {_name(pool)}", notes)
+        own = [*settings, *(storage if "broker" in roles else ())]
+        for index in range(replicas):
+            node_id = ids[index] if index < len(ids) else None
+            yield next(free) if node_id is None else node_id, "" if on_zookeeper else ",".join(sorted(roles)), own
+
+
+def _storage(spec: Any, whose: str, notes: list[str]) -> list[Property]:
+    """log.dirs, for JBOD."""
+    volumes = list_at(spec, "storage", "volumes") or [at(spec, "storage")]
+    types = [kind for volume in volumes if (kind := text_at(volume, "type"))]
+    for kind in [kind for kind in types if kind.lower() == "ephemeral"][:1]:
+        notes.append(f"{kind.origin}: {whose} have ephemeral storage, so a pod that is replaced loses its disk; the "
+                     "simulation keeps a disk over a restart")
+    directories = ",".join(f"/var/lib/kafka/data-{index}" for index in range(len(types)))
+    return [Property("log.dirs", directories, types[0].origin)] if len(types) > 1 else []
+
+
+def _read_racks(kafka: Any, description: Description) -> None:
+    key = text_at(kafka, "rack", "topologyKey") or text_at(kafka, "rack", "envVarName")
+    if key is None:
+        return
+    if key.endswith("/hostname"):
+        spread_over_zones(description, len(description.nodes), key.origin)
+        description.notes.append(f"{key.origin}: racks are hosts; each broker is assumed to have its own host")
+    else:
+        spread_over_zones(description, ASSUMED_ZONES, key.origin)
+        description.notes.append(f"{key.origin}: the file does not say which zones there are; {ASSUMED_ZONES} are "
+                                 "assumed, with the nodes spread evenly")
+
+
+def _topic(resource: Any) -> Topic:
+    return Topic(
+        str(text_at(resource, "spec", "topicName") or _name(resource)),
+        count_at(resource, "spec", "partitions", low=1, high=MOST_PARTITIONS),
+        count_at(resource, "spec", "replicas", low=1),
+        topic_settings(yaml_properties(mapping_at(resource, "spec", "config"))), origin=_origin(resource))
