@@ -402,3 +402,103 @@ def test_calls_in_doubt_without_a_completion_are_read_from_their_invocation() ->
     calls: list[Call] = LogHistory().poll(1, {"x": [(0, "a")]}).calls()
     open_send = LogHistory().invoke(0, "send", [["send", "x", "a"]]).calls()
     assert analyse([*open_send, *calls]).verdict == "valid"
+
+
+def renamed(history: LogHistory, **names: str) -> list[Call]:
+    """The calls with other names for functions and micro-operations."""
+    def parts(value: Any) -> Any:
+        return [[names.get(part[0], part[0]), *part[1:]] for part in value]
+
+    return [call._replace(f=names.get(call.f, call.f), argument=parts(call.argument), result=parts(call.result))
+            for call in history.calls()]
+
+
+class TestInput:
+    def test_common_spellings_are_read(self) -> None:
+        calls = renamed(injected("lost-write", LogHistory()), send="produce", poll="Consume")
+        assert analyse(calls).kinds == ["lost-write", "unseen"]
+
+    def test_an_operation_of_any_name_with_known_micro_operations_is_read(self) -> None:
+        calls = [call._replace(f="step") for call in injected("lost-write", LogHistory()).calls()]
+        assert "lost-write" in analyse(calls).kinds
+
+    def test_an_unknown_micro_operation_is_refused_with_the_option_that_maps_it(self) -> None:
+        history = LogHistory().run(0, "txn", [["sned", "x", 1]], [["sned", "x", 1]])
+        with pytest.raises(HistoryError, match="--function sned=send"):
+            analyse(history.calls())
+
+    def test_harmless_operations_are_counted(self) -> None:
+        report = analyse(three(LogHistory()).run(5, "crash", None, None, "info").calls())
+        assert (report.verdict, report.evidence.left_out) == ("valid", {"crash operations": 1})
+        assert report.evidence.checked == {"committed records": 3, "polled records": 3}
+
+    @pytest.mark.parametrize(("f", "argument", "result"), [
+        ("send", None, None), ("send", [["send", "u", "s"]], {"offset": 3}), ("poll", [["poll"]], "records"),
+        ("poll", [["poll"]], [["poll", {"u": [{"offset": 0, "value": "p"}]}]]), ("poll", None, [["poll", {}, 1]]),
+        ("assign", {"u": 0}, {"u": 0})])
+    def test_a_value_of_another_shape_is_refused(self, f: str, argument: Any, result: Any) -> None:
+        with pytest.raises(HistoryError, match="line 5"):
+            analyse(three(LogHistory()).run(5, f, argument, result).calls())
+
+    def test_a_poll_may_complete_with_its_records_alone_and_nil_is_no_records(self) -> None:
+        history = three(LogHistory()).run(5, "poll", None, {"u": [[0, "p"], [2, "r"]], "v": None})
+        assert analyse(history.calls()).kinds == ["int-poll-skip"]
+
+    def test_a_send_that_its_completion_omits_is_still_owed(self) -> None:
+        history = LogHistory().run(5, "send", [["send", "u", "s"]], [])
+        assert facts(three(history), "unseen", "values") == [(["s"],)]
+
+    def test_a_negative_offset_is_unknown(self) -> None:
+        history = LogHistory().send(0, x=[(-1, "a")]).send(0, x=[(-1, "b")])
+        assert analyse(history.poll(1, {"x": [(0, "a"), (1, "b")]}).calls()).verdict == "valid"
+
+    def test_without_any_offsets_the_order_is_not_checked(self) -> None:
+        report = analyse(LogHistory().send(0, x=["a", "b"]).poll(1, {"x": [(-1, "b"), (-1, "a")]}).calls())
+        assert (report.verdict, "their order was not checked" in report.words()) == ("unknown", True)
+
+
+class TestValuesSentTwice:
+    @pytest.mark.parametrize("types", [("ok", "fail"), ("fail", "ok"), ("info", "fail"), ("ok", "info")])
+    def test_a_poll_may_have_seen_either_send(self, types: tuple[str, str]) -> None:
+        history = LogHistory().send(0, type_=types[0], x=["a"]).send(1, type_=types[1], x=["a"])
+        report = analyse(history.poll(2, {"x": [(0, "a")]}).calls())
+        assert (report.verdict, report.anomalies) == ("unknown", [])
+        assert "send each value only once" in report.words()
+
+    def test_a_later_send_is_not_taken_for_the_polled_one(self) -> None:
+        history = LogHistory().send(0, x=[(0, "a")]).poll(1, {"x": [(0, "a")]})
+        history.txn(1, [sent({"x": [(1, "a")]})]).poll(1, {"x": [(1, "a")]})
+        assert not analyse(history.calls()).anomalies
+
+    def test_more_copies_than_sends_are_duplicates(self) -> None:
+        history = LogHistory().send(0, x=["a"]).send(1, x=["a"]).poll(2, {"x": [(0, "a"), (1, "a"), (2, "a")]})
+        assert analyse(history.calls()).kinds == ["duplicate"]
+
+    def test_it_is_an_aborted_read_if_every_send_failed(self) -> None:
+        history = LogHistory().send(0, type_="fail", x=["a"]).send(1, type_="fail", x=["a"])
+        assert analyse(history.poll(2, {"x": [(0, "a")]}).calls()).kinds == ["G1a"]
+
+
+class TestFinalPolls:
+    def test_a_torn_transaction_needs_final_polls_of_committed_records(self) -> None:
+        calls = injected("torn-transaction", LogHistory()).calls()
+        assert analyse(calls).kinds == ["torn-transaction"]
+        assert analyse(calls, final_polls=False).verdict == analyse(calls, read_uncommitted=True).verdict == "valid"
+
+    def test_a_transaction_that_was_polled_whole_or_not_at_all_is_not_torn(self) -> None:
+        history = LogHistory().send(0, type_="info", x=["a"], y=["b"]).send(1, type_="info", x=["c"], y=["d"])
+        assert analyse(history.poll(2, {"x": [(0, "a")], "y": [(0, "b")]}).calls()).verdict == "valid"
+
+    def test_an_early_poll_is_not_final(self) -> None:
+        history = three(LogHistory()).send(0, u=[(3, "s")])
+        assert analyse(history.calls()).verdict == "unknown"
+        assert analyse(history.poll(1, {}).poll(1, {}, type_="info").calls()).verdict == "unknown"
+        assert analyse(history.poll(2, {}).calls()).kinds == ["unseen"]
+
+    def test_a_transaction_that_only_sends_is_no_poll(self) -> None:
+        report = analyse(LogHistory().txn(0, [sent({"x": [(0, "a")]})]).calls())
+        assert (report.verdict, report.notes) == ("unknown", ["nothing was tested: no poll was ever answered"])
+
+    def test_empty_polls_prove_nothing_unless_they_are_final(self) -> None:
+        calls = injected("unseen", LogHistory()).calls()
+        assert (analyse(calls).verdict, analyse(calls, final_polls=False).verdict) == ("invalid", "unknown")

@@ -153,6 +153,41 @@ def test_versions_tell_the_order_even_of_equal_values() -> None:
     assert not WEAKER["read-your-writes"].analyse(stale).anomalies
 
 
+@pytest.mark.parametrize(("name", "scripts", "says"), [
+    ("sequential", {"p": [("write", 1), ("write", 2)]}, "no read or compare-and-set returned"),
+    ("sequential", {"p": [("write", 1)], "q": [("read", None)]}, "no read saw any write"),
+    ("monotonic-reads", {"p": [("write", 1)], "q": [("read", 1)]}, "no process read a key twice"),
+    ("monotonic-reads", {"p": [("write", 1, FAIL)], "q": [("read", 0), ("read", 0)]}, "no write succeeded"),
+    ("read-your-writes", {"p": [("write", 1)], "q": [("read", 1), ("read", 1)]}, "after it wrote it"),
+    ("monotonic-writes", {"p": [("write", 1), ("write", 2)], "q": [("read", 2)]}, "read twice by one process"),
+    ("writes-follow-reads", {"p": [("write", 1)], "q": [("read", 1), ("read", 1)]}, "written after a read"),
+    ("bounded-staleness", {"p": [("write", 1)], "q": [("read", 0)]}, "no read saw any write"),
+    ("bounded-staleness", {"p": [("write", 1)]}, "nothing was tested"),
+])
+def test_a_history_that_cannot_contradict_a_contract_is_unknown(
+    name: str, scripts: dict[str, Script], says: str
+) -> None:
+    report = WEAKER[name].analyse(calls(scripts), initial=0)
+    assert (report.verdict, says in report.words()) == ("unknown", True)
+
+
+def test_a_compare_and_set_that_answered_false_changed_nothing() -> None:
+    write, cas, read = calls({"p": [("write", 1), ("cas", (1, 2)), ("read", 1)]})
+    analyse, refused = WEAKER["sequential"].analyse, cas._replace(result=False)
+    assert analyse([write, refused, read], initial=0).verdict == "valid"
+    assert analyse([write, refused, read._replace(result=2)], initial=0).kinds == ["unwritten-read"]
+
+
+def test_values_are_checked_beside_versions() -> None:
+    analyse = WEAKER["sequential"].analyse
+    write, read = versioned(("p", "write", "a", 1), ("q", "read", "b", 2))
+    assert analyse([write, read]).kinds == ["unwritten-read"]
+    crashed = write._replace(type=INFO, ret=None, process="r", argument="b", result=None, extra_ok={})
+    assert analyse([write, crashed, read]).verdict == "valid"
+    report = analyse([write, crashed, read, read._replace(extra_ok={})])
+    assert (report.verdict, "without a version" in report.words()) == ("unknown", True)
+
+
 def test_a_history_of_something_else_is_refused() -> None:
     with pytest.raises(HistoryError, match="line 1: a register has no operation 'enqueue'"):
         WEAKER["sequential"].analyse(calls({"p": [("enqueue", 1)]}))
