@@ -17,6 +17,7 @@ from fencepost.checkers.linearizability.budget import Budget, Exhausted, Unlimit
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models import MODELS as OBJECTS
 from fencepost.checkers.linearizability.models import make_model
+from fencepost.checkers.linearizability.pace import paced
 from fencepost.checkers.weaker.registers import FUNCTIONS, read_gaps
 from fencepost.histories.errors import InputError
 from fencepost.histories.pairing import INFO, OK, Call
@@ -44,31 +45,33 @@ def analyse(
     """
     if staleness is not None and staleness < 0:
         raise InputError(f"staleness={staleness}: a reading cannot be younger than now; give 0 or more")
-    evidence = Evidence()
-    calls = FUNCTIONS.read(calls, evidence)
-    versioned = any(call.type == OK and "version" in call.extra_ok for call in calls)
-    name = "versioned-register" if versioned else "cas-register"
-    model, operations = make_model(name, initial), OBJECTS[name].read(calls)
-    unit = calls[0].clock.unit if calls else 1
-    times = [time for operation in operations for time in (operation.call, operation.ret) if time is not None]
-    longest = (max(times, default=0) - min(times, default=0)) // unit + 1
-    analysis = linearizable(within(operations, longest if staleness is None else staleness, unit), model, budget=budget)
-    anomalies = _anomalies(analysis, calls, staleness)
-    _count(calls, initial, evidence)
-    evidence.gap(*read_gaps(calls, initial, may_lag=staleness is None and not anomalies))
+    evidence, limits = Evidence(), budget or Unlimited()
+    anomalies: list[Anomaly] = []
     notes = []
-    if analysis.undecided:
-        evidence.gap(f"undecided: {analysis.undecided[0].reason if anomalies else analysis.words()}")
-    elif staleness is None and not anomalies and not evidence.reasons:
-        try:
-            oldest = _oldest(operations, model, longest, unit, budget or Unlimited())
+    try:
+        calls = FUNCTIONS.read(paced(calls, limits.spend), evidence)
+        versioned = any(call.type == OK and "version" in call.extra_ok for call in calls)
+        name = "versioned-register" if versioned else "cas-register"
+        model, operations = make_model(name, initial), OBJECTS[name].read(paced(calls, limits.spend))
+        unit = calls[0].clock.unit if calls else 1
+        times = [time for operation in operations for time in (operation.call, operation.ret) if time is not None]
+        longest = (max(times, default=0) - min(times, default=0)) // unit + 1
+        bound = longest if staleness is None else staleness
+        analysis = linearizable(within(operations, bound, unit), model, budget=budget)
+        anomalies = _anomalies(analysis, calls, staleness)
+        if analysis.undecided:
+            raise Exhausted(analysis.undecided[0].reason)
+        _count(calls, evidence)
+        evidence.gap(*read_gaps(calls, initial, may_lag=staleness is None and not anomalies))
+        if staleness is None and not anomalies and not evidence.reasons:
+            oldest = _oldest(operations, model, longest, unit, limits)
             notes.append(f"no reading is older than {oldest}, in the unit of the history's times")
-        except Exhausted as exhausted:
-            evidence.gap(f"undecided within {exhausted}: how old the oldest reading is")
+    except Exhausted as exhausted:
+        evidence.gap(f"undecided within {exhausted}: how old the oldest reading is")
     return report(anomalies, notes=notes, evidence=evidence)
 
 
-def _count(calls: Sequence[Call], initial: Any, evidence: Evidence) -> None:
+def _count(calls: Sequence[Call], evidence: Evidence) -> None:
     for call in calls:
         if call.f in _READS and call.type == INFO:
             evidence.leave_out("indeterminate read operations")
