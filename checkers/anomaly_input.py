@@ -37,6 +37,7 @@ class Functions:
         parts: "Functions | None" = None,
     ) -> None:
         self._subject = subject
+        self._spellings = spellings
         self._own = list(spellings)
         self._names = {spelling: name for name, others in spellings.items() for spelling in (name, *others)}
         self._harmless = (*_HARMLESS, *harmless)
@@ -71,10 +72,20 @@ class Functions:
                 f"--function {spelling:.60}={meant}, skip it with --function {spelling:.60}=ignore, or choose another "
                 "--model")
 
+    def words(self) -> str:
+        """The names and their other spellings, as Markdown for the reference."""
+        names = ", ".join(f"`{name}`" + (f" (also {_quoted(others)})" if others else "")
+                          for name, others in self._spellings.items())
+        return f"Functions: {names}. Counted and skipped: {_quoted(self._harmless)}."
+
     def _is_transaction(self, value: Any) -> bool:
         parts = self._parts
         return parts is not None and isinstance(value, list | tuple) and bool(value) and all(
             isinstance(part, list | tuple) and part and parts.name(part[0]) for part in value)
+
+
+def _quoted(names: Iterable[str]) -> str:
+    return ", ".join(f"`{name}`" for name in names)
 
 
 def _normalized(spelling: str) -> str:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from inspect import signature
 from typing import Any, NamedTuple
 
+from fencepost.checkers.anomaly_input import Functions
 from fencepost.checkers.decision import Evidence, decide
 from fencepost.histories.errors import InputError
 from fencepost.histories.escaping import printable
@@ -106,12 +107,14 @@ class AnomalyModel(NamedTuple):
     analyse: takes the calls and keyword options, gives the report.
     options: what each option of `analyse` does, by its name.
     kinds: what each anomaly that it can report is, by its name: a sentence, an example, and what `info` means for it.
+    functions: the function names that it reads, for the reference.
     """
 
     description: str
     analyse: Callable[..., AnomalyReport]
     options: dict[str, str]
     kinds: dict[str, str]
+    functions: Functions | None = None
 
     def read_options(self, given: Iterable[str]) -> dict[str, Any]:
         """The keyword options of `analyse` that these texts, "name=value", stand for.
@@ -147,18 +150,12 @@ def _whole_number(text: str, value: str) -> int:
         raise InputError(f"--option {text}: a whole number is expected, not {value!r}") from None
 
 
-def report(
-    anomalies: Iterable[Anomaly], undecidable: Sequence[str] = (), notes: Sequence[str] = (), *,
-    evidence: Evidence | None = None,
-) -> AnomalyReport:
+def report(anomalies: Iterable[Anomaly], *, evidence: Evidence, notes: Sequence[str] = ()) -> AnomalyReport:
     """The report on these anomalies.
 
-    undecidable: why nothing can be inferred from the history, or from a part of it, in words: without an anomaly that
-        counts, the verdict is then `unknown`.
-    evidence: what the analysis checked and left out.
+    evidence: what the analysis checked and left out. With a gap, or with nothing checked, the verdict is `unknown`
+        unless an anomaly counts.
     """
-    evidence = Evidence({"histories": 1}) if evidence is None else evidence
-    evidence.gap(*undecidable)
     found = list(anomalies)
     counts: dict[str, int] = {}
     for anomaly in found:

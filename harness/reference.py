@@ -258,6 +258,8 @@ def anomalies() -> str:
     sections: list[str] = []
     for name, model in ANOMALY_MODELS.items():
         sections += [f"## {name}", f"`--model {name}`: {model.description}."]
+        if model.functions:
+            sections.append(model.functions.words())
         if model.options:
             sections.append(_table(("option", "meaning"), [
                 ("`--initial`" if option == "initial" else f"`--option {option}`", says)

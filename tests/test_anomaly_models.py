@@ -17,6 +17,7 @@ from hypothesis import strategies as st
 
 from fencepost.checkers.anomaly_models import ANOMALY_MODELS
 from fencepost.checkers.anomaly_report import Anomaly, report
+from fencepost.checkers.decision import Evidence
 from fencepost.harness import reference
 from fencepost.histories.errors import HistoryError, InputError
 
@@ -26,20 +27,22 @@ def test_the_page_lists_exactly_the_anomalies_that_can_be_reported() -> None:
     for name, model in ANOMALY_MODELS.items():
         section = page.split(f"\n## {name}\n")[1].split("\n## ")[0]
         assert re.findall(r"^### (.+)$", section, re.M) == list(model.kinds)
+        assert ("| option |" in section) == bool(model.options)
 
 
 def test_a_report_counts_what_is_not_allowed() -> None:
     bad, permitted = Anomaly("G0", "a cycle", (1, 2)), Anomaly("G1a", "a read", (3,), {}, "nobody minds")
-    assert report([bad, permitted]).verdict == "invalid"
-    assert report([bad, permitted]).kinds == ["G0"]
-    assert report([permitted]).verdict == "valid"
-    assert report([permitted], ["nothing to go by"]).verdict == "unknown"
-    assert report([bad], ["nothing to go by"]).verdict == "invalid"
-    assert "allowed: nobody minds" in report([permitted]).words()
+    enough, gap = Evidence({"reads": 1}), Evidence({"reads": 1}, gaps=["nothing to go by"])
+    assert report([bad, permitted], evidence=enough).verdict == "invalid"
+    assert report([bad, permitted], evidence=enough).kinds == ["G0"]
+    assert report([permitted], evidence=enough).verdict == "valid"
+    assert report([permitted], evidence=gap).verdict == report([], evidence=Evidence()).verdict == "unknown"
+    assert report([bad], evidence=gap).verdict == "invalid"
+    assert "allowed: nobody minds" in report([permitted], evidence=enough).words()
 
 
 def test_words_show_the_first_cases_of_each_kind() -> None:
-    many = report([Anomaly("G0", f"cycle {number}", (number,)) for number in range(8)])
+    many = report([Anomaly("G0", f"cycle {number}", (number,)) for number in range(8)], evidence=Evidence())
     assert "cycle 4" in many.words()
     assert "cycle 5" not in many.words()
     assert "G0: 3 more" in many.words()

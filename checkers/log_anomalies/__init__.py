@@ -22,7 +22,7 @@ from fencepost.checkers.log_anomalies.committed_reads import aborted_reads, prec
 from fencepost.checkers.log_anomalies.cycles import CYCLE_WORDS, dependency_cycles
 from fencepost.checkers.log_anomalies.losses import NO_FINAL_POLL, lost_writes, torn_transactions, unseen
 from fencepost.checkers.log_anomalies.offsets import duplicates, inconsistent_offsets
-from fencepost.checkers.log_anomalies.operations import log_operations, shown
+from fencepost.checkers.log_anomalies.operations import FUNCTIONS, log_operations, shown
 from fencepost.checkers.log_anomalies.view import Contract, LogView
 from fencepost.checkers.log_anomalies.within_operations import (
     internal_nonmonotonic_polls,
@@ -139,4 +139,4 @@ MODEL = AnomalyModel(
                        "torn-transaction are allowed",
         "write_dependencies": "look for cycles through the order of sends too, all of which are allowed",
     },
-    {**{name: getdoc(detect) or "" for name, detect in DETECTORS.items()}, **CYCLE_WORDS})
+    {**{name: getdoc(detect) or "" for name, detect in DETECTORS.items()}, **CYCLE_WORDS}, FUNCTIONS)

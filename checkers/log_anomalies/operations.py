@@ -29,7 +29,7 @@ _SPELLINGS = {"send": ("produce", "publish"), "poll": ("consume", "fetch", "rece
 _PARTS = Functions("a log", _SPELLINGS)
 FUNCTIONS = Functions(
     "a log", {**_SPELLINGS, "txn": TRANSACTIONS, "assign": (), SUBSCRIBE: ()},
-    harmless=("crash", "debug-topic-partitions", "flush", "close"), parts=_PARTS)
+    harmless=("crash", "debug-topic-partitions", "flush"), parts=_PARTS)
 
 #: The values that an anomaly keeps in its data; the others are only counted.
 KEPT_VALUES = 32

@@ -100,7 +100,7 @@ def _judge(
         anomalies: list[Anomaly] = []
         evidence = Evidence()
         spend = (budget or Unlimited()).spend
-        judged = 0
+        checked = 0
         try:
             known = FUNCTIONS.read(paced(calls, spend), evidence)
             for register in registers(known, initial, spend, evidence):
@@ -114,12 +114,12 @@ def _judge(
                 for cycle in _order(register, chains, spend).cycles():
                     anomalies.append(_circle(name, register, cycle))
                 _count(name, register, demands, observed, evidence)
-                judged += 1
+                checked += 1
             evidence.gap(*read_gaps(known, initial, may_lag=not anomalies))
             if not (anomalies or evidence.checked or evidence.gaps):
                 evidence.gap(f"nothing was tested: {_UNTESTED[name]}")
         except Exhausted as exhausted:
-            evidence.gap(f"undecided within {exhausted}: {judged} keys are checked")
+            evidence.gap(f"undecided within {exhausted}: {checked} keys are checked")
         return report(anomalies, evidence=evidence)
 
     def _anomalies(register: Register, chains: _Chains) -> Iterator[Anomaly]:
@@ -330,7 +330,7 @@ def _model(
 ) -> AnomalyModel:
     return AnomalyModel(
         f"{summary}, key by key", analyse, {"initial": "the first value of every key", **options},
-        {name: f"{example} {_ASKS}", UNWRITTEN: _UNWRITTEN_WORDS})
+        {name: f"{example} {_ASKS}", UNWRITTEN: _UNWRITTEN_WORDS}, FUNCTIONS)
 
 
 #: By name, as the command line knows them.

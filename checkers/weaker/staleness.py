@@ -134,4 +134,4 @@ MODEL = AnomalyModel(
      "times; without it, how old the oldest is"},
     {NAME: "With every reading begun so much earlier the history is still not linearizable: `write(1)` at 0, "
            "`write(2)` at 2 to 3 and `read() -> 1` called at 10 is older than 6. Operations that crashed are taken as "
-           "linearizability takes them."})
+           "linearizability takes them."}, FUNCTIONS)

@@ -115,4 +115,5 @@ MODEL = AnomalyModel(
                     f"1: 15}}`. {_INFO}",
      "negative-value": f"An account is overdrawn: `read() -> {{0: -1, 1: 21}}`. {_INFO}",
      "nil-balance": f"An account that there is has no balance: `read() -> {{0: null, 1: 20}}`. {_INFO}",
-     "unexpected-key": f"A read shows an account that the first one did not: `read() -> {{0: 10, 7: 10}}`. {_INFO}"})
+     "unexpected-key": f"A read shows an account that the first one did not: `read() -> {{0: 10, 7: 10}}`. {_INFO}"},
+    _FUNCTIONS)

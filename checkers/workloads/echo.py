@@ -35,4 +35,5 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
 
 MODEL = AnomalyModel(
     "messages that must come back as they were sent (Maelstrom's echo)", analyse, {},
-    {"wrong-echo": "An answer is not what was asked: `echo(\"a\") -> \"b\"`. `info`: only what returned counts."})
+    {"wrong-echo": "An answer is not what was asked: `echo(\"a\") -> \"b\"`. `info`: only what returned counts."},
+    _FUNCTIONS)

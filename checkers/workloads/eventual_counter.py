@@ -106,4 +106,5 @@ MODEL = AnomalyModel(
     "a counter that shows the sum of all additions in the end (Maelstrom's g-counter and pn-counter)", analyse, {},
     {"wrong-sum": "A final read is no sum of the additions: `add(2)`, and `read() -> 1` in the end. Final reads "
                   "have the field `final?`; without it, they end their process and begin after the last add. `info`: "
-                  "an indeterminate addition may count or not."})
+                  "an indeterminate addition may count or not."},
+    _FUNCTIONS)

@@ -51,4 +51,5 @@ def _key(call: Call) -> Hashable:
 MODEL = AnomalyModel(
     "pairs of inserts of which one at most may succeed (Jepsen's test of Adya's G2)", analyse, {},
     {"G2": "Both transactions of a pair inserted a row: each read that there was none, and missed the other's. `info`: "
-           "only what returned counts."})
+           "only what returned counts."},
+    _FUNCTIONS)

@@ -154,12 +154,14 @@ MODELS = {
         {"missing-predecessor": "A read has a value and lacks one that was there before that was begun: `write(1)`, "
                                 "`write(2)`, `read() -> [2]`. `info`: an indeterminate write may be missing.",
          "unexpected": "A read has a value that nobody wrote, or whose write failed: `read() -> [7]`. `info`: an "
-                       "indeterminate write may be seen."}),
+                       "indeterminate write may be seen."},
+        _FUNCTIONS),
     "subkeys": AnomalyModel(
         "subkeys inserted in their order and read in reverse, without a gap (elle-cli's sequential)", analyse_subkeys,
         {},
         {"gap": "A subkey is there and one that the same process had inserted before is not: `read() -> [key, [2, "
                 "null]]`, the last first. `info`: only what returned counts.",
          "unexpected": "A read has subkeys of a key that nobody wrote: `write(1)`, `read() -> [7, [2, 1]]`. `info`: "
-                       "any write may have inserted subkeys."}),
+                       "any write may have inserted subkeys."},
+        _FUNCTIONS),
 }

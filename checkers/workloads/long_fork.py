@@ -149,4 +149,5 @@ MODEL = AnomalyModel(
                   "null, r y 1]`. `info`: an indeterminate write counts once somebody saw it; an indeterminate "
                   "read proves nothing.",
      "unexpected": "A read has a value that nobody wrote, or whose write failed: `[w x 1]` and `[r x 7, r y null]`. "
-                   "`info`: an indeterminate write may be seen."})
+                   "`info`: an indeterminate write may be seen."},
+    _FUNCTIONS)

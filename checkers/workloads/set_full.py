@@ -153,4 +153,5 @@ MODEL = AnomalyModel(
               f"-> []`, `read() -> [1]`. Allowed unless `linearizable` is set. {_INFO}",
      "duplicated": "A read has an element more than once: `read() -> [1, 1]`. Allowed in a history of `broadcast` "
                    f"operations, and with `allow_duplicates`. {_INFO}",
-     "unexpected": f"A read has an element that nobody added, or whose add failed: `read() -> [7]`. {_INFO}"})
+     "unexpected": f"A read has an element that nobody added, or whose add failed: `read() -> [7]`. {_INFO}"},
+    _FUNCTIONS)

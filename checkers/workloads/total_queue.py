@@ -111,4 +111,5 @@ MODEL = AnomalyModel(
     {"lost": f"An element was enqueued and never came out: `enqueue(1)`, and no `dequeue() -> 1`. {_INFO}",
      "unexpected": f"An element came out that nobody enqueued: `dequeue() -> 7`. {_INFO}",
      "duplicated": f"An element came out more often than it went in: `enqueue(1)`, `dequeue() -> 1`, `dequeue() -> 1`. "
-                   f"Allowed, as in Jepsen. {_INFO}"})
+                   f"Allowed, as in Jepsen. {_INFO}"},
+    _FUNCTIONS)

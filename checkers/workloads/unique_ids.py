@@ -34,4 +34,5 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
 
 MODEL = AnomalyModel(
     "ids that are generated, none of them twice (Jepsen's and Maelstrom's unique-ids)", analyse, {},
-    {"duplicate-id": "Two operations got the same id: `generate() -> 7` twice. `info`: only what returned counts."})
+    {"duplicate-id": "Two operations got the same id: `generate() -> 7` twice. `info`: only what returned counts."},
+    _FUNCTIONS)
