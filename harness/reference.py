@@ -161,7 +161,7 @@ def bugs() -> str:
         "Known bugs", "`--bug ID` switches one on. One of the rules in the fourth column must catch it: `campaign "
         "--until-failure` goes on until one does. Those in the fifth it breaks on its way. `fencepost bugs show ID` "
         "tells more: the versions, the least that triggers it, what mended it, and the guard that it removes. "
-        "`fencepost bugs replay ID` shows it in a run of a few seconds, and `--without` what happens without the bug.",
+        "`fencepost bugs replay ID` shows it in a minimal run, and `--without` what happens without the bug.",
         _table(("id", "mode", "what went wrong", "caught by", "breaks, too", "source"), rows))
 
 

@@ -105,7 +105,7 @@ def _count(view: LogView, evidence: Evidence, budget: Budget) -> None:
             elif operation.type == INFO:
                 evidence.leave_out("indeterminate records that nobody polled", len(records) - polled)
     if unplaced:
-        evidence.gap(f"{unplaced} polled records have no offset in their send or poll, so their order was not checked")
+        evidence.gap(f"polled records without an offset in their send or poll: {unplaced}; their order was not checked")
 
 
 def _find_gaps(view: LogView, found: list[Anomaly], evidence: Evidence) -> None:
@@ -120,12 +120,12 @@ def _find_gaps(view: LogView, found: list[Anomaly], evidence: Evidence) -> None:
     if view.unsent:
         key, record, operation = view.unsent[0]
         evidence.gap(
-            f"{len(view.unsent)} polled records were sent by nobody, first {shown([record])} of log {key} by "
+            f"polled records sent by nobody: {len(view.unsent)}, first {shown([record])} of log {key} by "
             f"{operation.words()}: either the history lacks its senders, or the log holds what nobody wrote")
     resent = [(key, value, sends) for key, values in view.resent.items() for value, sends in values.items()]
     if resent:
         key, value, (first, second, *_) = resent[0]
-        more = f" (and so were {len(resent) - 1} more values)" if len(resent) > 1 else ""
+        more = f" (one of {len(resent)} such values)" if len(resent) > 1 else ""
         evidence.gap(f"{value!r} was sent to log {key} by {first.words()} and again by {second.words()}{more}: a poll "
                      "does not show which send it saw, so send each value only once")
 

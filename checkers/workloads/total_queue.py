@@ -89,12 +89,11 @@ def _lost(
     count = sum(missing[element] for element in lost)
     unclear = [call for call in calls if call.type == INFO and call.f != "enqueue"]
     if unclear and (count <= len(unclear) or any(call.f == "drain" for call in unclear)):
-        check.evidence.gap(f"{missing.total()} elements never came out, but {named(unclear[0])} may have taken some of "
-                           "them")
+        check.evidence.gap(f"elements that never came out: {missing.total()}; {named(unclear[0])} may have taken some")
         return
     if len(lost) < len(missing):
-        check.evidence.gap(f"{missing.total() - count} elements never came out, but no dequeue or drain looked for "
-                           "them: end the test by draining the queue")
+        check.evidence.gap(f"elements that never came out: {missing.total() - count}; no dequeue or drain looked for "
+                           "them, so end the test by draining the queue")
     check.evidence.check("missing elements", count)
     doubt = f" (indeterminate dequeues explain at most {len(unclear)} of {count} such elements)" if unclear else ""
     for element in lost:
