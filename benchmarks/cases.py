@@ -58,7 +58,7 @@ CASES = [
 
 
 def _read(path: Path, model: str) -> list[Operation]:
-    return models.MODELS[model].read(pair(read_operations(path), str(path)))
+    return list(models.MODELS[model].read(pair(read_operations(path), str(path))))
 
 
 def porcupine_data(checkout: Path) -> list[Case]:

@@ -1,33 +1,37 @@
-"""Judging anybody's history by a contract: read, paired, read as the contract's operations, judged within limits.
+"""Checking anybody's history against a model: read, paired, understood, checked within limits, and decided once.
 
-A contract is a model of an object (linearizability) or a kind of history whose anomalies are looked for; `contracts`
-lists them by name.
+A model is an object (linearizability) or a kind of history whose anomalies are looked for; `contracts` lists them.
 """
 
 import gc
-from collections.abc import Callable, Iterable, Iterator
+import os
+from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, fields, replace
+from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from fencepost.checkers.decision import Evidence, decide
 from fencepost.checkers.linearizability import compiled
-from fencepost.checkers.linearizability.budget import Exhausted
+from fencepost.checkers.linearizability.budget import Budget, Exhausted
 from fencepost.checkers.linearizability.check import Engine, linearizable
 from fencepost.checkers.linearizability.counterexample import Death, Frontier
+from fencepost.checkers.linearizability.evidence import evidence_of
 from fencepost.checkers.linearizability.models import MODELS, make_model
 from fencepost.checkers.linearizability.operation import Operation
-from fencepost.checkers.their_names import OTHER_NAMES
-from fencepost.checkers.verdict import UNKNOWN, VALID
-from fencepost.harness.budget import WallBudget
-from fencepost.harness.untested import unanswered, why_untested
+from fencepost.checkers.their_names import OTHER_NAMES, THEIRS
+from fencepost.checkers.verdict import INVALID
 from fencepost.harness.watch import NOBODY, Watch
-from fencepost.histories.errors import HistoryError, InputError
+from fencepost.histories.errors import FencepostError, HistoryError, InputError
+from fencepost.histories.escaping import printable
 from fencepost.histories.formats import read_operations
-from fencepost.histories.keyed import hides_keys, split_keys
-from fencepost.histories.operations import HistoryOp
-from fencepost.histories.pairing import Call, Clock, pair
+from fencepost.histories.invocations import NO_REAL_TIME, with_invocations
+from fencepost.histories.names import Names
+from fencepost.histories.operations import NEMESIS, HistoryOp
+from fencepost.histories.pairing import FAIL, Call, Clock, pair
+from fencepost.histories.reading import Reading
 from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.understood import understood
 
 if TYPE_CHECKING:
     from fencepost.checkers.anomaly_report import AnomalyModel
@@ -39,10 +43,16 @@ MODEL_WORDS = {
     "linearizable-register": ("cas-register",), "compare-and-set": ("cas-register",), "cas": ("cas-register",),
     "key-value": ("kv",), "map": ("kv",), "dict": ("kv",), "lock": ("mutex",), "append": ("list-append",),
     "elle": ("list-append", "rw-register"), "txn": ("list-append", "rw-register"), "wr": ("rw-register",),
-    "log-append": ("log", "kafka"), "fifo": ("fifo-queue",), "queue": ("fifo-queue", "priority-queue"),
+    "log-append": ("log", "kafka"), "fifo": ("fifo-queue",),
 }
-#: A note.
-_SPLIT = "reads are asked with [key, nil]: values are taken as [key, value] and judged key by key, as with --per-key"
+#: The further fields that the anomaly models read.
+_REGISTERS = ("sequential", "monotonic-reads", "read-your-writes", "monotonic-writes", "writes-follow-reads",
+              "bounded-staleness")
+_FIELDS = {"kafka": ("seek-to-beginning?", "rebalance-log"),
+           **dict.fromkeys(_REGISTERS, ("version", "expected_version")),
+           **dict.fromkeys(("pn-counter", "set-full"), ("final?", "final"))}
+#: The models whose verdict does not depend on when operations began.
+_TIMELESS = (*_REGISTERS[:-1], "bank", "long-fork", "unique-ids", "g2")
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +68,7 @@ class Question:
     engine: which search (see `linearizable`).
     options: "name=value" of each option of the anomalies that are looked for (see `AnomalyModel`).
     explain: the report's `words` tell the whole counterexample.
+    names: what `--field` and `--function` say.
     """
 
     source: Path | str
@@ -69,6 +80,7 @@ class Question:
     engine: Engine = "auto"
     options: tuple[str, ...] = ()
     explain: bool = False
+    names: Names = field(default_factory=Names)
 
     @property
     def name(self) -> str:
@@ -79,7 +91,7 @@ class Question:
 class _Watched:
     """A budget that tells a watch of the work."""
 
-    def __init__(self, budget: WallBudget, watch: Watch) -> None:
+    def __init__(self, budget: Budget, watch: Watch) -> None:
         self.memory_bytes = budget.memory_bytes
         self._budget = budget
         self._watch = watch
@@ -106,45 +118,92 @@ def _anomaly_models() -> "dict[str, AnomalyModel]":
     return ANOMALY_MODELS
 
 
-def judge(question: Question, budget: WallBudget, watch: Watch = NOBODY) -> dict[str, Any]:
-    """The report: `verdict`, `model`, `operations`, `engine`, `violations`, and more that the contract has to say.
+@dataclass(slots=True)
+class _Outcome:
+    """What is known so far; it outlives a check that ends early."""
 
-    Raises InputError or HistoryError, in one line, for what cannot be judged.
+    data: dict[str, Any]
+    evidence: Evidence = field(default_factory=Evidence)
+    violated: bool = False
+    is_read: bool = False
+
+
+def judge(question: Question, budget: Budget, watch: Watch = NOBODY) -> dict[str, Any]:
+    """The report: `verdict`, `evidence`, `model`, `operations`, `engine`, `violations`, and more of the model's own.
+
+    Raises InputError or HistoryError, in one line, for what cannot be checked.
     """
-    if question.model not in MODELS and question.model in OTHER_NAMES:
-        question = replace(question, model=OTHER_NAMES[question.model])
-    if question.model not in MODELS and question.model not in _anomaly_models():
-        raise InputError(_unknown_model(question.model))
-    watched = _Watched(budget, watch)
-    report: dict[str, Any] = {
-        "verdict": UNKNOWN, "model": question.model, "history": question.name, "operations": 0, "engine": "none",
-        "violations": [], "notes": []}
+    question = replace(question, model=_model_name(question.model))
     options = _check_options(question)
-    notes: list[str] = []
+    watched = _Watched(budget, watch)
+    reading = Reading(question.names, lambda: watched.spend(0))
+    outcome = _Outcome({"model": question.model, "history": question.name, "operations": 0, "engine": "none",
+                        "violations": [], "words": "", "notes": []})
+    ended = ""
     try:
-        with _uncollected():
-            watch.begin("reading", "lines")
-            calls = _calls(question, watched, watch, notes)
+        _check(question, options, reading, watched, watch, outcome)
     except Exhausted as exhausted:
-        report["notes"] = [f"undecided within {exhausted}: the history is not yet read"]
-        return report
-    report["operations"] = len(calls)
+        ended = f"undecided within {exhausted}"
+    except MemoryError:
+        ended = "the system has no more memory for this process"
+    except HistoryError as error:
+        raise HistoryError(f"{question.name} {error}" if str(error).startswith("line ") else str(error)) from None
+    except Exception as error:
+        if isinstance(error, FencepostError) or os.environ.get("FENCEPOST_TRACEBACK"):
+            raise
+        ended = (f"the checker raised {type(error).__name__}: {str(error)[:200]} (FENCEPOST_TRACEBACK=1 shows where; "
+                 "please report it)")
+    if ended:
+        outcome.evidence.gap(ended if outcome.is_read else f"{ended}: the history is not yet read")
+    evidence = Evidence.combined([Evidence({}, dict(reading.left_out), reading.gaps), outcome.evidence])
+    data = outcome.data
+    reasons = evidence.gaps if outcome.violated else evidence.reasons
+    if reasons and not outcome.violated and not data.get("undecided") and not data.get("allowed"):
+        data["words"] = "\n".join(map(printable, reasons))
+    told = data["words"].splitlines()
+    notes = [note for note in reasons if ended or printable(note) not in told] + reading.notes + data["notes"]
+    return {"verdict": decide(outcome.violated, evidence), **data, "notes": [*dict.fromkeys(notes)],
+            "evidence": {**evidence.to_json(), "gaps": reasons}}
+
+
+def lines_as_checked(question: Question) -> list[HistoryOp]:
+    """The lines of the history, with the functions named as the model names them. Raises as `read_operations` does."""
+    lines = list(_lines(question, Reading(question.names)))
+    if question.model not in MODELS:
+        return lines
+    ours = MODELS[question.model].read.name_of
+    return [line if line.process == NEMESIS else line._replace(f=ours(line.f) or line.f) for line in lines]
+
+
+def _lines(question: Question, reading: Reading) -> Iterator[HistoryOp]:
+    return with_invocations(read_operations(question.source, question.format, reading=reading), reading)
+
+
+def _check(
+    question: Question, options: dict[str, Any], reading: Reading, budget: Budget, watch: Watch, outcome: _Outcome
+) -> None:
+    with _uncollected():
+        watch.begin("reading", "lines")
+        calls = _calls(question, reading, watch)
+    outcome.data["operations"], outcome.is_read = len(calls), True
     watch.begin("searching", "configurations")
-    if question.per_key is None and hides_keys(calls):
-        calls = split_keys(calls, question.name)
-        notes.append(_SPLIT)
     if question.model in MODELS:
-        report |= _linearizability(question, calls, watched)
+        _linearizability(question, calls, reading, budget, outcome)
     else:
-        report |= _anomalies(question, calls, options, watched)
-    report["notes"] = [*notes, *report["notes"]]
-    return report
+        _anomalies(question, calls, options, reading, budget, outcome)
 
 
-def _unknown_model(name: str) -> str:
+def _model_name(name: str) -> str:
+    """Our name for the model. Raises InputError."""
+    if name in MODELS or name in OTHER_NAMES or name in _anomaly_models():
+        return name if name in MODELS else OTHER_NAMES.get(name, name)
+    theirs = next((theirs for theirs in THEIRS if theirs.name == name and theirs.ours), None)
+    if theirs is not None:
+        raise InputError(f"--model {name}: there is no such model; for the {name} of {theirs.tool} use --model "
+                         f"{theirs.ours} ({theirs.remark}); `fencepost check --models` lists them all")
     names = [known for known, _ in contracts()]
-    return (f"--model {name}: there is no such model; "
-            f"{did_you_mean(name, names, listed_by='fencepost check --models', other_words=MODEL_WORDS)}")
+    raise InputError(f"--model {name}: there is no such model; "
+                     f"{did_you_mean(name, names, listed_by='fencepost check --models', other_words=MODEL_WORDS)}")
 
 
 def _check_options(question: Question) -> dict[str, Any]:
@@ -167,17 +226,18 @@ def _check_options(question: Question) -> dict[str, Any]:
     return {}
 
 
-def _calls(question: Question, budget: _Watched, watch: Watch, notes: list[str]) -> list[Call]:
-    ops = read_operations(question.source, question.format, notes=notes)
-    calls = pair(_told(ops, budget, watch), question.name, notes)
-    if question.only:
-        kept = [call for call in calls if call.f in question.only]
-        missing = [f for f in question.only if all(call.f != f for call in kept)]
-        if missing and calls:
-            there = sorted({call.f for call in calls})
-            raise InputError(f"--only {missing[0]}: {question.name} has no such function; it has {', '.join(there)}")
-        calls = kept
-    return split_keys(calls, question.name) if question.per_key else calls
+def _calls(question: Question, reading: Reading, watch: Watch) -> list[Call]:
+    calls = pair(_watched(_lines(question, reading), reading, watch), question.name, reading.notes)
+    reading.spend()
+    if not question.only:
+        return calls
+    kept = [call for call in calls if call.f in question.only]
+    missing = [f for f in question.only if all(call.f != f for call in kept)]
+    if missing and calls:
+        there = sorted({call.f for call in calls})
+        raise InputError(f"--only {missing[0]}: {question.name} has no such function; it has {', '.join(there)}")
+    reading.left_out["operations dropped by --only"] += len(calls) - len(kept)
+    return kept
 
 
 @contextmanager
@@ -194,33 +254,34 @@ def _uncollected() -> Iterator[None]:
             gc.enable()
 
 
-def _told(ops: Iterator[HistoryOp], budget: _Watched, watch: Watch) -> Iterator[HistoryOp]:
+def _watched(ops: Iterator[HistoryOp], reading: Reading, watch: Watch) -> Iterator[HistoryOp]:
     for number, op in enumerate(ops, 1):
         if number % _LINES_A_LOOK == 0:
-            budget.spend(0)
+            reading.spend()
             watch.at(number)
+        if op[3] == NEMESIS:  # by position: there are many
+            reading.left_out["lines of the nemesis"] += 1
         yield op
 
 
-def _linearizability(question: Question, calls: list[Call], budget: _Watched) -> dict[str, Any]:
+def _linearizability(
+    question: Question, calls: list[Call], reading: Reading, budget: Budget, outcome: _Outcome
+) -> None:
     whole = question.per_key is False
     model = make_model(question.model, question.initial, whole)
-    kind = MODELS[question.model]
-    read: Callable[[Iterable[Call]], list[Any]] = kind.read_whole if whole and kind.read_whole else kind.read
     with _uncollected():
-        operations = _reading(question, lambda: read(calls))
-    analysis = linearizable(operations, model, per_key=not whole, budget=budget, engine=question.engine)
+        operations = MODELS[question.model].read.read(calls, reading, question.per_key)
+    outcome.evidence = evidence_of(operations, model, operations.failed)
+    analysis = linearizable(
+        operations, model, per_key=not whole, budget=budget, engine=question.engine, require_evidence=False)
+    outcome.violated = analysis.verdict == INVALID
     if calls and calls[0].clock.unit > 1:
         analysis.deaths[:] = [(part, _timed(death, calls[0].clock)) for part, death in analysis.deaths]
-    data, words = analysis.to_json(), analysis.explain() if question.explain else analysis.words()
-    untested, little = why_untested(calls, operations, model) if analysis.verdict == VALID else ("", "")
-    if untested:
-        data["verdict"], words = UNKNOWN, untested
-    left_out = len(calls) - analysis.operations
-    notes = [f"{left_out} of {len(calls)} operations prove nothing and are left out: they failed, or nobody knows what "
-             "they read"] if left_out else []
-    notes += [little] if little else []
-    return {**data, "words": words, "operations": len(calls), "judged": analysis.operations, "notes": notes}
+    outcome.evidence.gap(*(f"undecided within {undecided.reason}" for undecided in analysis.undecided))
+    data = analysis.to_json()
+    del data["verdict"]
+    outcome.data |= {**data, "words": analysis.explain() if question.explain else analysis.words(),
+                     "operations": len(calls), "judged": analysis.operations}
 
 
 def _timed(told: Any, clock: Clock) -> Any:
@@ -235,26 +296,27 @@ def _timed(told: Any, clock: Clock) -> Any:
 
 
 def _anomalies(
-    question: Question, calls: list[Call], options: dict[str, Any], budget: _Watched
-) -> dict[str, Any]:
+    question: Question, calls: list[Call], options: dict[str, Any], reading: Reading, budget: Budget, outcome: _Outcome
+) -> None:
     with _uncollected():
-        report = _reading(question, lambda: _anomaly_models()[question.model].analyse(calls, **options, budget=budget))
-    untested = unanswered(calls) if report.verdict == VALID else ""
-    if untested:
-        report.verdict = UNKNOWN
-        report.notes.insert(0, untested)
+        calls = understood(calls, reading, question.per_key, _FIELDS.get(question.model, ()))
+        report = _anomaly_models()[question.model].analyse(calls, **options, budget=budget)
+    outcome.violated, outcome.evidence = bool(report.kinds), report.evidence
+    if not any(what.startswith("failed") for what in (*report.evidence.left_out, *report.evidence.checked)):
+        reading.left_out["failed operations"] += sum(call.type == FAIL for call in calls)
+    if NO_REAL_TIME in reading.gaps and not _needs_real_time(question.model, options):
+        reading.gaps.remove(NO_REAL_TIME)
     data = report.to_json()
+    del data["verdict"]
     anomalies = data.pop("anomalies")
-    return {
+    outcome.data |= {
         **data, "engine": "inference", "words": report.words(),
         "violations": [anomaly for anomaly in anomalies if anomaly["allowed"] is None],
         "allowed": [anomaly for anomaly in anomalies if anomaly["allowed"] is not None]}
 
 
-def _reading(question: Question, read: Callable[[], Any]) -> Any:
-    """What `read` gives; its refusals, which know only the line, name the history too."""
-    try:
-        return read()
-    except HistoryError as error:
-        words = str(error)
-        raise HistoryError(f"{question.name} {words}" if words.startswith("line ") else words) from None
+def _needs_real_time(model: str, options: dict[str, Any]) -> bool:
+    levels = [level.lower() for level in options.get("consistency_models", ())]
+    if not levels or options.get("linearizable_keys") or any("realtime" in one for one in options.get("anomalies", ())):
+        return model not in _TIMELESS
+    return any(level.startswith(("strict", "strong", "pl-ss", "linear")) and "session" not in level for level in levels)

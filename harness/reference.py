@@ -297,13 +297,17 @@ def models() -> str:
 
 def history_formats() -> str:
     """The page about the formats of others' histories, from the modules that read them."""
-    modules = ("edn_history", "edn", "json_lines", "json_keywords", "intervals", "log_lines", "run_history", "in_order")
-    sections = [import_module(f"fencepost.histories.formats.{name}").__doc__ or "" for name in modules]
-    titles = ("EDN", "EDN's values", "JSON Lines", "Keywords in JSON", "Intervals", "Log lines", "Runs of Fencepost",
-              "Converted histories")
+    titles = {
+        "formats.edn_history": "EDN", "formats.edn": "EDN's values", "formats.json_lines": "JSON Lines",
+        "formats.json_keywords": "Keywords in JSON", "formats.intervals": "Intervals",
+        "formats.outputs": "Outputs of intervals", "formats.log_lines": "Log lines",
+        "formats.run_history": "Runs of Fencepost", "formats.in_order": "Converted histories",
+        "names": "Other names", "unread": "Fields that are not read", "completions": "Completions",
+        "invocations": "Histories without invocations"}
+    sections = [import_module(f"fencepost.histories.{name}").__doc__ or "" for name in titles]
     return _page(
         "Formats of histories", _body(formats.__doc__).partition("    >>>")[0].strip(),
-        *(f"## {title}\n\n{words.strip()}" for title, words in zip(titles, sections, strict=True)),
+        *(f"## {title}\n\n{words.strip()}" for title, words in zip(titles.values(), sections, strict=True)),
         f"## Operations from lines\n\n{(pairing.__doc__ or '').strip()}")
 
 

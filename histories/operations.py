@@ -9,6 +9,14 @@ from typing import Any, NamedTuple
 
 #: The process that stands for the nemesis in Jepsen's histories; its lines are not operations of clients.
 NEMESIS = "nemesis"
+#: The field of `extra` with what a command returned in Porcupine's form, which is not the value that it wrote.
+ANSWER = "output"
+
+
+class StructField(str):
+    """The name of an unknown field of an operation in Porcupine's form, where every field is there for the model."""
+
+    __slots__ = ()
 
 
 class HistoryOp(NamedTuple):

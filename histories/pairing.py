@@ -1,9 +1,9 @@
 """Pairing: from lines to calls. Each completion is that of its process's open invocation.
 
-Refused, with the file and the line: a completion that nothing was open for, one of another function than what is open,
-an invocation by a process that has one open (by the order of the lines, or by their times), and a completion earlier
-than its invocation. A process that got `info` may go on, for some writers reuse its name; its operation never returned
-all the same.
+Refused, with the file and the line: a completion that nothing was open for, one of another function or key than what
+is open, an invocation by a process that has one open (by the order of the lines, or by their times), and a completion
+earlier than its invocation. A process that got `info` may go on, because some writers reuse its name; its operation
+never returned all the same.
 
 Where lines name no process, several operations may be open: a completion is that of the open one with its function and
 value, or of the only one with its function. Each is then taken for one of a process of its own.
@@ -157,6 +157,11 @@ def _check_completion(name: str, invocation: HistoryOp, completion: HistoryOp) -
         raise HistoryError(
             f"{name} line {completion.line}: {completion.type} of {completion.f} by process {completion.process}, "
             f"whose open operation is the {invocation.f} of line {invocation.line}")
+    if completion.key != invocation.key and completion.key is not None and invocation.key is not None:
+        raise HistoryError(
+            f"{name} line {completion.line}: {completion.f} completes on the key {completion.key!r:.40}, but was "
+            f"invoked on {invocation.key!r:.40} (line {invocation.line}); a completion must have the key of its "
+            "invocation")
     if invocation.time is not None and completion.time is not None and completion.time < invocation.time:
         raise HistoryError(
             f"{name} line {completion.line}: process {completion.process} completed {completion.f} at time "

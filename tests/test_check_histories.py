@@ -56,6 +56,9 @@ def test_the_peers_histories_get_their_verdicts(
     code, out, _ = fencepost(
         "check", HISTORIES / row.path, *MODEL_ARGUMENTS[row.model], "--engine", engine, "--json")
     data = json.loads(out)
+    if not data["operations"]:  # one of Knossos' has only the nemesis's lines
+        assert (data["verdict"], data["violations"], row.linearizable) == ("unknown", [], "yes")
+        return
     assert (data["verdict"], code) == (("valid", 0) if row.linearizable == "yes" else ("invalid", 1))
     assert bool(data["violations"]) == (code == 1)
 
@@ -162,9 +165,9 @@ ASKED = "{:process 1, :type :invoke, :f :read, :value nil}\n"
     (WRITTEN + ASKED, "register", 2, "no read ever returned"),
     (WRITTEN + ASKED, "monotonic-reads", 2, "no read ever returned"),
     (WRITTEN + ASKED + ASKED.replace("invoke", "fail"), "register", 2, "no read ever returned"),
-    (WRITTEN, "register", 0, "no answer could have contradicted the model"), (GOOD, "register", 0, "VALID"),
+    (WRITTEN, "register", 2, "no answer could have contradicted the model"), (GOOD, "register", 0, "VALID"),
     (GOOD, "monotonic-reads", 2, "no process read a key twice"), (GOOD, "sequential", 0, "VALID"),
-    ("{:process :nemesis, :type :info, :f [:db :kill]}", "register", 0, "there is no operation"),
+    ("{:process :nemesis, :type :info, :f [:db :kill]}", "register", 2, "there is no operation"),
     ("{:type :invoke, :value [[:w 1 2]]}\n{:type :ok, :value [[:w 1 2]]}", "rw-register", 2, "nothing was read"),
     ("{:type :invoke, :f :send, :value [[:send 1 2]]}\n{:type :ok, :f :send, :value [[:send 1 [0 2]]]}", "kafka", 2,
      "no poll was ever answered"),
@@ -178,8 +181,9 @@ def test_a_history_that_tests_nothing_is_unknown(
 
 
 def test_only_keeps_some_functions(fencepost: Command, history: Path) -> None:
-    history.write_text(BAD)
-    assert fencepost("check", history, "--model", "register", "--only", "write")[0] == 0
+    history.write_text(GOOD + BAD.replace(":read", ":peek"))
+    code, out, _ = fencepost("check", history, "--model", "register", "--only", "write,read", "--json")
+    assert (code, json.loads(out)["evidence"]["left_out"]) == (0, {"operations dropped by --only": 1})
 
 
 def test_per_key_takes_the_key_out_of_the_value(fencepost: Command, tmp_path: Path) -> None:
@@ -204,15 +208,16 @@ def test_a_time_limit_gives_unknown(monkeypatch: pytest.MonkeyPatch, history: Pa
     assert "the time limit of 0 s" in " ".join(data["notes"])
 
 
-def test_what_the_process_holds_counts_from_the_first_search_on(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_what_the_process_holds_counts_from_the_start_on(monkeypatch: pytest.MonkeyPatch) -> None:
     held = [5_000]
     monkeypatch.setattr("fencepost.harness.budget.resident_bytes", lambda: held[0])
-    limited = WallBudget(None, memory_bytes=1_000)
-    for configurations, bytes_ in ((0, 3_000), (1, 5_000), (1, 6_050), (0, 9_000)):
-        held[0] = bytes_
-        limited.spend(configurations)
-    with pytest.raises(Exhausted, match="the memory limit of 1,000 bytes"):
-        limited.spend(1)
+    searching, reading = WallBudget(None, memory_bytes=1_000), WallBudget(None, memory_bytes=1_000)
+    held[0] = 6_050
+    searching.spend(1)
+    held[0] = 9_000
+    for limited, configurations in ((searching, 1), (reading, 0)):
+        with pytest.raises(Exhausted, match="the memory limit of 1,000 bytes"):
+            limited.spend(configurations)
 
 
 def test_the_systems_word_for_what_the_process_holds() -> None:
@@ -256,8 +261,8 @@ def test_a_budget_says_which_limit_it_was() -> None:
     (GOOD.replace(":ok, :f :write", ":invoke, :f :read"), ["--model", "register"],
      "{path} line 2: process 0 invokes read while its write of line 1 is open; a process does one thing at a time"),
     (GOOD, ["--model", "mutex"],
-     "{path} line 1: mutex has no operation 'write' (it has acquire, release): choose another --model, or keep some "
-     "functions with --only"),
+     "{path} line 1: mutex has no operation 'write' (it has acquire, release): choose another --model, or add "
+     "--function write=NAME or --function write=ignore"),
     (GOOD, ["--model", "register", "--format", "xml"],
      "unknown format 'xml'; must be one of edn, jsonl, intervals, log, fencepost"),
     (GOOD, ["--model", "register", "--format", "jsonl"],
@@ -335,4 +340,4 @@ def test_operations_that_prove_nothing_are_counted(fencepost: Command, history: 
     history.write_text(GOOD + "".join(
         f"{{:process 9, :type :{type_}, :f :write, :value 7}}\n" for type_ in ("invoke", "fail")))
     code, out, _ = fencepost("check", history, "--model", "register")
-    assert (code, "operations prove nothing and are left out" in out) == (0, True)
+    assert (code, "answers (1); left out: failed operations (1)" in out) == (0, True)

@@ -34,8 +34,8 @@ def test_edn_comes_back_as_it_was() -> None:
      '{:type :ok, :f :txn, :value [[:w "x" 2] [:r "x" nil]]}'),
     ('{"type":"ok","f":"transfer","value":{"from":0,"to":1}}', "{:type :ok, :f :transfer, :value {:from 0, :to 1}}"),
     ('{"type":"ok","f":"read","value":{"0":10,"1":9}}', "{:type :ok, :f :read, :value {0 10, 1 9}}"),
-    ('{"type":"ok","f":"read all","value":":a b","Client ID":7}',
-     '{:type :ok, :f "read all", :value ":a b", "Client ID" 7}'),
+    ('{"type":"ok","f":"read all","value":":a b","Rack ID":7}',
+     '{:type :ok, :f "read all", :value ":a b", "Rack ID" 7}'),
     ('{"type":"info","f":"read","error":":timeout"}', "{:type :info, :f :read, :value nil, :error :timeout}"),
 ])
 def test_json_gets_the_keywords_that_its_places_say(json: str, edn: str) -> None:

@@ -123,7 +123,7 @@ def test_a_history_as_the_how_to_writes_it(tmp_path: Path, command: Command) -> 
     assert shown.shown in words(output)
     assert command(*listed.arguments)[0] == 0
     assert command(*initial.arguments)[0] == 1
-    assert [command(*example.arguments)[0] for example in others] == [0, 1, 2, 1]
+    assert [command(*example.arguments)[0] for example in others] == [1, 1, 2, 1]
     assert doctest.testfile(str(page), module_relative=False).failed == 0
 
 

@@ -14,9 +14,9 @@ from peers import HISTORIES, expected, needs_histories
 from fencepost.histories.errors import HistoryError, InputError
 from fencepost.histories.event import Event
 from fencepost.histories.formats import FORMATS, read_operations, write_edn, write_json_lines
-from fencepost.histories.formats.edn import MAX_DEPTH, MAX_TEXT, read_forms, read_piece, write_form
+from fencepost.histories.formats.edn import MAX_TEXT, read_forms, read_piece, write_form
 from fencepost.histories.formats.fields import FIRST_TIME, LAST_TIME
-from fencepost.histories.formats.source import Lines
+from fencepost.histories.formats.source import MAX_DEPTH, Lines
 from fencepost.histories.history import write_history
 from fencepost.histories.operations import HistoryOp
 from fencepost.histories.pairing import pair
@@ -378,7 +378,8 @@ OPERATION = '{"process": 0, "type": "invoke", "f": "read"}\n'
     (OPERATION + '{"process": 0}\n',
      "h line 2: an operation without a type; the type must be one of invoke, ok, fail, info"),
     (OPERATION + '{"type": "done"}\n', "h line 2: type 'done'; the type must be one of invoke, ok, fail, info"),
-    (OPERATION + '{"type": "ok", "f": 3}\n', "h line 2: f is 3, not a name"),
+    (OPERATION + '{"type": "ok", "f": 3}\n',
+     "h line 2: f is 3, not a name; give it one, such as --function 3=write"),
     (OPERATION + '{"type": "ok", "process": [3]}\n', "h line 2: process is [3], not a number or a name"),
     (OPERATION + '{"type": "ok", "time": 1.5}\n', "h line 2: time is 1.5, not a whole number"),
     (OPERATION + '{"type": "ok", "time": 9223372036854775807}\n',

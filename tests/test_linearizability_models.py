@@ -35,6 +35,9 @@ EXAMPLES: dict[str, tuple[Any, list[Step], list[Step], str]] = {
         {"x": "0"}, [("append", ("x", "1"), None), ("get", "x", "01"), ("put", ("x", "2"), None), ("get", "x", "2"),
                      ("delete", "x", None), ("get", "x", ""), ("get", "x", None)],
         [("put", ("x", "2"), None), ("get", "x", "02")], "got '02' but 'x' holds '2'"),
+    "versioned-kv": (
+        None, [("read", None, (0, None)), ("cas", (0, "a"), None), ("cas", (0, "b"), False), ("read", None, (1, "a"))],
+        [("cas", (0, "a"), None), ("cas", (0, "b"), None)], "cas from version 0 but the register is at version 1"),
     "etcd-requests": (
         None, [("txn", ((), (("put", "x", 1, 0),), ()), (2, (False, (((), 0, 0),)))), ("leasegrant", 7, (2, None)),
                ("range", ("x", "", 0, False, 0), (2, ((("x", 1, 2, 1),), 1))),
@@ -298,8 +301,8 @@ def test_knossos_leaves_failures_out_and_porcupine_takes_a_failed_cas_as_evidenc
 
 
 @pytest.mark.parametrize(("asked", "told", "done"), [
-    (None, 5, 5), (3, 5, 5), (3, None, 3), (3, True, 3), (3, "OK", 3), ("a", "b", "b"), (True, False, False)])
-def test_the_value_of_an_ok_replaces_the_invocations(asked: object, told: object, done: object) -> None:
+    (None, 5, 5), (3, None, 3), (3, True, 3), (3, "OK", 3), ("a", "OK", "a"), (False, False, False)])
+def test_the_value_of_an_ok_completes_the_invocations(asked: object, told: object, done: object) -> None:
     assert read("register", ("invoke", "write", asked), ("ok", "write", told)) == [("write", done, None, False)]
     assert read("register", ("invoke", "write", asked), ("info", "write", None)) == [("write", asked, None, True)]
 

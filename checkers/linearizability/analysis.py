@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.checkers.linearizability.counterexample import Death, counted, plain_value, where
+from fencepost.histories.escaping import printable
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,18 +31,20 @@ class Findings:
     undecided: the parts that the budget did not suffice for, with how far the search got.
     explored: configurations looked at.
     engine: `compiled`, `pure`, or `near-linear: <name>`; several are joined by " + ".
+    untested: why no answer could have contradicted the model; empty if one could.
     """
 
     deaths: list[tuple[Hashable, Death]]
     undecided: list[Undecided]
     explored: int
     engine: str
+    untested: str = ""
 
 
 class Analysis:
     """What was found.
 
-    verdict: `valid`, `invalid`, or `unknown` when the budget ran out. operations: how many were judged.
+    verdict: `valid`, `invalid`, or `unknown` when the budget ran out or nothing was tested. operations: how many.
     The rest is that of `Findings`. One refused part is enough for a verdict: what else is wrong, and why, is then
     looked for when somebody asks, within the same budget.
     """
@@ -84,14 +87,15 @@ class Analysis:
             lines.append(
                 f"{where(undecided.part)}undecided within {undecided.reason}: {undecided.placed} of "
                 f"{undecided.operations} operations are placed, {undecided.explored:,} configurations explored")
-        return "\n".join(lines) or f"{counted(self.operations)} {'is' if self.operations == 1 else 'are'} linearizable"
+        return "\n".join(map(printable, lines)) or self._findings.untested or (
+            f"{counted(self.operations)} {'is' if self.operations == 1 else 'are'} linearizable")
 
     def explain(self) -> str:
         """As `words`, with the whole counterexample of each bad part."""
         lines = []
         for part, death in self.deaths:
             lines += [death.words(part), *death.explanation()]
-        return "\n".join([*lines, *self.words().splitlines()[len(self.deaths):]])
+        return "\n".join([*map(printable, lines), *self.words().splitlines()[len(self.deaths):]])
 
     def to_json(self) -> dict[str, Any]:
         """As plain data."""

@@ -5,16 +5,18 @@ from dataclasses import replace
 from functools import partial
 from typing import Literal
 
+from fencepost.checkers.decision import Evidence, decide
 from fencepost.checkers.linearizability import compiled, pure
 from fencepost.checkers.linearizability.analysis import Analysis, Findings, Undecided
 from fencepost.checkers.linearizability.budget import Budget, Exhausted, Unlimited
 from fencepost.checkers.linearizability.counterexample import Death
-from fencepost.checkers.linearizability.operation import Model, Operation, PartOutcome
+from fencepost.checkers.linearizability.evidence import evidence_of
+from fencepost.checkers.linearizability.operation import Model, Operation, PartOutcome, Recorded
 from fencepost.checkers.linearizability.pace import paced
 from fencepost.checkers.linearizability.portfolio import Portfolio, SearchablePart, SearchEngine, Trial
 from fencepost.checkers.linearizability.postmortem import examine
 from fencepost.checkers.linearizability.searching import Progress
-from fencepost.checkers.verdict import INVALID, UNKNOWN, VALID
+from fencepost.checkers.verdict import INVALID, UNKNOWN
 
 #: A part with fewer operations is mostly decided before anything else has read it: so much work for each of them is
 #: done first. Asking the model is most of it.
@@ -25,7 +27,7 @@ Engine = Literal["auto", "pure", "compiled"]
 
 def linearizable(
     operations: Iterable[Operation], model: Model, *, per_key: bool = True, budget: Budget | None = None,
-    engine: Engine = "auto", specialised: bool = True, prunings: object = None,
+    engine: Engine = "auto", specialised: bool = True, prunings: object = None, require_evidence: bool | None = None,
 ) -> Analysis:
     """Whether the operations are linearizable with respect to the model.
 
@@ -35,6 +37,9 @@ def linearizable(
     engine: `compiled`, `pure` (plain Python), or the compiled one where it was built.
     specialised: let the model's near-linear checker decide where it can.
     prunings: of no effect any more; each costs less than it spares.
+    require_evidence: a history in which no answer could have contradicted the model (see `evidence_of`) is `unknown`.
+        False: it is `valid`, as by the definition of linearizability. None: True for what `MODELS[name].read` gave, as
+        in `fencepost check`, and False for other operations, because generated examples may be trivial.
     Raises ValueError when one of the model's hints is wrong, or when an operation returns before it is called.
     """
     budget = budget or Unlimited()
@@ -59,7 +64,13 @@ def linearizable(
         undecided = Undecided(None, len(given), 0, 0, str(exhausted))
         return Analysis(UNKNOWN, len(given), Findings([], [undecided], 0, chosen.name))
     findings = _judge(parts, left, chosen, model, budget, specialised)
-    return Analysis(INVALID if findings.deaths else UNKNOWN if findings.undecided else VALID, len(given), findings)
+    evidence = Evidence({"histories": 1}, gaps=[undecided.reason for undecided in findings.undecided])
+    if require_evidence is None:
+        require_evidence = isinstance(given, Recorded)
+    if require_evidence and not findings.deaths and not findings.undecided:
+        evidence = evidence_of(given, model, given.failed if isinstance(given, Recorded) else ())
+        findings.untested = "".join(evidence.gaps)
+    return Analysis(decide(bool(findings.deaths), evidence), len(given), findings)
 
 
 def _judge(

@@ -93,7 +93,7 @@ class Death:
         for frontier in self.frontiers:
             lines += _told(frontier)
         if self.more:
-            lines.append(f"  and {self.more} more ways, none of which allows it")
+            lines.append(f"  and {self.more} more way{'' if self.more == 1 else 's'}, none of which allows it")
         return lines
 
 

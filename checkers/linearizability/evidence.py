@@ -35,11 +35,6 @@ def evidence_of(operations: Sequence[Operation], model: Model, failed: Iterable[
     return evidence
 
 
-def is_tested(operations: Sequence[Operation], model: Model) -> bool:
-    """Whether `evidence_of` would have no gap. It stops at the first answer that counts."""
-    return any(map(_counts(operations, model, False), operations))
-
-
 def _counts(operations: Sequence[Operation], model: Model, any_failed: bool) -> Callable[[Operation], bool]:
     """The test for an answer that could have contradicted the model."""
     # If nobody tried to write to a register that starts as nil, then nil is the only right answer, not a missing one.

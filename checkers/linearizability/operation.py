@@ -53,6 +53,17 @@ class Operation(NamedTuple):
         return f"{self.f}({argument})" + ("" if self.result is None else f" -> {self.result!r}")
 
 
+class Recorded(list[Operation]):
+    """The operations that a model read from a history. `linearizable` calls them valid only if they test something.
+
+    failed: the function of each call of the history that failed, and is therefore not among them.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.failed: list[str] = []
+
+
 #: The `ret` of a crashed operation in a column of 64-bit integers, which cannot hold None.
 NEVER = 2**63 - 1
 

@@ -1,20 +1,19 @@
 """`fencepost check`: a stored run judged again, or anybody's history judged by a named contract."""
 
 import json
-import time
 from pathlib import Path
 from typing import Any
 
 import click
 
 from fencepost.harness.cli import completion
+from fencepost.harness.cli.history_options import name_options, refusing_without_memory
 from fencepost.harness.cli.options import path_type
+from fencepost.harness.cli.plain import say
 from fencepost.harness.cli.run_argument import chosen_run, store_to_look_in
 from fencepost.harness.cli.values import SIZE, TIME, Choice, FileOrName, Name
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
-
-#: The limits where none is given.
-_TIMEOUT_US, _MEMORY_BYTES = 60_000_000, 2 * 1024**3
+from fencepost.histories.names import Names, mapping_of
 
 
 @click.command()
@@ -29,8 +28,9 @@ _TIMEOUT_US, _MEMORY_BYTES = 60_000_000, 2 * 1024**3
               help="Values are [key value], each key an object; or the object as one whole.")
 @click.option("--initial", metavar="JSON", help="The object's first content, such as 0 or '{\"x\": 0}'.")
 @click.option("--only", metavar="F,F", help="Keep only these functions.")
+@name_options
 @click.option("--timeout", type=TIME, help="After that the verdict is unknown.  [default: 60s]")
-@click.option("--memory", type=SIZE, help="The searches hold no more; beyond that, unknown.  [default: 2GiB]")
+@click.option("--memory", type=SIZE, help="For the history and the search; beyond that, unknown.  [default: 2GiB]")
 @click.option("--option", "options_", type=Name("name=value", completion.contract_options, "x=yes"), multiple=True,
               help="An option of the anomalies looked for, such as consistency_models=serializable.")
 @click.option("--engine", type=Choice(["auto", "pure", "compiled"]), help="Which search.  [default: auto]")
@@ -54,6 +54,7 @@ def check(
     """
     options["format"] = options.pop("format_")
     options["option"] = options.pop("options_") or None
+    options["field"], options["function"] = options["field"] or None, options["function"] or None
     if models:
         return _list(as_json)
     if options["model"] is not None:
@@ -61,7 +62,8 @@ def check(
             raise InputError("--model: say which history to judge: a file, a run directory, or - for standard input")
         if no_excuses:
             raise InputError("--no-excuses: cannot be used with --model; it is for runs of Fencepost")
-        return _judge(history, options, report, as_json)
+        with refusing_without_memory(history):
+            return _judge(history, options, report, as_json)
     for name, value in options.items():
         if value is not None and not (name == "explain" and not value):
             raise InputError(f"--{name.replace('_', '-')}: use it with --model")
@@ -90,39 +92,45 @@ def _recheck(history: Path, no_excuses: bool, report: Path | None, as_json: bool
 
 
 def _judge(history: Path, options: dict[str, Any], report: Path | None, as_json: bool) -> int:
-    from fencepost.harness import judge
-    from fencepost.harness.budget import WallBudget
+    from fencepost.harness import history_check
     from fencepost.harness.cli import check_output, output
     from fencepost.harness.cli.progress import Progress
 
-    question = judge.Question(
-        history, options["model"], options["format"], options["per_key"], _initial(options["initial"]),
-        tuple(f for f in (options["only"] or "").split(",") if f), options["engine"] or "auto",
-        options["option"] or (), options["explain"])
     if report is not None and str(history) == "-":
         raise InputError("--report: standard input is read only once; save the history in a file first")
-    timeout_s = (_TIMEOUT_US if options["timeout"] is None else options["timeout"]) / 1_000_000
-    memory_bytes = _MEMORY_BYTES if options["memory"] is None else options["memory"]
-    started = time.monotonic()
+    fields, functions = (mapping_of(f"--{name}", options[name] or ()) for name in ("field", "function"))
+    timeout_s = history_check.TIMEOUT_S if options["timeout"] is None else options["timeout"] / 1_000_000
     with Progress(limit_s=timeout_s) as watch:
-        data = judge.judge(question, WallBudget(timeout_s, memory_bytes), watch)
-    data["elapsed_s"] = round(time.monotonic() - started, 3)
+        data = history_check.check_history(
+            history, options["model"], format=options["format"], per_key=options["per_key"],
+            initial=_initial(options["initial"]), only=[f for f in (options["only"] or "").split(",") if f],
+            fields=fields, functions=functions, options=options["option"] or (), engine=options["engine"] or "auto",
+            timeout_s=timeout_s, explain=options["explain"], watch=watch,
+            memory_bytes=history_check.MEMORY_BYTES if options["memory"] is None else options["memory"]).data
+    if report is not None and data["engine"] == "none":
+        data["notes"].append("no report was written, because the check did not finish")
+        report = None
     if report is not None:
-        from fencepost.harness.report.judgement import write_judgement
-        from fencepost.histories.formats import read_operations
-
-        with Progress() as watch:
-            watch.begin(f"drawing {history}")
-            write_judgement(report, read_operations(history, options["format"]), data)
+        _write_report(report, history, options["format"], Names(fields, functions), data)
     output.print_json(data) if as_json else check_output.print_judgement(data, options["explain"])
     _tell(None if as_json else report)
     return EXIT_CODES[data["verdict"]]
 
 
+def _write_report(report: Path, history: Path, format_: str | None, names: Names, data: dict[str, Any]) -> None:
+    from fencepost.harness.cli.progress import Progress
+    from fencepost.harness.judge import Question, lines_as_checked
+    from fencepost.harness.report.judgement import write_judgement
+
+    with Progress() as watch:
+        watch.begin(f"drawing {history}")
+        write_judgement(report, lines_as_checked(Question(history, data["model"], format_, names=names)), data)
+
+
 def _tell(report: Path | None) -> None:
     """Where the report is, if one was asked for."""
     if report is not None:
-        click.echo(f"report   {report}")
+        say(f"report   {report}")
 
 
 def _initial(text: str | None) -> Any:
@@ -130,7 +138,7 @@ def _initial(text: str | None) -> Any:
         return None
     try:
         return json.loads(text)
-    except ValueError:
+    except (ValueError, RecursionError):
         raise InputError(f"--initial {text}: not JSON; a text needs quotation marks, as in '\"a\"'") from None
 
 

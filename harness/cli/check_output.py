@@ -6,6 +6,9 @@ from typing import Any
 from fencepost.harness.cli.output import COLOURS, MAX_TOLD, print_json
 from fencepost.harness.cli.page import Page
 from fencepost.harness.words import count
+from fencepost.histories.escaping import printable
+
+_MOST_LINES, _MOST_COUNTS = 24, 8
 
 
 def print_contracts(contracts: Iterable[tuple[str, str]], as_json: bool) -> None:
@@ -28,10 +31,27 @@ def print_judgement(data: dict[str, Any], explain: bool) -> None:
     number = len(data["violations"])
     told = f"  {count(number, 'violation')}" if number else ""
     page.line((data["verdict"].upper(), COLOURS[data["verdict"]]), told)
-    lines = [line for line in (data.get("words") or "").splitlines() if line not in data["notes"]]
-    shown = lines if explain else lines[:MAX_TOLD]
+    lines = [line for line in data["words"].splitlines() if line not in map(printable, data["notes"])]
+    shown = lines if explain else _first_findings(lines)
     for line in shown:
         page.line(f"  {line}")
     if len(shown) < len(lines):
-        page.line(f"  and {count(len(lines) - len(shown), 'more line')}: --explain tells all, --json as data")
+        page.line(f"  and {count(len(lines) - len(shown), 'more line')}: --explain prints all, --json gives it as data")
     page.listed("note", data["notes"], 2, "yellow")
+    evidence = data["evidence"]
+    left_out = f"; left out: {_counts(evidence['left_out'])}" if evidence["left_out"] else ""
+    page.listed("checked", [(_counts(evidence["checked"]) or "nothing") + left_out], 2)
+
+
+def _first_findings(lines: list[str]) -> list[str]:
+    """The first findings, each with the indented lines that explain it."""
+    begins = [place for place, line in enumerate(lines) if not line.startswith(" ")]
+    end = min(begins[MAX_TOLD] if len(begins) > MAX_TOLD else len(lines), _MOST_LINES)
+    return lines if end == len(lines) - 1 else lines[:end]
+
+
+def _counts(counts: dict[str, int]) -> str:
+    """Counts by plural nouns, such as "answers (2), failed operations (1)"; this order needs no singular."""
+    told = [f"{what} ({number:,})" for what, number in counts.items()]
+    more = [f"and {len(told) - _MOST_COUNTS} more (see --json)"] if len(told) > _MOST_COUNTS else []
+    return ", ".join(told[:_MOST_COUNTS] + more)

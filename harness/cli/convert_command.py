@@ -11,9 +11,13 @@ from typing import IO, TYPE_CHECKING, TypeVar
 import click
 
 from fencepost.harness.cli import completion
+from fencepost.harness.cli.history_options import name_options, refusing_without_memory
 from fencepost.harness.cli.options import path_type
+from fencepost.harness.cli.plain import say
 from fencepost.harness.cli.values import Choice, FileOrName, Name
 from fencepost.histories.errors import InputError, StoreError
+from fencepost.histories.names import Names, mapping_of
+from fencepost.histories.reading import Reading
 
 if TYPE_CHECKING:
     from fencepost.histories.operations import HistoryOp
@@ -32,7 +36,10 @@ VIEWERS = ("perfetto", "shiviz")
               help="The history's format.  [default: recognised]")
 @click.option("--output", "-o", type=path_type(), help="Where to write, a file that is not there yet.  "
               "[default: standard output]")
-def convert(history: Path, to: str, format_: str | None, output: Path | None) -> int:
+@name_options
+def convert(
+    history: Path, to: str, format_: str | None, output: Path | None, field: tuple[str, ...], function: tuple[str, ...]
+) -> int:
     """Write a history as EDN or JSON Lines, or a run for another viewer.
 
     \b
@@ -45,18 +52,21 @@ def convert(history: Path, to: str, format_: str | None, output: Path | None) ->
     whole run.
     """
     if to in VIEWERS:
+        if field or function:
+            raise InputError(f"--to {to}: --field and --function are for --to edn and --to jsonl; leave them out")
         return _write_for_viewer(history, to, output)
     from fencepost.harness.cli.progress import Progress
     from fencepost.histories.formats import read_operations, write_edn, write_json_lines
     from fencepost.histories.formats.in_order import as_in_jepsen, in_order
 
-    notes: list[str] = []
-    with Progress(hidden=output is None and sys.stdout.isatty()) as watch:
+    reading = Reading(Names(mapping_of("--field", field), mapping_of("--function", function)))
+    notes = reading.notes
+    with Progress(hidden=output is None and sys.stdout.isatty()) as watch, refusing_without_memory(history):
 
         def ordered() -> Iterator["HistoryOp"]:
             """The operations, read once the output is open."""
             watch.begin("reading", "lines")
-            operations = in_order(watch.each(read_operations(history, format_, notes=notes)))
+            operations = in_order(watch.each(read_operations(history, format_, reading=reading)))
             watch.begin("writing", "lines", len(operations))
             if to == "edn":
                 operations = as_in_jepsen(operations)
@@ -66,8 +76,8 @@ def convert(history: Path, to: str, format_: str | None, output: Path | None) ->
             yield from watch.each(operations)
 
         _write({"edn": write_edn, "jsonl": write_json_lines}[to], ordered(), output)
-    for note in notes:
-        click.echo(f"note: {note}", err=True)
+    for note in (*notes, *reading.gaps):
+        say(f"note: {note}", err=True)
     return 0
 
 

@@ -11,6 +11,16 @@
 The format is recognised from the first lines, gzip from the first bytes. Files are read line by line, so that memory
 does not grow with them; only a JSON array is held as a whole.
 
+| limit | value | beyond it |
+| --- | --- | --- |
+| a line | 512 MiB, so that a whole history fits into one | refused |
+| nesting of lists and maps | 200 levels | refused |
+| an EDN string over several lines | 100,000 characters | refused |
+| a whole number | 4,300 digits; a time has 64 bits | refused |
+| the whole history | `--memory` (2 GiB: about two million operations) and `--timeout` (60 s) | unknown |
+
+Both options hold while the history is read. If the system runs out of memory first, the verdict is unknown too.
+
     >>> import io
     >>> [op] = read_operations(io.BytesIO(b'{:process 0, :type :invoke, :f :write, :value 3}'))
     >>> op.type, op.f, op.value
@@ -25,9 +35,11 @@ from fencepost.histories.formats.intervals import read_intervals
 from fencepost.histories.formats.json_lines import read_json_lines, write_json_lines
 from fencepost.histories.formats.log_lines import read_log_lines
 from fencepost.histories.formats.recognise import EDN, INTERVALS, JSON_LINES, LOG, RUN, recognise
+from fencepost.histories.formats.renamed import with_functions
 from fencepost.histories.formats.run_history import read_run_history
-from fencepost.histories.formats.source import Lines, Source, open_lines, parts_of, unread
+from fencepost.histories.formats.source import Lines, Source, account_for_watches, open_lines, parts_of
 from fencepost.histories.operations import HistoryOp
+from fencepost.histories.reading import Reading
 from fencepost.histories.suggestions import did_you_mean
 
 __all__ = ["FORMATS", "RUN", "format_of", "read_operations", "write_edn", "write_json_lines"]
@@ -40,6 +52,7 @@ FORMATS: dict[str, Callable[[Lines], Iterator[HistoryOp]]] = {
 
 def read_operations(
     source: Source, format: str | None = None, name: str | None = None, notes: list[str] | None = None,  # noqa: A002
+    *, reading: Reading | None = None,
 ) -> Iterator[HistoryOp]:
     """The operations of a history, in the order in which they are written.
 
@@ -47,25 +60,30 @@ def read_operations(
     format: one of `FORMATS`; recognised if it is None.
     name: what messages call the source.
     notes: gets, after the last operation, what was passed over and what else a reader should know, in words.
+    reading: the user's names and limits; it gets the notes, and the counts of what was left out.
     Raises, from the first operation on, InputError for what cannot be opened and HistoryError (one line, with file and
     line) for what cannot be understood.
     """
     if format is not None and format not in FORMATS:
         raise InputError(f"unknown format {format!r}; {did_you_mean(format, FORMATS)}")
+    reading = reading or Reading(notes=[] if notes is None else notes)
     parts = parts_of(source)
     index = 0
     for part in parts:
-        lines = open_lines(part, name)
+        lines = open_lines(part, name, reading)
         try:
-            for op in FORMATS[format or recognise(lines)](lines):
+            found = format or recognise(lines)
+            ops = FORMATS[found](lines)
+            if reading.names.functions or reading.names.ignored_results:
+                ops = with_functions(ops, reading, rename=found != INTERVALS)
+            for op in ops:
                 yield op._replace(index=index) if len(parts) > 1 else op
                 index += 1
-            if notes is not None:
-                notes += [note for note in lines.notes() if note not in notes]
+            for note in lines.notes():
+                reading.note(note)
         finally:
             lines.close()
-    if notes is not None:
-        notes += unread(source)
+    account_for_watches(source, reading)
 
 
 def format_of(source: Source) -> str | None:

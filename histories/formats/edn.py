@@ -19,20 +19,21 @@ read as `Keyword`, `Elements` and `TextKey`, which are a str, a list and a str i
 
 import re
 from collections.abc import Iterator
+from itertools import islice
 from typing import Any
 
-from fencepost.histories.formats.source import Lines
+from fencepost.histories.formats.source import MAX_DEPTH, TOO_DEEP, Lines
 
-#: Collections may be nested so deep; a history's values are nested a handful of levels.
-MAX_DEPTH = 200
 #: A text over several lines may be so long, in characters: a quotation mark that was lost must not swallow the file.
 MAX_TEXT = 100_000
 _MAX_ATOMS = 10_000
+#: A line of more characters is split into tokens bit by bit, with a look at the limits after each `_TOKENS`.
+_LONG_LINE, _TOKENS = 100_000, 10_000
 
 _TOKEN = re.compile(
-    r"""[\s,]*(
+    r"""[\s,]{0,8}+(
         ;[^\n]*                                # a comment
-        | "(?:[^"\\]|\\.)*(?:"|$)              # a text; one without its end goes on in the next line
+        | "[^"\\]*+(?:\\.[^"\\]*+)*+(?:"|$)    # a text; one without its end goes on in the next line
         | \\.[^\s,"()\[\]{};]*                 # a character
         | \#[_{] | [()\[\]{}]
         | [^\s,"()\[\]{};\\]+                  # a number, keyword, symbol, or tag
@@ -61,6 +62,34 @@ class TextKey(str):
     """A map's key that was a text; most keys are keywords, and JSON cannot tell the two apart."""
 
     __slots__ = ()
+
+
+class _OtherKey(TextKey):
+    """A map's key that was a text, beside a keyword of the same name."""
+
+    __slots__ = ()
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, _OtherKey) and str.__eq__(self, other)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __hash__(self) -> int:
+        return ~str.__hash__(self)
+
+
+def kept_apart(keys: list[Any]) -> list[Any]:
+    """The keys of a map, changed so that those that only Python takes for the same differ: :a and "a", 1 and true."""
+    first: dict[Any, str] = {}
+    for key in sorted(keys, key=lambda key: isinstance(key, TextKey)):
+        first.setdefault(key, _notation(key))
+    return [key if first[key] == _notation(key) else _OtherKey(key if isinstance(key, str) else write_form(key))
+            for key in keys]
+
+
+def _notation(key: Any) -> str:
+    return key if type(key) is str else write_form(key)
 
 
 class Elements(list[Any]):
@@ -116,7 +145,8 @@ class _Reader:
     def feed(self, text: str) -> Iterator[tuple[int, Any]]:
         """Take one more piece of text; gives the forms that it completes."""
         atoms, stack, number = self._atoms, self._stack, self._lines.number
-        for token in _TOKEN.findall(self._text + text if self._text else text):
+        text = self._text + text if self._text else text
+        for token in _TOKEN.findall(text) if len(text) < _LONG_LINE else self._tokens(text):
             line = number
             value = atoms.get(token, _NOTHING)
             if value is _NOTHING:
@@ -137,6 +167,12 @@ class _Reader:
                 stack.pop()
             else:
                 stack[-1].items.append(value)
+
+    def _tokens(self, text: str) -> Iterator[str]:
+        matches = _TOKEN.finditer(text)
+        while tokens := [match[1] for match in islice(matches, _TOKENS)]:
+            self._lines.pace()
+            yield from tokens
 
     def finish(self) -> None:
         """The text ends here. Raises HistoryError if anything is still open."""
@@ -159,7 +195,7 @@ class _Reader:
             if self._ended:
                 raise self._lines.refusal(f"something follows the end of the history: {token!r}")
             if len(self._stack) >= MAX_DEPTH:
-                raise self._lines.refusal(f"nested too deep: there can be {MAX_DEPTH} levels at most")
+                raise self._lines.refusal(TOO_DEEP)
             self._stack.append(_Frame(token, line, self._first and token in ("[", "(")))
             self._first, self._tag = False, 0
             return _NOTHING, line
@@ -200,6 +236,8 @@ class _Reader:
             if len(items) % 2:
                 raise self._lines.refusal("a map with a key that has no value", frame.line)
             made = dict(zip(map(_hashable, items[::2]), items[1::2], strict=True))
+            if 2 * len(made) < len(items):
+                made = dict(zip(kept_apart([*map(_hashable, items[::2])]), items[1::2], strict=True))
             if 2 * len(made) < len(items):
                 raise self._lines.refusal("a map with one key twice", frame.line)
             return made, frame.line

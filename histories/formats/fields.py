@@ -4,6 +4,7 @@ import re
 from typing import Any
 
 from fencepost.histories.event import COMPLETIONS, INVOKE
+from fencepost.histories.formats.renamed import renamed
 from fencepost.histories.formats.source import Lines
 from fencepost.histories.operations import NEMESIS, HistoryOp
 
@@ -31,16 +32,23 @@ def operation_of(lines: Lines, number: int, position: int, data: Any) -> History
     if not isinstance(data, dict):
         raise lines.refusal(
             f"an operation is expected, a map with type, process, f and value, not {str(data)[:60]!r}", number)
+    if not data.keys() <= _NAMED or lines.reading.names.fields:
+        data = renamed(data, lines.reading)
     given = data.get("type")
     type_ = _TYPES.get(given) or _TYPES.get(given.strip().lower()) if isinstance(given, str) else None
     if type_ is None:
         what = "an operation without a type" if given is None else f"type {given!r:.40}"
-        raise lines.refusal(f"{what}; the type must be one of {', '.join(TYPES)}", number)
+        other = next((name for name, value in data.items() if given is None and value in TYPES), None)
+        hint = "" if other is None else f"; add --field {other}=type"
+        raise lines.refusal(f"{what}; the type must be one of {', '.join(TYPES)}{hint}", number)
     f, process = data.get("f"), data.get("process")
     if f is None:
         f = UNNAMED
+    elif isinstance(f, int):
+        f = str(f).lower() if lines.reading.names.function(f) else f
     if not isinstance(f, str) and process != NEMESIS:  # the nemesis's may be a vector, such as [:db :kill]
-        raise lines.refusal(f"f is {f!r:.40}, not a name", number)
+        raise lines.refusal(f"f is {f!r:.40}, not a name" + (
+            f"; give it one, such as --function {f}=write" if isinstance(f, int) else ""), number)
     if isinstance(process, float) and process.is_integer():
         process = int(process)
     if not (process is None or isinstance(process, (int, str))):

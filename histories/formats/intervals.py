@@ -9,144 +9,211 @@ Or one object an event, in order: `kind` (or `type`: `call` or `return`), `id`, 
 
     {"kind": "call", "id": 7, "client_id": 3, "value": {"op": "get", "key": "x"}}
 
-The names are also taken as Go writes them (`ClientId`, `Call`, `Return`, `Input`, `Output`, `Kind`, `Id`, `Value`), and
-an operation's input may stand beside its `call`, without an object of its own. Functions may be the numbers of
-Porcupine's tests: with a key 0 is get, 1 put, 2 append; without one 0 is read, 1 write, 2 cas.
+Common spellings are read too: `ClientId`, `Start` and `End`, `Request` and `Response`, `Val` and `Arg`. A
+compare-and-set has `[expected, new]`, `Arg1` and `Arg2`, `From` and `To`, or `Old` and `New`. An operation's input may
+stand beside its `call`, without an object of its own. Functions may be the numbers of Porcupine's tests: with a key 0
+is get, 1 put, 2 append; without one 0 is read, 1 write, 2 cas. `--function 0=put` gives a number another meaning.
 
-Objects may stand in lines of their own, over several lines as json.MarshalIndent writes them, or in one array.
+Objects may stand in lines of their own, over several lines as json.MarshalIndent writes them, or in one array. An
+operation without a client is one of a client of its own.
 
 The reports of etcd's robustness tests are read too: there the input names its `Type`, and a folder has the operations
-of each client in a file, `client-N/operations.json`. `--model etcd-requests` judges them.
-
-An operation without a client is one of a client of its own. `"ok": false` in an output means that it was refused
-(`fail`), `"unknown": true` that nobody knows (`info`). An output that is no object is the result itself. What answers
-nothing (a write, a put, a compare-and-set) has no result: Go writes an output's value all the same, 0 or "". Whatever
-else it answered is kept in the field `output`.
+of each client in a file, `client-N/operations.json`. `--model etcd-requests` checks them.
 """
 
 from collections.abc import Iterator
 from typing import Any
 
-from fencepost.histories.event import FAIL, INFO, INVOKE, OK
+from fencepost.histories.answers import ATTEMPTS, QUERIES
+from fencepost.histories.event import INFO, INVOKE, OK
+from fencepost.histories.formats import outputs
 from fencepost.histories.formats.fields import time_of
 from fencepost.histories.formats.json_values import read_values
+from fencepost.histories.formats.outputs import Output, output_of, settled
 from fencepost.histories.formats.source import Lines
-from fencepost.histories.operations import HistoryOp, IntervalOp
+from fencepost.histories.names import IGNORE, INPUT, OUTPUT, plain, spellings
+from fencepost.histories.operations import HistoryOp, IntervalOp, StructField
 
 _CALL, _RETURN = "call", "return"
 #: Porcupine's EventKind is a bool in Go.
 _KINDS = {"call": _CALL, "return": _RETURN, False: _CALL, True: _RETURN}
-_DESCRIBING = frozenset({"f", "op", "key", "value"})
-_AROUND = frozenset({"call", "return", "clientid", "output", "result"})
+_INPUT = spellings(
+    f="op operation optype opcode func function fn method action cmd command", key="k",
+    value="val v arg arg1 argument", new="arg2 to newvalue newval", expected="from old oldvalue oldval expect",
+    type="kind", version="", expected_version="", offset="", generation="", session="", ephemeral="")
+_AROUND = spellings(
+    call="start starttime calltime begin", return_="end endtime returntime finish", process="client clientid",
+    input="in request req", output="out result response resp reply", id="")
+#: The names of the fields by where they stand. Beside `call` may stand those of the input, and the outcome.
+_TABLES = {"": {**outputs.FIELDS, **_INPUT, **_AROUND}, INPUT: _INPUT, OUTPUT: outputs.FIELDS}
+_OUTCOME = ("error", "ok", "applied", "swapped", "found", "unknown")
 #: The functions by the numbers that Porcupine's own tests give them: of a map, and of a register.
 _NUMBERED = (("get", "put", "append"), ("read", "write", "cas"))
-#: What answers with no value.
-_COMMANDS = frozenset({"write", "put", "cas", "enqueue", "push", "delete"})
 #: What stands in a `return` that never came.
 _NEVER = (2**63 - 1, 0, -1)
+_MOST_PLANS = 1_000
+
+_Found = list[tuple[HistoryOp, bool | None]]
 
 
 def read_intervals(lines: Lines) -> Iterator[HistoryOp]:
     """The operations, each as an invocation and a completion. Raises HistoryError, in one line."""
-    position = 0
-    open_events: dict[Any, HistoryOp] = {}
-    for number, raw in read_values(lines):
-        if not isinstance(raw, dict):
-            raise lines.refusal(f"an object with call and return is expected, not {raw!r:.60}", number)
-        data = _small(raw)
-        if data.get("type") in (_CALL, _RETURN):
-            data["kind"] = data.pop("type")
-        found = _event(lines, number, position, data, open_events) if "kind" in data else _interval(
-            lines, number, position, data)
-        yield from found
-        position += len(found)
+    return settled(_Reader(lines).operations(), lines)
 
 
-def _interval(lines: Lines, number: int, position: int, data: dict[str, Any]) -> list[HistoryOp]:
-    called = time_of(lines, number, "call", data.get("call"))
-    if called is None:
-        raise lines.refusal("an operation without its call", number)
-    returned = data.get("return")
-    if returned in _NEVER and (returned > called or returned < called):
-        returned = None
-    returned = time_of(lines, number, "return", returned)
-    client = data.get("clientid", f"operation {position // 2}")
-    asked = data.get("input", {name: value for name, value in data.items() if name not in _AROUND})
-    invocation = _invocation(lines, number, position, called, client, asked)
-    invocation = IntervalOp(*invocation)
-    type_, result, extra = _output(invocation.f, data.get("output", data.get("result")))
-    if returned is None:
-        type_ = INFO
-    return [invocation, invocation._replace(
-        index=position + 1, time=called if returned is None else returned, type=type_, value=result, extra=extra)]
+class _Reader:
+    def __init__(self, lines: Lines) -> None:
+        self._lines = lines
+        self._number = self._position = 0
+        self._open: dict[Any, HistoryOp] = {}
+        self._busy: dict[Any, None] = {}
+        #: For each struct that was seen, the names that its fields are read as.
+        self._plans: dict[tuple[str, ...], list[str]] = {}
 
+    def operations(self) -> Iterator[tuple[HistoryOp, bool | None]]:
+        """Each invocation and completion, with `Output.ok`."""
+        for self._number, raw in read_values(self._lines):  # noqa: B020  # the line is that of every refusal
+            if not isinstance(raw, dict):
+                raise self._refusal(f"an object with call and return is expected, not {raw!r:.60}")
+            data = self._named(raw, "")
+            found = self._event(data) if "call" not in data and "type" in data else self._interval(data)
+            yield from found
+            self._position += len(found)
 
-def _event(
-    lines: Lines, number: int, position: int, data: dict[str, Any], open_events: dict[Any, HistoryOp]
-) -> list[HistoryOp]:
-    kind, identity, value = data["kind"], data.get("id"), data.get("value")
-    if not isinstance(kind, (str, bool)) or kind not in _KINDS or not isinstance(identity, (int, str)):
-        raise lines.refusal(
-            f"kind {kind!r:.20}, id {identity!r:.20}: the kind must be call or return, the id a number", number)
-    if _KINDS[kind] == _CALL:
-        if identity in open_events:
-            raise lines.refusal(f"the call {identity} is open already", number)
-        client = data.get("clientid", f"operation {identity}")
-        if any(other.process == client for other in open_events.values()):
-            lines.remark(f"client {client} does several things at a time: what it begins meanwhile is taken for a "
-                         "client of its own")
+    def _refusal(self, what: str) -> Exception:
+        return self._lines.refusal(what, self._number)
+
+    def _named(self, data: dict[str, Any], side: str) -> dict[str, Any]:
+        """The fields under the names that they are read as; unknown ones keep theirs, as `StructField`."""
+        struct = (side, *data)
+        plan = self._plans.get(struct)
+        if plan is None:
+            plan = self._plan(list(data), side)
+            if len(self._plans) < _MOST_PLANS:
+                self._plans[struct] = plan
+        fields = dict(zip(plan, data.values(), strict=True))
+        if IGNORE in fields:
+            del fields[IGNORE]
+            for name in (name for name, target in zip(data, plan, strict=True) if target == IGNORE):
+                self._lines.reading.leave_out_field(name)
+        return fields
+
+    def _plan(self, names: list[str], side: str) -> list[str]:
+        """Of two fields with one meaning the user's choice is read, or the one with our name; the other is unread."""
+        table, mapping = _TABLES[side], self._lines.reading.names
+        chosen = {name: mapping.field(name, side) for name in names}
+        targets: dict[str, str] = {}
+        for name in sorted(names, key=lambda name: (chosen[name] is None, plain(name) != table.get(plain(name)))):
+            target = chosen[name] or table.get(plain(name))
+            if target is not None and (target == IGNORE or target not in targets.values()):
+                targets[name] = target
+        taken = set(table.values()) | set(targets.values())
+        return [targets.get(name) or StructField(f"{name}_" if name in taken else name) for name in names]
+
+    def _interval(self, data: dict[str, Any]) -> _Found:
+        called = time_of(self._lines, self._number, "call", data.pop("call", None))
+        if called is None:
+            raise self._refusal("an operation without its call" + _proposal(data, "call"))
+        returned = data.pop("return", None)
+        if returned in _NEVER and returned != called:
+            returned = None
+        returned = time_of(self._lines, self._number, "return", returned)
+        client = data.pop("process", f"operation {self._position // 2}")
+        answer = data.pop("output", None)
+        beside = {name: data.pop(name) for name in _OUTCOME if name in data}
+        if "input" in data:
+            asked = data.pop("input")
+            if isinstance(asked, dict):
+                data = self._merged(self._named(asked, INPUT), data)
+            elif "f" in data and "value" not in data:
+                data["value"] = asked
+            else:
+                raise self._refusal(f"the input is {asked!r:.60}; it must name the function as f or op")
+        elif answer is None and "value" in data and plain(str(data.get("f"))) in QUERIES:
+            answer = data.pop("value")
+        invocation = IntervalOp(*self._invocation(called, client, data))
+        type_, result, error, extra, ok = self._output(invocation.f, answer, beside)
+        if returned is None:
+            type_, returned, ok = INFO, called, None
+        return [(invocation, None), (IntervalOp(
+            self._position + 1, returned, type_, client, invocation.f, invocation.key, result, error, extra,
+            self._number), ok)]
+
+    @staticmethod
+    def _merged(fields: dict[str, Any], beside: dict[str, Any]) -> dict[str, Any]:
+        """The fields of a struct, and those that stand beside it."""
+        for name, value in beside.items():
+            if name not in fields or fields[name] != value:
+                fields[StructField(f"{name}_") if name in fields else name] = value
+        return fields
+
+    def _event(self, data: dict[str, Any]) -> _Found:
+        kind, identity, value = data.pop("type"), data.pop("id", None), data.pop("value", None)
+        if not isinstance(kind, (str, bool)) or kind not in _KINDS or not isinstance(identity, (int, str)):
+            raise self._refusal(
+                f"kind {kind!r:.20}, id {identity!r:.20}: the kind must be call or return, the id a number")
+        client = data.pop("process", f"operation {identity}")
+        if _KINDS[kind] == _RETURN:
+            invocation = self._open.pop(identity, None)
+            if invocation is None:
+                raise self._refusal(
+                    f"the return of {identity}, which no call opened; each completion needs an invoke before it")
+            self._busy.pop(invocation.process, None)
+            type_, result, error, extra, ok = self._output(invocation.f, data.pop("output", value), data)
+            return [(invocation._replace(index=self._position, type=type_, value=result, error=error, extra=extra,
+                                         line=self._number), ok)]
+        if identity in self._open:
+            raise self._refusal(f"the call {identity} is open already")
+        if isinstance(client, (int, str)) and client in self._busy:
+            self._lines.remark(f"client {client} does several things at a time: what it begins meanwhile is taken for "
+                               "a client of its own")
             client = f"operation {identity}"
-        open_events[identity] = _invocation(lines, number, position, None, client, value)
-        return [open_events[identity]]
-    invocation = open_events.pop(identity, None)
-    if invocation is None:
-        raise lines.refusal(
-            f"the return of {identity}, which no call opened; each completion needs an invoke before it", number)
-    type_, result, extra = _output(invocation.f, value)
-    return [invocation._replace(index=position, type=type_, value=result, extra=extra, line=number)]
+        value = data.pop("input", value)
+        fields = self._merged(self._named(value, INPUT), data) if isinstance(value, dict) else {**data, "value": value}
+        self._open[identity] = self._invocation(None, client, fields)
+        self._busy[client] = None
+        return [(self._open[identity], None)]
+
+    def _invocation(self, time: int | None, client: Any, fields: dict[str, Any]) -> HistoryOp:
+        if not isinstance(client, (int, str)):
+            raise self._refusal(f"the client is {client!r:.40}, not a number or a name")
+        f = fields.pop("f" if "f" in fields else "type", None)
+        request = next((name for name in fields if plain(name) == plain(f)), None) if isinstance(f, str) else None
+        if request is not None and isinstance(fields[request], dict | None):
+            fields = {"value": fields[request]}  # etcd's: {"Type": "txn", "Txn": {...}, "Range": null}
+        f = self._function(f, fields)
+        value = fields.pop("value", None)
+        if plain(f) in ATTEMPTS:
+            if "expected" in fields and not (isinstance(value, list) and not fields["expected"]):
+                value = [fields.pop("expected"), fields.pop("new") if "new" in fields else value]
+            elif "new" in fields and not (isinstance(value, list) and not fields["new"]):
+                value = [value, fields.pop("new")]
+        elif value is None and plain(f) not in QUERIES:
+            value = fields.pop("new", None)
+        for name in ("expected", "new"):  # Go writes them for every function
+            if name in fields and not fields[name]:
+                del fields[name]
+        key = fields.pop("key", None)
+        return HistoryOp(self._position, time, INVOKE, client, f, key, value, None, fields, self._number)
+
+    def _function(self, f: Any, fields: dict[str, Any]) -> str:
+        if f is None or not isinstance(f, (str, int)):
+            raise self._refusal("the input must name the function as f or op" + _proposal(fields, "f"))
+        mapped = self._lines.reading.names.function(f)
+        if mapped is not None or isinstance(f, str):
+            return mapped or str(f).lower()
+        if type(f) is not int or not 0 <= f < len(_NUMBERED[0]):
+            raise self._refusal(f"the function is {str(f).lower()}; give it a name, such as --function "
+                                f"{str(f).lower()}=write")
+        return _NUMBERED["key" not in fields or "new" in fields][f]
+
+    def _output(self, f: str, given: Any, beside: dict[str, Any]) -> Output:
+        if isinstance(given, dict) and ("Persisted" in given or "persisted" in given):  # etcd's, read by its model
+            return Output(INFO if given.get("Error", given.get("error")) else OK, given, None, {})
+        fields = self._named(given, OUTPUT) if isinstance(given, dict) else {"value": given}
+        return output_of(f, self._merged(fields, beside) if beside else fields, self._lines)
 
 
-def _invocation(
-    lines: Lines, number: int, position: int, time: int | None, client: Any, asked: Any
-) -> HistoryOp:
-    fields = _small(asked) if isinstance(asked, dict) else {}
-    f = fields.get("f", fields.get("op"))
-    if f is None and str(fields.get("type")).lower() in fields:  # etcd's: {"Type": "txn", "Txn": {...}, "Range": null}
-        f = str(fields["type"]).lower()
-        fields = {"value": fields[f]}
-    if type(f) is int and 0 <= f < len(_NUMBERED[0]):
-        f = _NUMBERED["key" not in fields][f]
-    if not isinstance(f, str):
-        raise lines.refusal(f"the input is {asked!r:.60}; it must name the function as f or op", number)
-    if not isinstance(client, (int, str)):
-        raise lines.refusal(f"the client is {client!r:.40}, not a number or a name", number)
-    extra = {name: value for name, value in fields.items() if name not in _DESCRIBING}
-    return HistoryOp(position, time, INVOKE, client, f.lower(), fields.get("key"), fields.get("value"), None, extra,
-                     number)
-
-
-def _output(f: str, given: Any) -> tuple[str, Any, dict[str, Any]]:
-    """An output's type, result and other fields."""
-    if not isinstance(given, dict):
-        if given is False and f == "cas":
-            return FAIL, None, {}
-        return OK, *_answered(f, given, {})
-    fields = _small(given)
-    if "persisted" in fields:
-        return INFO if fields.get("error") else OK, given, {}
-    extra = {name: value for name, value in fields.items() if name not in ("ok", "unknown", "value")}
-    type_ = INFO if fields.get("unknown") is True else FAIL if fields.get("ok") is False else OK
-    return type_, *_answered(f, fields.get("value"), extra)
-
-
-def _answered(f: str, value: Any, extra: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
-    """The result, and the other fields."""
-    if f not in _COMMANDS:
-        return value, extra
-    return None, {**extra, "output": value} if value else extra
-
-
-def _small(data: dict[str, Any]) -> dict[str, Any]:
-    """The names as they are here: `ClientId`, `client_id` and `client` are one."""
-    names = {name: name.lower().replace("_", "") for name in data}
-    return {"clientid" if small in ("client", "process") else small: data[name] for name, small in names.items()}
+def _proposal(fields: dict[str, Any], target: str) -> str:
+    unknown = [name for name in fields if isinstance(name, StructField)]
+    return f"; if it has another name, add an option such as --field {unknown[0][:40]}={target}" if unknown else ""

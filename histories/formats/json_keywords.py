@@ -14,7 +14,7 @@ import re
 from typing import Any
 
 from fencepost.histories.errors import HistoryError
-from fencepost.histories.formats.edn import Keyword, TextKey, read_piece, write_form
+from fencepost.histories.formats.edn import Keyword, TextKey, kept_apart, read_piece, write_form
 from fencepost.histories.formats.source import Lines
 
 #: What micro-operations are called in Elle's, Knossos' and Jepsen's histories.
@@ -40,7 +40,9 @@ def unmarked(value: Any) -> Any:
     if isinstance(value, list):
         return [unmarked(item) for item in value]
     if isinstance(value, dict):
-        return {_unmarked_key(key): unmarked(item) for key, item in value.items()}
+        keys, items = [*map(_unmarked_key, value)], [*map(unmarked, value.values())]
+        made = dict(zip(keys, items, strict=True))
+        return made if len(made) == len(keys) else dict(zip(kept_apart(keys), items, strict=True))
     return value
 
 

@@ -3,6 +3,9 @@
 `key` and `error` have fields of their own; every other name (`version`, `expected_version`, ...) goes into `extra`.
 Objects over several lines, and one JSON array with all of them, are read as well. Where there is no `time`, a whole
 number called `timestamp`, `ts`, `time_ns`, `time_us` or `time_ms` is taken for it, and a note says so.
+
+Here and in EDN, a line that lacks one of Jepsen's fields may have it in a common spelling: `client` or `thread` for
+`process`, `op` or `method` for `f`, `val`, `arg` or `result` for `value`, `err` for `error`. Case does not count.
 """
 
 import json

@@ -6,12 +6,13 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from fencepost.histories.formats.json_keywords import has_marks
-from fencepost.histories.formats.source import Lines
+from fencepost.histories.formats.source import MAX_DEPTH, TOO_DEEP, Lines
 
 #: What is done to each value of a line that may have keywords (see `json_keywords`).
 Unmark = Callable[[Any], Any]
 
-_TEXT = re.compile(r'"(?:[^"\\]|\\.)*"')
+_TEXT = re.compile(r'"[^"\\]*+(?:\\.[^"\\]*+)*+"?')
+_BLANKS = re.compile(r"\s*")
 
 
 def read_values(lines: Lines, unmark: Unmark | None = None) -> Iterator[tuple[int, Any]]:
@@ -37,20 +38,31 @@ def read_values(lines: Lines, unmark: Unmark | None = None) -> Iterator[tuple[in
         number = lines.number
         text = _whole_objects(lines, line) if start[0] == "{" else line
         place = _after_blanks(text, 0)
+        counted = 0
         while place < len(text):
-            begun = number + text.count("\n", 0, place)
-            value, end = _next(lines, text, place, begun)
-            yield begun, _read(lines, text, value, unmark)
+            number, counted = number + text.count("\n", counted, place), place
+            value, end = _next(lines, text, place, number)
+            yield number, _read(lines, text[place:end], value, unmark)
             place = _after_blanks(text, end)
 
 
 def _read(lines: Lines, text: str, value: Any, unmark: Unmark | None) -> Any:
-    if unmark is None or not has_marks(text):
-        return value
-    try:
-        return unmark(value)
-    except RecursionError:
-        raise lines.refusal("nested too deep") from None
+    if len(text) > 2 * MAX_DEPTH:
+        check_depth(lines, text, value)
+    return value if unmark is None or not has_marks(text) else unmark(value)
+
+
+def check_depth(lines: Lines, text: str, value: Any) -> None:
+    """Raise HistoryError if the value, which was read from this text, is nested too deep."""
+    if text.count("[") + text.count("{") <= MAX_DEPTH:
+        return
+    level = [value] if isinstance(value, list | dict) else []
+    for _ in range(MAX_DEPTH):
+        level = [item for held in level for item in (held.values() if isinstance(held, dict) else held)
+                 if isinstance(item, list | dict)]
+        if not level:
+            return
+    raise lines.refusal(TOO_DEEP)
 
 
 def _whole_objects(lines: Lines, line: str) -> str:
@@ -78,7 +90,7 @@ def _next(lines: Lines, text: str, place: int, number: int) -> tuple[Any, int]:
     except ValueError:
         raise lines.torn_or(text[place:], "not JSON", number) from None
     except RecursionError:
-        raise lines.refusal("nested too deep", number) from None
+        raise lines.refusal(TOO_DEEP, number) from None
 
 
 def _array(lines: Lines, first: str, unmark: Unmark | None) -> Iterator[tuple[int, Any]]:
@@ -99,7 +111,7 @@ def _array(lines: Lines, first: str, unmark: Unmark | None) -> Iterator[tuple[in
                                     number) from None
             raise lines.refusal(f"not JSON, or torn: {text[place:place + 60].strip()!r}", number) from None
         except RecursionError:
-            raise lines.refusal("nested too deep", number) from None
+            raise lines.refusal(TOO_DEEP, number) from None
         yield number, _read(lines, text[place:end], value, unmark)
         place = _after_blanks(text, end)
         if text[place:place + 1] == ",":
@@ -113,9 +125,8 @@ def _array(lines: Lines, first: str, unmark: Unmark | None) -> Iterator[tuple[in
 
 
 def _after_blanks(text: str, place: int) -> int:
-    while place < len(text) and text[place].isspace():
-        place += 1
-    return place
+    blanks = _BLANKS.match(text, place)
+    return place if blanks is None else blanks.end()
 
 
 def _no_constant(text: str) -> None:

@@ -27,7 +27,7 @@ from fencepost.histories.operations import NEMESIS, HistoryOp
 
 #: What stands before an operation: nothing, or the name of the logger that prints them.
 _BEFORE = r"(?:^|jepsen\.(?:util|print|core)(?:: | - |\s+))"
-_BEGUN = re.compile(_BEFORE + r"(?:[0-9]+|:nemesis)\t+:")
+_BEGUN = re.compile(_BEFORE + r"(?:(?:[0-9]+|:nemesis)\t+:|[\w-]+[ \t]+:(?:invoke|ok|fail|info)[ \t]+:)")
 _OPERATION = re.compile(
     r"(?:^|[^\S\n])([0-9]+|:nemesis)[ \t]+:(invoke|ok|fail|info)[ \t]+"
     r"(nil|:[^\s\[\]{}()]+|\[[^\t\n]*\])[ \t]+(\S[^\n]*)")
@@ -68,6 +68,8 @@ def read_log_lines(lines: Lines) -> Iterator[HistoryOp]:
                 lines.pass_over(line)
             continue
         process, type_, f, rest = found.groups()
+        if not written.endswith("\n") and line is written:
+            lines.remark("the last line has no end: if the file is truncated, its value may be incomplete")
         value, error = _value_and_error(rest, type_, lines)
         client = int(process) if process.isdigit() else NEMESIS
         yield HistoryOp(position, None, type_, client, _function(f, lines), None, value, error, {}, lines.number)

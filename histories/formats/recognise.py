@@ -9,16 +9,19 @@ from fencepost.histories.formats.source import Lines
 EDN, JSON_LINES, INTERVALS, LOG, RUN = "edn", "jsonl", "intervals", "log", "fencepost"
 #: How many lines are looked at.
 _LOOKED_AT = 200
+#: How many characters of each.
+_START = 20_000
 
 _JSON = re.compile(r'[\[\s]*\{\s*"')
 _HEADER = re.compile(r'\s*\{\s*"header"\s*:')
-_JEPSEN_TYPE = re.compile(r'"type"\s*:\s*"(?:invoke|ok|fail|info)"')
-_INTERVAL = re.compile(r'"(?:call|kind|input|clientid)"\s*:|"type"\s*:\s*"(?:call|return)"', re.IGNORECASE)
+_JEPSEN_TYPE = re.compile(r'"type"\s*:\s*"(?:invoke|ok|fail|info)"|:\s*"invoke"', re.IGNORECASE)
+_INTERVAL = re.compile(
+    r'"(?:call|kind|input|clientid|(?:start|call)_?time|start)"\s*:|"type"\s*:\s*"(?:call|return)"', re.IGNORECASE)
 
 
 def recognise(lines: Lines) -> str:
     """The format's name. Raises HistoryError, in one line, for what is none of them."""
-    ahead = [line for line in lines.look_ahead(_LOOKED_AT) if line.strip()]
+    ahead = [line[:_START] for line in lines.look_ahead(_LOOKED_AT) if not line.isspace()]
     if not ahead:
         raise lines.refusal("empty: there is no operation in it", 1)
     if any(is_operation(line) or is_logged(line) for line in ahead):
@@ -27,7 +30,8 @@ def recognise(lines: Lines) -> str:
     if _HEADER.match(start):
         return RUN
     if _JSON.match(start):
-        is_jepsen = _JEPSEN_TYPE.search(start) or not _INTERVAL.search(start)
+        has_call = "call" in lines.reading.names.fields.values() or _INTERVAL.search(start)
+        is_jepsen = _JEPSEN_TYPE.search(start) or not has_call
         return JSON_LINES if is_jepsen else INTERVALS
     if not start or start[0] in "{[(#":
         return EDN

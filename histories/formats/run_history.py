@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from fencepost.histories.event import FAULT, OBSERVE
+from fencepost.histories.formats.json_values import check_depth
 from fencepost.histories.formats.source import Lines
 from fencepost.histories.history import event_of, read_header, read_object
 from fencepost.histories.operations import HistoryOp
@@ -18,6 +19,8 @@ def read_run_history(lines: Lines) -> Iterator[HistoryOp]:
         if data.get("type") in (OBSERVE, FAULT):
             lines.pass_over(line)
             continue
+        check_depth(lines, line, data)
         event = event_of(lines.name, lines.number, data)
         yield HistoryOp(event.index, event.time_us, event.type, event.process, event.f, event.key, event.value,
                         event.error, event.epochs or {}, lines.number)
+    lines.reading.gaps.append("the history has no last line: the run was interrupted, or the file is truncated")

@@ -6,14 +6,18 @@ first lines before they are read for good.
 
 import gzip
 import io
+import os
+import select
+import stat
 import sys
 import zlib
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import IO
+from typing import IO, Any
 
 from fencepost.histories.errors import HistoryError, InputError
+from fencepost.histories.reading import Reading
 from fencepost.histories.store import HISTORY, history_file
 from fencepost.histories.text import encoding_of
 
@@ -26,6 +30,17 @@ _JEPSEN_MAGIC = b"JEPSEN"
 _BUFFER_BYTES = 65_536
 #: So many bytes at a stream's start tell how it is written.
 _START_BYTES = 1_024
+#: The longest line. Go's json.Marshal and Clojure's pr write a whole history as one.
+MAX_LINE_BYTES = 512 * 1024**2
+#: Lists and maps may be nested so deep; a history's values are nested a handful of levels.
+MAX_DEPTH = 200
+TOO_DEEP = f"nested too deep: there can be {MAX_DEPTH} levels at most"
+#: A long line is read in pieces of this size, so that the limits hold meanwhile.
+_PIECE_BYTES = 1024**2
+#: The limits are looked at after so many bytes; a line counts as at least `_LINE_BYTES`.
+_PACE_BYTES, _LINE_BYTES = 65_536, 64
+#: How long a silent pipe is waited for between two looks at the limits.
+_PATIENCE_S = 0.05
 
 
 class Lines:
@@ -34,10 +49,13 @@ class Lines:
     remarks: what a reader should know of how the text was taken, in words, each once.
     """
 
-    def __init__(self, file: IO[bytes], name: str, owned: IO[bytes] | None = None) -> None:
+    def __init__(self, file: IO[bytes], name: str, owned: IO[bytes] | None = None,
+                 reading: Reading | None = None) -> None:
         self.name = name
+        self.reading = reading or Reading()
+        self._unpaced_bytes = 0
         self.number = 0
-        self._file: IO[bytes] | _Recoded = _unzipped(file)
+        self._file: IO[bytes] | _Recoded = file
         self._owned = owned
         self._ahead: deque[str] = deque()
         self.remarks: dict[str, None] = {}
@@ -77,6 +95,12 @@ class Lines:
         if not self._passed_over:
             self._first_passed_over = f"line {self.number}: {line.strip()[:60]!r}"
         self._passed_over += 1
+        self.reading.left_out["lines without an operation"] += 1
+
+    def pace(self) -> None:
+        """Look at the limits of time and memory; raises what `Reading.pace` raises."""
+        self._unpaced_bytes = 0
+        self.reading.spend()
 
     def notes(self) -> list[str]:
         """The remarks, and how many lines were passed over."""
@@ -97,11 +121,14 @@ class Lines:
     def _read(self, number: int) -> str:
         try:
             if number == 1:
-                if not isinstance(self._file, _Recoded) and _start(self._file).startswith(_JEPSEN_MAGIC):
-                    raise self.refusal("Jepsen's binary format; give the history.edn beside it, or the folder", 1)
-                self._file = _recoded(self._file)
-                return self._file.readline().decode("utf-8-sig")  # some editors sign a file
-            return self._file.readline().decode()
+                self._open()
+            line = self._file.readline(_PIECE_BYTES)
+            self._unpaced_bytes += len(line) + _LINE_BYTES
+            if self._unpaced_bytes > _PACE_BYTES:
+                self.pace()
+                if len(line) >= _PIECE_BYTES:
+                    return self._long_line(line, number).decode("utf-8-sig")
+            return line.decode("utf-8-sig") if number == 1 else line.decode()  # some editors sign a file
         except UnicodeDecodeError as error:
             raise self.refusal(f"not UTF-8 text ({error.reason} at byte {error.start} of the line); save it as UTF-8",
                                number) from None
@@ -110,6 +137,60 @@ class Lines:
                                number) from None
         except OSError as error:
             raise HistoryError(f"{self.name}: cannot be read: {error.strerror or error}") from None
+
+    def _open(self) -> None:
+        if not isinstance(self._file, _Recoded):
+            file = _unzipped(self._file)
+            if _start(file).startswith(_JEPSEN_MAGIC):
+                raise self.refusal("Jepsen's binary format; give the history.edn beside it, or the folder", 1)
+            self._file = _recoded(file)
+
+    def _long_line(self, piece: bytes, number: int) -> bytearray:
+        """The line that begins with this piece."""
+        line = bytearray(piece)
+        while piece and not piece.endswith(b"\n"):
+            piece = self._file.readline(_PIECE_BYTES)
+            line += piece
+            self.pace()
+            if len(line) > MAX_LINE_BYTES:
+                raise self.refusal(f"this line is longer than the limit of {MAX_LINE_BYTES // 1024**2} MiB; write one "
+                                   "operation a line", number)
+        return line
+
+
+class _Pipe(io.RawIOBase):
+    """A pipe or a terminal that is waited for only as long as the limits allow."""
+
+    def __init__(self, descriptor: int, pace: Callable[[], None]) -> None:
+        self._descriptor, self._pace = descriptor, pace
+
+    def readable(self) -> bool:
+        """It is."""
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        """Wait for the next bytes; 0 at the end."""
+        self._pace()
+        while not select.select([self._descriptor], [], [], _PATIENCE_S)[0]:
+            self._pace()
+        return os.readv(self._descriptor, [buffer])
+
+
+def _paced(file: IO[bytes], reading: Reading | None) -> IO[bytes]:
+    """The stream, as a `_Pipe` if reading it can block and there are limits."""
+    if reading is None or reading.pace is None or os.name != "posix":
+        return file
+    try:
+        if stat.S_ISREG(os.fstat(file.fileno()).st_mode):
+            return file
+    except (OSError, ValueError):  # a stream in memory
+        return file
+    return io.BufferedReader(_Pipe(file.fileno(), reading.pace), _BUFFER_BYTES)
+
+
+def _without_waiting(path: str, flags: int) -> int:
+    """Open a named pipe though it has no writer yet."""
+    return os.open(path, flags | os.O_NONBLOCK)
 
 
 def parts_of(source: Source) -> list[Source]:
@@ -121,29 +202,30 @@ def parts_of(source: Source) -> list[Source]:
     return [source]
 
 
-def unread(source: Source) -> list[str]:
-    """What lies beside the operations of a report of etcd's and is not read, in words."""
-    if not isinstance(source, (str, Path)) or str(source) == "-":
-        return []
-    clients = len([*Path(source).glob("client-*/watch.json")])
-    return [f"the watches of {clients} client{'' if clients == 1 else 's'} are passed over"] if clients else []
+def account_for_watches(source: Source, reading: Reading) -> None:
+    """Count the files that lie beside the operations of a report of etcd's and are not read."""
+    is_path = isinstance(source, (str, Path)) and str(source) != "-"
+    if clients := len([*Path(str(source)).glob("client-*/watch.json")]) if is_path else 0:
+        reading.note(f"the watches of {clients} client{'' if clients == 1 else 's'} are passed over")
+        reading.left_out["files of watches"] += clients
 
 
-def open_lines(source: Source, name: str | None = None) -> Lines:
+def open_lines(source: Source, name: str | None = None, reading: Reading | None = None) -> Lines:
     """The lines of a source; gzip is known by its first bytes. Raises InputError, in one line."""
     if isinstance(source, (str, Path)):
         if str(source) == "-":
-            return Lines(sys.stdin.buffer, name or "standard input")
+            return Lines(_paced(sys.stdin.buffer, reading), name or "standard input", None, reading)
         path = _file(Path(source))
         try:
-            file = path.open("rb")
-            lines = Lines(file, name or str(path), file)
+            is_limited = reading is not None and reading.pace is not None and path.is_fifo()
+            file = open(path, "rb", opener=_without_waiting if is_limited else None)  # noqa: SIM115  # `Lines` closes it
+            lines = Lines(_paced(file, reading), name or str(path), file, reading)
             if path.parent not in (Path(source), Path(source).parent):
                 lines.remark(f"{source} holds several runs: {path} is read")
             return lines
         except OSError as error:
             raise InputError(f"{path}: cannot be read: {error.strerror or error}") from None
-    return Lines(source, name or getattr(source, "name", None) or "history")
+    return Lines(source, name or getattr(source, "name", None) or "history", None, reading)
 
 
 #: What Jepsen leaves of a test, the best first; a test that crashed may have its log alone.
@@ -194,15 +276,13 @@ class _Recoded:
     def __init__(self, file: IO[bytes], encoding: str) -> None:
         self._text = io.TextIOWrapper(file, encoding)
 
-    def readline(self) -> bytes:
+    def readline(self, most: int) -> bytes:
         """As that of a binary file."""
-        return self._text.readline().encode()
+        return self._text.readline(most).encode()
 
 
-def _recoded(file: IO[bytes] | _Recoded) -> IO[bytes] | _Recoded:
+def _recoded(file: IO[bytes]) -> IO[bytes] | _Recoded:
     """The stream, its lines in UTF-8."""
-    if isinstance(file, _Recoded):
-        return file
     start = _start(file)
     encoding = encoding_of(start)
     return _Recoded(file, encoding) if encoding == "utf-16" or (b"\r" in start[:-1] and b"\n" not in start) else file

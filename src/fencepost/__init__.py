@@ -13,6 +13,12 @@ and to look at any moment of a stored run::
 
     print(open_run("store/zk-7").at("12.5s").partition("orders-0").isr)
 
+and to check a history of any system::
+
+    from fencepost import check_history
+
+    print(check_history("history.edn", "cas-register").verdict)
+
 Names are imported when they are first used.
 """
 
@@ -21,6 +27,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from fencepost.harness.debugger.cluster_state import ClusterState, PartitionState
     from fencepost.harness.debugger.stored_run import StoredRun, open_run
+    from fencepost.harness.history_check import HistoryResult, check_history
     from fencepost.harness.run import RunResult, run, store_run
     from fencepost.harness.spec import RunSpec, spec_from_data
     from fencepost.histories.errors import FencepostError
@@ -30,8 +37,8 @@ if TYPE_CHECKING:
 
 __version__ = "0.1.0"
 __all__ = [
-    "ClusterState", "Event", "FencepostError", "History", "PartitionState", "RunResult", "RunSpec", "Shape",
-    "StoredRun", "open_run", "read_history", "run", "spec_from_data", "store_run",
+    "ClusterState", "Event", "FencepostError", "History", "HistoryResult", "PartitionState", "RunResult", "RunSpec",
+    "Shape", "StoredRun", "check_history", "open_run", "read_history", "run", "spec_from_data", "store_run",
 ]
 
 _HOMES = {
@@ -40,7 +47,7 @@ _HOMES = {
     "PartitionState": "harness.debugger.cluster_state", "RunResult": "harness.run", "RunSpec": "harness.spec",
     "Shape": "model.shape", "StoredRun": "harness.debugger.stored_run", "open_run": "harness.debugger.stored_run",
     "read_history": "histories.history", "run": "harness.run", "spec_from_data": "harness.spec",
-    "store_run": "harness.run",
+    "store_run": "harness.run", "HistoryResult": "harness.history_check", "check_history": "harness.history_check",
 }
 
 

@@ -23,6 +23,7 @@ from fencepost.checkers.linearizability.models import (
     register,
     semaphore,
     unordered_queue,
+    versioned_kv,
     versioned_register,
     znode,
 )
@@ -49,9 +50,9 @@ from fencepost.histories.errors import InputError
 #: Every model by its name, in the order in which they are listed.
 MODELS: dict[str, ModelKind] = {
     kind.name: kind
-    for module in (register, versioned_register, key_value, etcd_requests, multi_register, locks, semaphore,
-                   counter, element_set, queues, unordered_queue, log, znode, consumer_offset, leader_lock,
-                   nondeterministic)
+    for module in (register, versioned_register, key_value, versioned_kv, etcd_requests, multi_register, locks,
+                   semaphore, counter, element_set, queues, unordered_queue, log, znode, consumer_offset,
+                   leader_lock, nondeterministic)
     for kind in module.KINDS
 }
 

@@ -18,7 +18,7 @@ from typing import Any
 
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step, unknown_function
 from fencepost.checkers.linearizability.models.kind import ModelKind
-from fencepost.checkers.linearizability.models.reading import hashable, operation_of, pair_of, query, reader, refused_as
+from fencepost.checkers.linearizability.models.reading import Reader, hashable, operation_of, pair_of, query, refused_as
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.pairing import FAIL, Call
 
@@ -106,5 +106,6 @@ def _commit(call: Call) -> Operation | None:
 
 KINDS = (
     ModelKind("consumer-offset", "a group's committed offset under its generations: join, commit, fetch",
-              make, reader("consumer-offset", {"join": query, "commit": _commit, "fetch": query}), "the offset"),
+              make, Reader("consumer-offset", {"join": query, "commit": _commit, "fetch": query},
+                           fields=("generation",), repeating=("commit",)), "the offset"),
 )

@@ -20,7 +20,7 @@ from fencepost.checkers.linearizability.models.effects import (
     EffectModel,
 )
 from fencepost.checkers.linearizability.models.kind import ModelKind, whole_number
-from fencepost.checkers.linearizability.models.reading import done, exchange, operation_of, query, reader
+from fencepost.checkers.linearizability.models.reading import Reader, done, exchange, operation_of, query
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.pairing import FAIL, Call
@@ -70,7 +70,7 @@ def make(initial: Any = None) -> Counter:
 
 
 def _added(call: Call) -> Operation | None:
-    if call.type == FAIL:
+    if call.type == FAIL or call.result is False:
         return None
     added = done(call) if call.f == "add" else call.argument
     amount = 1 if added is None else added
@@ -86,6 +86,6 @@ def _added_and_told(call: Call) -> Operation | None:
 
 KINDS = (
     ModelKind("counter", "a counter with add(n), read, add-and-get(n) and get-and-add(n)",
-              make, reader("counter", {"read": query, "add": _added, "add-and-get": _added_and_told,
+              make, Reader("counter", {"read": query, "add": _added, "add-and-get": _added_and_told,
                                        "get-and-add": _added_and_told}), "its value"),
 )

@@ -12,7 +12,7 @@ from typing import Any
 
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step, rank, unknown_function
 from fencepost.checkers.linearizability.models.kind import ModelKind, list_of
-from fencepost.checkers.linearizability.models.reading import done, exchange, hashable, operation_of, reader
+from fencepost.checkers.linearizability.models.reading import Reader, done, exchange, hashable, operation_of
 from fencepost.checkers.linearizability.near_linear import elements
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
 from fencepost.checkers.linearizability.pace import Spend
@@ -98,6 +98,6 @@ def _read(call: Call) -> Operation | None:
 
 KINDS = (
     ModelKind("set", "a set with add, remove, contains, and read of all elements",
-              make, reader("set", {"add": _changed, "remove": _changed, "contains": exchange, "read": _read}),
+              make, Reader("set", {"add": _changed, "remove": _changed, "contains": exchange, "read": _read}),
               "a list of its elements"),
 )

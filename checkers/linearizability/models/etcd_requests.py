@@ -8,13 +8,13 @@ failed with an error may have taken effect. Ranges at an old revision prove only
 are those of etcd's `tests/robustness/model/deterministic.go`.
 """
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step, unknown_function
 from fencepost.checkers.linearizability.models.kind import ModelKind, no_initial
-from fencepost.checkers.linearizability.models.reading import hashable, operation_of
+from fencepost.checkers.linearizability.models.reading import Reader, hashable, operation_of
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.pairing import FAIL, OK, Call
@@ -165,20 +165,15 @@ _ANSWERS = {"range": _range, "txn": _txn, "leasegrant": _lease_grant, "leaserevo
 # --- reading ----------------------------------------------------------------------------------------------------------
 
 
-def _read(calls: Iterable[Call]) -> list[Operation]:
-    operations = []
-    for call in calls:
-        if call.f not in _FUNCTIONS:
-            raise HistoryError(f"line {call.line}: etcd-requests has no operation {call.f!r} (it has "
-                               f"{', '.join(_FUNCTIONS)}): choose another --model, or keep some functions with --only")
-        if call.type != FAIL:
-            try:
-                answer = _answered(call.result) if call.type == OK else None
-                operations.append(operation_of(call, _asked(call.f, call.argument or {}), answer)._replace(key=None))
-            except (KeyError, TypeError, AttributeError):
-                raise HistoryError(f"line {call.line}: {call.f} is no request as etcd's robustness tests write it: "
-                                   f"{call.argument!r:.60}") from None
-    return operations
+def _request(call: Call) -> Operation | None:
+    if call.type == FAIL:
+        return None
+    try:
+        answer = _answered(call.result) if call.type == OK else None
+        return operation_of(call, _asked(call.f, call.argument or {}), answer)._replace(key=None)
+    except (KeyError, TypeError, AttributeError):
+        raise HistoryError(f"line {call.line}: {call.f} is no request as etcd's robustness tests write it: "
+                           f"{call.argument!r:.60}") from None
 
 
 def _asked(f: str, request: dict[str, Any]) -> Any:
@@ -230,5 +225,5 @@ def make(initial: Any = None) -> EtcdRequests:
 
 KINDS = (
     ModelKind("etcd-requests", "etcd's store with revisions, transactions and leases, as its robustness tests record "
-              "it", make, _read),
+              "it", make, Reader("etcd-requests", dict.fromkeys(_FUNCTIONS, _request))),
 )

@@ -6,7 +6,7 @@
 A key that is absent reads as the empty string or as nil, which are the same here (Porcupine's kv model).
 """
 
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -21,11 +21,12 @@ from fencepost.checkers.linearizability.models.effects import (
     EffectModel,
 )
 from fencepost.checkers.linearizability.models.kind import ModelKind
-from fencepost.checkers.linearizability.models.reading import hashable, operation_of, pair_of, reader
+from fencepost.checkers.linearizability.models.reading import Reader, done, hashable, operation_of, pair_of
 from fencepost.checkers.linearizability.near_linear import appends
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
 from fencepost.checkers.linearizability.pace import Spend
 from fencepost.histories.errors import HistoryError
+from fencepost.histories.keyed import split_keys
 from fencepost.histories.pairing import FAIL, Call
 
 
@@ -113,38 +114,36 @@ def _asked(call: Call) -> Operation | None:
         return operation_of(call, call.key, call.result)
     key, result = call.argument, call.result
     if isinstance(key, list | tuple):
-        key, _ = pair_of(call, "a key or [key, nil]")
-        if isinstance(result, list | tuple) and len(result) == 2:
-            result = result[1]
+        pair_of(call._replace(result=None), "a key or [key, nil]")
+        (keyed,) = split_keys([call])
+        key, result = keyed.key, keyed.result
     return operation_of(call, key, result)
 
 
 def _changed(call: Call) -> Operation | None:
     if call.type == FAIL:
         return None
-    key, value = (call.key, call.argument) if call.key is not None else pair_of(call, "[key, value]")
+    key, value = (call.key, done(call)) if call.key is not None else pair_of(call, "[key, value]")
     if call.f == "append" and not isinstance(value, str):
         raise HistoryError(f"line {call.line}: append should add a string, but adds {value!r}")
     return operation_of(call, (key, value))
 
 
-def _read(calls: Iterable[Call]) -> list[Operation]:
-    """The operations; where there are appends, what is put is a string too."""
-    calls = list(calls)
+def _validate(calls: Sequence[Call]) -> None:
+    """Where there are appends, what is put is a string too."""
     if any(call.f == "append" for call in calls):
         for call in calls:
             if call.f == "put":
-                value = call.argument if call.key is not None else pair_of(call, "[key, value]")[1]
+                value = done(call) if call.key is not None else pair_of(call, "[key, value]")[1]
                 if not isinstance(value, str):
                     raise HistoryError(f"line {call.line}: put should set a string where there are appends, but sets "
                                        f"{value!r}")
-    return _READ(calls)
 
 
-_FUNCTIONS = {"get": _asked, "put": _changed, "append": _changed, "delete": _asked}
-_READ = reader("kv", _FUNCTIONS)
+_READ = Reader("kv", {"get": _asked, "put": _changed, "append": _changed, "delete": _asked}, repeating=("append",),
+               validate=_validate)
 
 KINDS = (
     ModelKind("kv", "a map of strings with get, put, append and delete (Porcupine's)",
-              make, _read, "a map of keys to values", make, _read),
+              make, _READ, "a map of keys to values", make),
 )

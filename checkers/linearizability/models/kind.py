@@ -1,11 +1,10 @@
 """A kind of model, as the command line and the documentation know it."""
 
-from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from fencepost.checkers.linearizability.operation import Model, Operation
-from fencepost.histories.pairing import Call
+from fencepost.checkers.linearizability.models.reading import Reader
+from fencepost.checkers.linearizability.operation import Model
 
 
 class Make(Protocol):
@@ -24,17 +23,16 @@ class ModelKind:
     read: a history's calls as operations of this model; raises HistoryError, in one line, for calls that it does not
         understand.
     initial: what the first content looks like, for the documentation; empty where there is none to choose.
-    make_whole, read_whole: for an object of many keys that can also be judged as one (no stricter: parts that are
+    make_whole: for an object of many keys that can also be judged as one (no stricter: parts that are
         linearizable are so together); None where each key is an object of its own.
     """
 
     name: str
     summary: str
     make: Make
-    read: Callable[[Iterable[Call]], list[Operation]]
+    read: Reader
     initial: str = ""
     make_whole: Make | None = None
-    read_whole: Callable[[Iterable[Call]], list[Operation]] | None = None
 
 
 def no_initial(name: str, initial: Any) -> None:

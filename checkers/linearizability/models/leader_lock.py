@@ -17,7 +17,7 @@ from typing import Any
 
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step, unknown_function
 from fencepost.checkers.linearizability.models.kind import ModelKind, whole_number
-from fencepost.checkers.linearizability.models.reading import exchange, operation_of, query, reader
+from fencepost.checkers.linearizability.models.reading import Reader, exchange, operation_of, query
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.pairing import FAIL, OK, Call
@@ -116,6 +116,6 @@ def _release(call: Call) -> Operation | None:
 KINDS = (
     ModelKind("leader-lock", "a leader's lock with fencing tokens: acquire -> token, check(token) -> true or false, "
               "release(token)",
-              make, reader("leader-lock", {"acquire": _acquire, "check": _check, "release": _release}),
+              make, Reader("leader-lock", {"acquire": _acquire, "check": _check, "release": _release}),
               "the token before the first"),
 )

@@ -16,7 +16,7 @@ from typing import Any
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step, unknown_function
 from fencepost.checkers.linearizability.models.effects import NEVER_POSSIBLE, REFUSED, SAME, Effect, EffectModel
 from fencepost.checkers.linearizability.models.kind import ModelKind, no_initial
-from fencepost.checkers.linearizability.models.reading import operation_of, reader
+from fencepost.checkers.linearizability.models.reading import Reader, operation_of
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.pairing import FAIL, Call
 
@@ -98,7 +98,7 @@ def _owned(call: Call) -> Operation | None:
 
 KINDS = (
     ModelKind("mutex", "a lock with acquire and release, whoever does it (Knossos')",
-              make_mutex, reader("mutex", {"acquire": _anonymous, "release": _anonymous})),
+              make_mutex, Reader("mutex", {"acquire": _anonymous, "release": _anonymous})),
     ModelKind("reentrant-lock", "a lock that its holder may acquire again and must release as often",
-              make_reentrant_lock, reader("reentrant-lock", {"acquire": _owned, "release": _owned})),
+              make_reentrant_lock, Reader("reentrant-lock", {"acquire": _owned, "release": _owned})),
 )

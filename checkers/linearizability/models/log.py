@@ -14,7 +14,7 @@ from typing import Any
 
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step, unknown_function
 from fencepost.checkers.linearizability.models.kind import ModelKind, list_of
-from fencepost.checkers.linearizability.models.reading import hashable, operation_of, reader
+from fencepost.checkers.linearizability.models.reading import Reader, hashable, operation_of
 from fencepost.checkers.linearizability.near_linear import offsets
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
 from fencepost.checkers.linearizability.pace import Spend
@@ -94,5 +94,6 @@ def _read(call: Call) -> Operation | None:
 
 KINDS = (
     ModelKind("log", "an append-only log with offsets and without gaps: append(value) -> offset, read(offset) -> value "
-              "or nil", make, reader("log", {"append": _append, "read": _read}), "a list of its values"),
+              "or nil", make, Reader("log", {"append": _append, "read": _read}, fields=("offset",)),
+              "a list of its values"),
 )

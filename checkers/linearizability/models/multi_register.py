@@ -13,7 +13,7 @@ from typing import Any
 
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step, rank, unknown_function
 from fencepost.checkers.linearizability.models.kind import ModelKind
-from fencepost.checkers.linearizability.models.reading import hashable, operation_of, reader
+from fencepost.checkers.linearizability.models.reading import Reader, hashable, operation_of
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.pairing import FAIL, OK, Call
@@ -74,9 +74,9 @@ def _txn(call: Call) -> Operation | None:
     return operation_of(call, steps)
 
 
-_READ = reader("multi-register", {"txn": _txn})
+_READ = Reader("multi-register", {"txn": _txn})
 
 KINDS = (
     ModelKind("multi-register", "several registers read and written in atomic transactions (Knossos')",
-              make, _READ, "a map of registers to values", make, _READ),
+              make, _READ, "a map of registers to values", make),
 )

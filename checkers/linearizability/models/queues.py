@@ -16,7 +16,7 @@ from typing import Any
 
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step, rank, unknown_function
 from fencepost.checkers.linearizability.models.kind import ModelKind, list_of
-from fencepost.checkers.linearizability.models.reading import command, hashable, query, reader
+from fencepost.checkers.linearizability.models.reading import Reader, command, hashable, query
 from fencepost.checkers.linearizability.near_linear import queue_order
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
 from fencepost.checkers.linearizability.pace import Spend
@@ -119,9 +119,9 @@ _QUEUE = {"enqueue": command, "dequeue": query}
 
 KINDS = (
     ModelKind("fifo-queue", "a queue with enqueue and dequeue, the oldest first; a dequeue of nil found it empty",
-              make_fifo_queue, reader("fifo-queue", _QUEUE), "a list, the oldest first"),
+              make_fifo_queue, Reader("fifo-queue", _QUEUE), "a list, the oldest first"),
     ModelKind("priority-queue", "a queue whose dequeue gives the smallest element",
-              make_priority_queue, reader("priority-queue", _QUEUE), "a list of its elements"),
+              make_priority_queue, Reader("priority-queue", _QUEUE), "a list of its elements"),
     ModelKind("stack", "a stack with push and pop, the newest first; a pop of nil found it empty",
-              make_stack, reader("stack", {"push": command, "pop": query}), "a list, the newest first"),
+              make_stack, Reader("stack", {"push": command, "pop": query}), "a list, the newest first"),
 )

@@ -6,35 +6,89 @@ takes a definite refusal as evidence ("the compare-and-set failed, so the regist
 own file.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from fencepost.checkers.linearizability.models.base import rank
-from fencepost.checkers.linearizability.operation import Operation
+from fencepost.checkers.linearizability.operation import Operation, Recorded
+from fencepost.checkers.linearizability.pace import paced
+from fencepost.histories.completions import REPEATING
 from fencepost.histories.errors import HistoryError
+from fencepost.histories.names import plain, synonyms
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
+from fencepost.histories.reading import Reading
+from fencepost.histories.suggestions import nearest
+from fencepost.histories.understood import understood
 
 #: What one function's call means; None when it proves nothing.
 Conversion = Callable[[Call], Operation | None]
 
 
-def reader(model: str, functions: Mapping[str, Conversion]) -> Callable[[Iterable[Call]], list[Operation]]:
-    """A reader of calls for a model with these functions; it raises HistoryError on any other function."""
+@dataclass(frozen=True, slots=True)
+class Reader:
+    """Reads calls as the operations of one model.
 
-    def read(calls: Iterable[Call]) -> list[Operation]:
-        operations = []
-        for call in calls:
-            convert = functions.get(call.f)
-            if convert is None:
-                raise HistoryError(
-                    f"line {call.line}: {model} has no operation {call.f!r} (it has {', '.join(functions)}): choose "
-                    "another --model, or keep some functions with --only")
-            operation = convert(call)
-            if operation is not None:
+    model: its name. functions: what each of its functions means; their usual synonyms are read too.
+    fields: the further fields of an operation that it reads.
+    repeating: its functions, beside the usual ones, whose completion repeats the argument.
+    validate: raises HistoryError for calls that do not fit together.
+    """
+
+    model: str
+    functions: Mapping[str, Conversion]
+    fields: tuple[str, ...] = ()
+    repeating: tuple[str, ...] = ()
+    validate: Callable[[Sequence[Call]], None] | None = None
+
+    def __call__(self, calls: Iterable[Call]) -> Recorded:
+        """The operations. Raises HistoryError, in one line, for calls that the model does not understand."""
+        return self.read(list(calls), Reading())
+
+    def read(self, calls: Sequence[Call], reading: Reading, per_key: bool | None = None) -> Recorded:
+        """As calling it, with notes and counts in `reading`. per_key: see `understood`."""
+        spelled = self._spelled(calls)
+        for theirs, ours in spelled.items():
+            reading.note(f"the function {theirs} is read as {ours}")
+        if spelled:
+            calls = [call._replace(f=spelled[call.f]) if call.f in spelled else call for call in calls]
+        calls = understood(calls, reading, per_key, self.fields, REPEATING.union(self.repeating))
+        if self.validate is not None:
+            self.validate(calls)
+        operations = Recorded()
+        for call in paced(calls, reading.spend):
+            operation = self.functions[call.f](call)
+            if operation is None:
+                operations.failed.append(call.f)
+            else:
                 operations.append(operation)
         return operations
 
-    return read
+    def name_of(self, f: str) -> str | None:
+        """The model's name for the function; None if it has no such function."""
+        if f in self.functions:
+            return f
+        return next((ours for name in synonyms(f) for ours in self.functions if plain(ours) == name), None)
+
+    def _spelled(self, calls: Sequence[Call]) -> dict[str, str]:
+        spelled: dict[str, str] = {}
+        for call in calls:
+            if call.f not in self.functions and call.f not in spelled:
+                ours = self.name_of(call.f)
+                if ours is None:
+                    raise self._unknown(call)
+                spelled[call.f] = ours
+        return spelled
+
+    def _unknown(self, call: Call) -> HistoryError:
+        texts = [name for name, value in call.extra_invoke.items() if isinstance(value, str)]
+        if call.f == "txn" and texts and not isinstance(call.argument, list):
+            return HistoryError(f"line {call.line}: the operation has no field f; if its function has another name, "
+                                f"add an option such as --field {texts[0]}=f")
+        meant = next(iter(nearest(call.f, self.functions)), "NAME")
+        return HistoryError(
+            f"line {call.line}: {self.model} has no operation {call.f!r} (it has {', '.join(self.functions)}): choose "
+            f"another --model, or add --function {call.f}={meant} or --function {call.f}=ignore")
 
 
 def operation_of(call: Call, argument: Any = None, result: Any = None) -> Operation:
@@ -68,8 +122,15 @@ def command(call: Call) -> Operation | None:
 
 
 def query(call: Call) -> Operation | None:
-    """Something asked that takes no argument, such as `read() -> 3`."""
-    return None if call.type == FAIL else operation_of(call, None, call.result)
+    """Something asked that takes no argument, such as `read() -> 3`. Raises HistoryError if it seems to name a key."""
+    if call.type == FAIL:
+        return None
+    asked = call.argument
+    if asked and call.type == OK and call.key is None and asked != call.result and call.f == "read" and (
+            isinstance(asked, str) or (isinstance(asked, list) and asked[1:] == [None])):
+        raise HistoryError(f"line {call.line}: read takes no argument but has {asked!r:.40}; if that names a key, give "
+                           "every operation a field key, or use --per-key or --model kv")
+    return operation_of(call, None, call.result)
 
 
 def exchange(call: Call) -> Operation | None:

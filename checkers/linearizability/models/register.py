@@ -9,7 +9,7 @@ Porcupine that the register held something else, unless its error names another 
 with nil unless told otherwise.
 """
 
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -24,12 +24,12 @@ from fencepost.checkers.linearizability.models.effects import (
 )
 from fencepost.checkers.linearizability.models.kind import ModelKind
 from fencepost.checkers.linearizability.models.reading import (
+    Reader,
     command,
     hashable,
     operation_of,
     pair_of,
     query,
-    reader,
     refused_as,
 )
 from fencepost.checkers.linearizability.near_linear import zones
@@ -128,20 +128,13 @@ def _refusable_cas(call: Call) -> Operation | None:
     return operation_of(call, pair_of(call, "[expected, new]"), None if call.type == INFO else call.type != FAIL)
 
 
-def _read_register(calls: Iterable[Call]) -> list[Operation]:
-    """Jepsen's causal workload calls the first read of a key `read-init`."""
-    return _READ(call._replace(f="read") if call.f == "read-init" else call for call in calls)
-
-
-_READ = reader("register", {"read": query, "write": command})
-
 KINDS = (
     ModelKind("register", "a register with read and write; a read of nil matches anything (Knossos')",
-              make_register, _read_register, "its value"),
+              make_register, Reader("register", {"read": query, "write": command}), "its value"),
     ModelKind("cas-register", "a register with compare-and-set; a read of nil matches anything, failed operations are "
               "left out (Knossos')",
-              make_cas_register, reader("cas-register", {"read": query, "write": command, "cas": _cas}), "its value"),
+              make_cas_register, Reader("cas-register", {"read": query, "write": command, "cas": _cas}), "its value"),
     ModelKind("etcd", "a register with compare-and-set; nil is a value, a failed compare-and-set saw another value "
               "(Porcupine's)",
-              make_etcd, reader("etcd", {"read": query, "write": command, "cas": _refusable_cas}), "its value"),
+              make_etcd, Reader("etcd", {"read": query, "write": command, "cas": _refusable_cas}), "its value"),
 )

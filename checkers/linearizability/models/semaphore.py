@@ -12,7 +12,7 @@ from typing import Any
 
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step, unknown_function
 from fencepost.checkers.linearizability.models.kind import ModelKind, whole_number
-from fencepost.checkers.linearizability.models.reading import done, operation_of, reader
+from fencepost.checkers.linearizability.models.reading import Reader, done, operation_of
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.pairing import FAIL, Call
@@ -60,5 +60,6 @@ def _permits(call: Call) -> Operation | None:
 
 KINDS = (
     ModelKind("semaphore", "a semaphore with acquire(n) and release(n), n being 1 where nothing is said",
-              make, reader("semaphore", {"acquire": _permits, "release": _permits}), "how many permits there are"),
+              make, Reader("semaphore", {"acquire": _permits, "release": _permits}, repeating=("acquire", "release")),
+              "how many permits there are"),
 )

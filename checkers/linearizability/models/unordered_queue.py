@@ -15,7 +15,7 @@ from typing import Any
 from fencepost.checkers.linearizability.models.base import rank, unknown_function
 from fencepost.checkers.linearizability.models.kind import ModelKind, list_of
 from fencepost.checkers.linearizability.models.nondeterministic import Nondeterministic
-from fencepost.checkers.linearizability.models.reading import command, hashable, query, reader
+from fencepost.checkers.linearizability.models.reading import Reader, command, hashable, query
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
 from fencepost.checkers.linearizability.pace import Spend, paced
 
@@ -40,7 +40,7 @@ class AnyOrder:
         if operation.crashed:
             return [_without(state, element) for element in dict.fromkeys(state)] or [state]
         if operation.result is None:
-            return [state] if not state else Inconsistent(f"dequeue gave nothing but {len(state)} elements are there")
+            return [state] if not state else Inconsistent(f"dequeue gave nothing but the queue holds {len(state)}")
         if operation.result in state:
             return [_without(state, operation.result)]
         return Inconsistent(f"dequeue gave {operation.result!r} but it is not there")
@@ -100,5 +100,5 @@ def make(initial: Any = None) -> UnorderedQueue:
 KINDS = (
     ModelKind("unordered-queue", "a queue whose elements come out in any order; a dequeue of nil found it empty "
               "(Knossos')",
-              make, reader("unordered-queue", {"enqueue": command, "dequeue": query}), "a list of its elements"),
+              make, Reader("unordered-queue", {"enqueue": command, "dequeue": query}), "a list of its elements"),
 )

@@ -18,11 +18,11 @@ from typing import Any
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step, unknown_function
 from fencepost.checkers.linearizability.models.kind import ModelKind
 from fencepost.checkers.linearizability.models.reading import (
+    Reader,
     command,
     hashable,
     operation_of,
     pair_of,
-    reader,
     refused_as,
 )
 from fencepost.checkers.linearizability.near_linear import versions
@@ -109,7 +109,8 @@ def make(initial: Any = None) -> VersionedRegister:
     return VersionedRegister() if initial is None else VersionedRegister(value=(hashable(initial),))
 
 
-def _version(call: Call, extra: dict[str, Any], name: str) -> int | None:
+def version_in(call: Call, extra: dict[str, Any], name: str) -> int | None:
+    """The version in this field of one of the call's lines, if it is there. Raises HistoryError."""
     version = extra.get(name)
     if version is not None and (not isinstance(version, int) or isinstance(version, bool)):
         raise HistoryError(f"line {call.line}: {name} should be a whole number, but is {version!r}")
@@ -119,32 +120,33 @@ def _version(call: Call, extra: dict[str, Any], name: str) -> int | None:
 def _read(call: Call) -> Operation | None:
     if call.type == FAIL:
         return None
-    return operation_of(call, None, (_version(call, call.extra_ok, "version"), call.result))
+    return operation_of(call, None, (version_in(call, call.extra_ok, "version"), call.result))
 
 
 def _write(call: Call) -> Operation | None:
     operation = command(call)
     if operation is None or call.type != OK:
         return operation
-    return operation._replace(result=_version(call, call.extra_ok, "version"))
+    return operation._replace(result=version_in(call, call.extra_ok, "version"))
 
 
 def _cas(call: Call) -> Operation | None:
     """A failure that names the version, or no reason at all, is the comparison's; any other proves nothing."""
     if call.type == FAIL and call.error is not None and not refused_as(call, "badversion", "versionmismatch"):
         return None
-    expected, value = _version(call, call.extra_invoke, "expected_version"), call.argument
+    expected, value = version_in(call, call.extra_invoke, "expected_version"), call.argument
     if expected is None:
         expected, value = pair_of(call, "[expected version, new value], or expected_version a field of its own")
     if call.type == INFO:
         return operation_of(call, (expected, value))
     return operation_of(
-        call, (expected, value), False if call.type == FAIL else _version(call, call.extra_ok, "version"))
+        call, (expected, value), False if call.type == FAIL else version_in(call, call.extra_ok, "version"))
 
 
 KINDS = (
     ModelKind("versioned-register", "a register that counts its versions, with compare-and-set on the version "
               "(ZooKeeper's Stat.version)",
-              make, reader("versioned-register", {"read": _read, "sync-read": _read, "write": _write, "cas": _cas}),
+              make, Reader("versioned-register", {"read": _read, "sync-read": _read, "write": _write, "cas": _cas},
+                           fields=("version", "expected_version")),
               "the value of version 0"),
 )

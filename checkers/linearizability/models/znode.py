@@ -15,7 +15,7 @@ from typing import Any
 
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step, unknown_function
 from fencepost.checkers.linearizability.models.kind import ModelKind, no_initial
-from fencepost.checkers.linearizability.models.reading import operation_of, reader, refused_as
+from fencepost.checkers.linearizability.models.reading import Reader, operation_of, refused_as
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.pairing import FAIL, OK, Call
 
@@ -128,5 +128,6 @@ def _close(call: Call) -> Operation | None:
 KINDS = (
     ModelKind("znode", "a ZooKeeper znode: create, set and delete under a version, get, and close of the session that "
               "owns it",
-              make, reader("znode", {"create": _create, "set": _set, "delete": _delete, "get": _get, "close": _close})),
+              make, Reader("znode", {"create": _create, "set": _set, "delete": _delete, "get": _get, "close": _close},
+                           fields=("version", "expected_version", "session", "ephemeral"), repeating=("set",))),
 )

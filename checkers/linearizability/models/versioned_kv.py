@@ -1,0 +1,50 @@
+"""A map whose put succeeds only at the key's current version, as in the key/value labs of MIT 6.5840.
+
+    put("a", version 0), get() -> "a" at version 1, put("b", version 0) -> ErrVersion      allowed
+    put("a", version 0), put("b", version 0)                  refused: the second put succeeded at version 1
+
+An absent key has version 0, and each put that succeeds adds one. `version` is a field of a put's invocation and of a
+get's completion. A put that failed with `ErrVersion` or `ErrNoKey` proves that the key had another version; one that
+ended with `ErrMaybe` is indeterminate. A get that found nothing saw version 0.
+"""
+
+from typing import Any
+
+from fencepost.checkers.linearizability.models.kind import ModelKind, no_initial
+from fencepost.checkers.linearizability.models.reading import Reader, operation_of, refused_as
+from fencepost.checkers.linearizability.models.versioned_register import VersionedRegister, version_in
+from fencepost.checkers.linearizability.operation import Operation
+from fencepost.histories.errors import HistoryError
+from fencepost.histories.pairing import FAIL, Call
+
+_NAME = "versioned-kv"
+
+
+def make(initial: Any = None) -> VersionedRegister:
+    """An empty map: each key is a register at version 0."""
+    no_initial(_NAME, initial)
+    return VersionedRegister(_NAME, value=("",))
+
+
+def _get(call: Call) -> Operation | None:
+    if call.type == FAIL:
+        return None
+    version = version_in(call, call.extra_ok, "version")
+    if call.result is None and not version:
+        return operation_of(call._replace(f="read"), None, (0, None))
+    return operation_of(call._replace(f="read"), None, (version, call.result))
+
+
+def _put(call: Call) -> Operation | None:
+    if call.type == FAIL and not refused_as(call, "version", "nokey"):
+        return None
+    expected = version_in(call, call.extra_invoke, "version" if "version" in call.extra_invoke else "expected_version")
+    if expected is None:
+        raise HistoryError(f"line {call.line}: put should have the field version; without versions use --model kv")
+    return operation_of(call._replace(f="cas"), (expected, call.argument), False if call.type == FAIL else None)
+
+
+KINDS = (
+    ModelKind(_NAME, "a map with get and a put that must name the key's version (MIT 6.5840's)",
+              make, Reader(_NAME, {"get": _get, "put": _put}, fields=("version", "expected_version"))),
+)

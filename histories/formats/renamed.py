@@ -1,0 +1,102 @@
+"""Operations with Jepsen's fields under other names: common spellings, and those that the user maps."""
+
+from collections.abc import Iterator
+from typing import Any
+
+from fencepost.histories.answers import ATTEMPTS, is_error, type_of
+from fencepost.histories.event import INFO, INVOKE, OK
+from fencepost.histories.names import IGNORE, INPUT, OUTPUT, plain, spellings, synonyms
+from fencepost.histories.operations import ANSWER, NEMESIS, HistoryOp
+from fencepost.histories.reading import Reading
+
+_COMMON = {
+    "type": "", "index": "", "time": "", "process": "client clientid processid thread threadid worker",
+    "f": "op operation func function fn method action cmd command", "key": "k", "error": "err", "version": "",
+    "expected_version": ""}
+#: A spelling is read only if the line has no field with Jepsen's name.
+_SPELLINGS = {INPUT: spellings(**_COMMON, value="val v arg argument input"),
+              OUTPUT: spellings(**_COMMON, value="val v result ret retval returnvalue output")}
+
+
+def renamed(data: dict[Any, Any], reading: Reading) -> dict[Any, Any]:
+    """The fields of one line, under the names that they are read as."""
+    names = reading.names
+    type_ = data.get("type") or next(
+        (value for name, value in data.items() if (names.field(name) or plain(str(name))) == "type"), None)
+    side = INPUT if isinstance(type_, str) and type_.strip().lower() == INVOKE else OUTPUT
+    if names.fields:
+        data = _mapped(data, side, reading)
+    table = _SPELLINGS[side]
+    for name in [name for name in data if isinstance(name, str) and table.get(plain(name), name) != name]:
+        target = table[plain(name)]
+        if target not in data or (plain(name) == "result" and data[target] is None):
+            data[target] = data.pop(name)
+    return data
+
+
+def _mapped(data: dict[Any, Any], side: str, reading: Reading) -> dict[Any, Any]:
+    fields, chosen = {}, {}
+    for name, value in data.items():
+        target = reading.names.field(name, side)
+        if target is None:
+            fields[name] = value
+        elif target == IGNORE:
+            reading.leave_out_field(name)
+        elif value is not None:
+            chosen[target] = value
+    for name in chosen:
+        if fields.get(name) not in (None, chosen[name]):
+            reading.leave_out_field(name)
+    applied, found, unknown = (chosen.pop(name, None) for name in ("applied", "found", "unknown"))
+    has_expected = "expected" in chosen
+    expected = chosen.pop("expected", None)
+    fields |= chosen
+    f = str(fields.get("f"))
+    if plain(reading.names.function(f) or f) in ATTEMPTS and "expected" in reading.names.fields.values():
+        value = fields.get("value")
+        if side == INPUT:
+            fields["value"] = [expected, value]
+        elif not isinstance(value, bool):
+            fields["value"] = [expected, value] if has_expected and value is not None else None
+    if side == OUTPUT and is_error(unknown):
+        fields["type"] = INFO
+    elif fields.get("type") == OK and type_of(applied) != OK:
+        fields["type"] = type_of(applied)
+    elif fields.get("type") == OK and found is not None and not found:
+        fields["value"] = None
+    return fields
+
+
+def with_functions(ops: Iterator[HistoryOp], reading: Reading, rename: bool) -> Iterator[HistoryOp]:
+    """The operations without those, and without the results, that the user leaves out.
+
+    rename: map the names of functions too; false where the format's reader has done that.
+    """
+    names = reading.names
+    for op in ops:
+        if op.process != NEMESIS:
+            f = (names.function(op.f) if rename else None) or op.f
+            if f == IGNORE:
+                reading.left_out["operations ignored by --function"] += op.type == INVOKE
+                continue
+            value, extra = _steps_renamed(op.value, reading) if names.functions else op.value, op.extra
+            if op.type != INVOKE and _is_result_ignored(op.f, f, reading):
+                reading.left_out[f"results of {f}"] += value is not None or ANSWER in extra
+                value, extra = None, {name: held for name, held in extra.items() if name != ANSWER}
+            op = op._replace(f=f, value=value, extra=extra)
+        yield op
+
+
+def _is_result_ignored(theirs: str, ours: str, reading: Reading) -> bool:
+    return any(plain(f) in synonyms(ignored) for ignored in reading.names.ignored_results for f in (theirs, ours))
+
+
+def _steps_renamed(value: Any, reading: Reading) -> Any:
+    """A value with the names of its micro-operations mapped, if it is a list of them."""
+    if not isinstance(value, list) or not all(
+            isinstance(step, list) and step and isinstance(step[0], str) for step in value):
+        return value
+    steps = [[reading.names.function(step[0]) or step[0], *step[1:]] for step in value]
+    kept = [step for step in steps if step[0] != IGNORE]
+    reading.left_out["micro-operations ignored by --function"] += len(steps) - len(kept)
+    return kept if steps else value

@@ -1,0 +1,74 @@
+"""A history of completions alone, such as the example in Elle's README, gets its invocations.
+
+Nothing says when an operation began. It is therefore taken to begin as early as it can: when the previous operation of
+its process completed. A violation that is found is certain. But real-time order is not checked, so the verdict of a
+model that depends on it is unknown instead of valid, unless there is only one process.
+"""
+
+from collections.abc import Iterable, Iterator
+from itertools import chain
+from typing import Any
+
+from fencepost.histories.answers import QUERIES
+from fencepost.histories.event import INVOKE
+from fencepost.histories.names import plain
+from fencepost.histories.operations import NEMESIS, HistoryOp
+from fencepost.histories.reading import Reading
+
+NO_REAL_TIME = "the history has no invocations, so real-time order was not checked"
+#: Functions whose completion shows the argument, and those that have none.
+_REPEATING = frozenset({"txn", "write", "put", "cas", "add", "enqueue", "push", "transfer", "broadcast", "insert",
+                        "send", "poll", "assign", "subscribe"})
+_BARE = QUERIES | {"generate", "drain"}
+
+
+def with_invocations(ops: Iterable[HistoryOp], reading: Reading) -> Iterator[HistoryOp]:
+    """The operations; if none is an invocation, with one for each completion whose argument can be known."""
+    rest = iter(ops)
+    seen: list[HistoryOp] = []
+    for op in rest:
+        seen.append(op)
+        if op.process != NEMESIS and (op.type == INVOKE or not _shows_argument(op)):
+            return chain(seen, rest)
+    clients = [op for op in seen if op.process != NEMESIS]
+    if not clients:
+        return iter(seen)
+    reading.note("the history has only completions: each operation is taken to begin when the previous one of its "
+                 "process completed")
+    if all(op.time is not None for op in clients):
+        clients.sort(key=lambda op: op.time or 0)
+    clients = [op._replace(time=None, process=f"operation {op.index}" if op.process is None else op.process)
+               for op in clients]
+    if len({op.process for op in clients}) > 1:
+        reading.gaps.append(NO_REAL_TIME)
+    return chain(_invoked(clients), (op for op in seen if op.process == NEMESIS))
+
+
+def _shows_argument(op: HistoryOp) -> bool:
+    f = plain(op.f)
+    if f in ("get", "put", "append"):
+        return op.key is not None
+    return f in _REPEATING or f in _BARE
+
+
+def _invoked(completions: list[HistoryOp]) -> list[HistoryOp]:
+    is_keyed = any(plain(op.f) not in _BARE for op in completions) and all(
+        isinstance(op.value, list) and len(op.value) == 2 for op in completions)
+    following: dict[Any, HistoryOp] = {}
+    backwards = []
+    for op in reversed(completions):
+        if op.process in following:
+            backwards.append(following.pop(op.process))
+        backwards.append(op)
+        following[op.process] = op._replace(type=INVOKE, value=_argument(op, is_keyed), error=None, extra={})
+    return [*reversed(following.values()), *reversed(backwards)]
+
+
+def _argument(op: HistoryOp, is_keyed: bool) -> Any:
+    value = op.value
+    if isinstance(value, list) and value and all(
+            isinstance(step, list) and len(step) == 3 and isinstance(step[0], str) for step in value):
+        return [[*step[:2], None] if step[0] in ("r", "read") else step for step in value]
+    if plain(op.f) in _BARE:
+        return [value[0], None] if is_keyed else None
+    return value

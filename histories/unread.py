@@ -1,0 +1,155 @@
+"""A field that neither the format nor the model reads is either counted as left out, or the history is refused.
+
+It is refused, with the `--field` option to use, if it could hold an argument, a result, a key or an outcome:
+
+- its name says so (`res`, `new_val`, `status`, `register`);
+- it is part of an operation in Porcupine's form and is not always empty;
+- it stands only on operations that have no value;
+- it has several values in a history without keys;
+- only a completion has it, and it is true, false or a word such as "timeout";
+- it is the error of an `ok` completion, and is not "not found".
+
+Names that speak of time, place or debugging (`node`, `latency_ms`, `trace_id`, `debug`) are always left out.
+"""
+
+import re
+from collections.abc import Collection, Sequence
+from typing import Any, NamedTuple
+
+from fencepost.histories.answers import COMMANDS, is_error, is_not_found, is_success, is_trouble
+from fencepost.histories.errors import HistoryError
+from fencepost.histories.names import MODEL_FIELDS, plain
+from fencepost.histories.operations import ANSWER, StructField
+from fencepost.histories.pairing import OK, Call
+from fencepost.histories.reading import Reading
+
+_WORDS = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
+#: Words in the names of fields that describe the circumstances of an operation.
+_HARMLESS = frozenset({
+    "addr", "address", "at", "attempt", "attempts", "broker", "caller", "client", "clock", "comment", "conn",
+    "connection", "coordinator", "date", "dc", "debug", "description", "duration", "elapsed", "endpoint", "epoch",
+    "final", "goroutine", "host", "hostname", "index", "ip", "isolation", "label", "latency", "leader", "level", "line",
+    "log", "logger", "meta", "metadata", "micros", "millis", "ms", "nanos", "node", "note", "notes", "ns", "peer",
+    "phase", "pid", "port", "proc", "process", "region", "replica", "req", "request", "retries", "retry", "rev",
+    "revision", "round", "rtt", "run", "secs", "seed", "seq", "sequence", "server", "site", "span", "stack",
+    "stacktrace", "t", "tag", "tags", "term", "test", "thread", "tid", "time", "timestamp", "took", "trace", "ts",
+    "txid", "url", "us", "uuid", "via", "worker", "zone", "zxid"})
+#: Words in the names of fields that matter -> what such a field is probably read as.
+_TELLING = {word: target for target, words in {
+    "key": "key k register reg object obj path topic partition queue table bucket shard account",
+    "expected": "expected expect old",
+    "found": "found exists",
+    "applied": "ok success succeeded applied swapped committed acquired status outcome",
+    "error": "err error errno",
+    "value": "value val v arg args argument arguments result res ret retval returned output out payload",
+}.items() for word in words.split()}
+#: Functions that take and return nothing, so that a missing value means nothing.
+_WITHOUT_VALUE = frozenset({"acquire", "release", "lock", "unlock", "close", "crash"})
+#: A field with another value in each of so many operations numbers them, and is no key.
+_MANY = 20
+_MOST_NAMED = 4
+
+
+class _Use(NamedTuple):
+    call: Call
+    in_completion: bool
+    value: Any
+
+
+def account_for_fields(calls: Sequence[Call], used: Collection[str], reading: Reading) -> None:
+    """Count the fields that are not among `used`. Raises HistoryError if one of them could change the verdict."""
+    uses: dict[Any, list[_Use]] = {}
+    harmless: dict[Any, int] = {}
+    for call in calls:
+        if call.error is not None and call.type == OK and is_error(call.error) and not is_not_found(call.error):
+            raise HistoryError(
+                f"line {call.line}: this {call.f} is ok but has the error {call.error!r:.40}; if such operations are "
+                "indeterminate, add --field error=unknown, otherwise --field error=ignore")
+        if call.extra_invoke or call.extra_ok:
+            for in_completion, extra in enumerate((call.extra_invoke, call.extra_ok)):
+                for name, value in extra.items():
+                    if name in used:
+                        continue
+                    if name in harmless or (name not in uses and _is_harmless(name)):
+                        harmless[name] = harmless.get(name, 0) + 1
+                    else:
+                        uses.setdefault(name, []).append(_Use(call, bool(in_completion), value))
+    has_keys = bool(uses) and any(map(_has_key, calls))
+    suspects = {name: found for name, own in uses.items() if (found := _suspicion(name, own, has_keys))}
+    if suspects:
+        raise _refusal(suspects)
+    for name, count in (harmless | {name: len(own) for name, own in uses.items()}).items():
+        reading.leave_out_field(name, count)
+
+
+def _words(name: Any) -> list[str]:
+    return [word.lower() for word in _WORDS.findall(str(name))]
+
+
+def _is_harmless(name: Any) -> bool:
+    words = _words(name)
+    if name in MODEL_FIELDS or words in (["id"], ["op", "id"], ["txn", "id"], ["msg", "id"]):
+        return True
+    return not _HARMLESS.isdisjoint(words) and (words[0] == "debug" or words[-1] not in _TELLING)
+
+
+def _has_key(call: Call) -> bool:
+    """Whether it names its keys: in a field, as the argument of a get, or in micro-operations."""
+    argument = call.argument
+    return call.key is not None or (call.f == "get" and argument is not None) or (
+        isinstance(argument, list) and bool(argument) and isinstance(argument[0], list))
+
+
+def _suspicion(name: Any, uses: list[_Use], has_keys: bool) -> tuple[str, Call] | None:
+    """What the field may be read as, and an operation that shows it; None if it cannot matter."""
+    uses = [use for use in uses if use.call.type == OK or not use.in_completion]
+    named = next((_TELLING[word] for word in reversed(_words(name)) if word in _TELLING), None)
+    asked = [use for use in uses if not use.in_completion and isinstance(use.value, int | str)]
+    distinct = len({use.value for use in asked})
+    if named == "key" and len({repr(use.value) for use in uses}) == 1:
+        return None
+    live = [use for use in uses if _says_something(name, use)]
+    answers = [use for use in live if use.in_completion and use.call.extra_invoke.get(name) != use.value]
+    outcome = next((use for use in answers if isinstance(use.value, bool) or is_trouble(use.value)), None)
+    if outcome is not None:
+        if outcome.value is True:
+            return "unknown", outcome.call
+        return named if named in ("found", "error") else "applied", outcome.call
+    if live and named:
+        return named, live[0].call
+    for f in dict.fromkeys(use.call.f for use in live if use.call.f not in _WITHOUT_VALUE):
+        takes_value = plain(f) in COMMANDS or f in ("add", "append")
+        own = [use.call for use in (live if takes_value else answers) if use.call.f == f]
+        if own and all(call.result in (None, "") and (call.argument is None or not takes_value) for call in own):
+            return "value", own[0]
+    is_flag = all(isinstance(use.value, bool) for use in asked)
+    if not has_keys and distinct > 1 and not is_flag and not distinct == len(asked) > _MANY:
+        return "key", asked[0].call
+    if live and isinstance(name, StructField):
+        return "value", live[0].call
+    return None
+
+
+def _says_something(name: Any, use: _Use) -> bool:
+    """Whether the value is more than empty, a word of success, or a copy of what is read anyway."""
+    value, call = use.value, use.call
+    if isinstance(value, bool):
+        return value is is_trouble(str(name))
+    if value in (None, "", [], {}) or (value == 0 and isinstance(name, StructField)) or is_success(value):
+        return False
+    return bool(value != (call.result if use.in_completion and call.result is not None else call.argument))
+
+
+def _refusal(suspects: dict[Any, tuple[str, Call]]) -> HistoryError:
+    if ANSWER in suspects:
+        call = suspects[ANSWER][1]
+        return HistoryError(f"line {call.line}: {call.f} returned {call.extra_ok.get(ANSWER)!r:.40}, which is not "
+                            f"read; if that does not mean that it failed, add --field {call.f}.result=ignore")
+    shown = list(suspects.items())[:_MOST_NAMED]
+    line = min(call.line for _, (_, call) in shown)
+    names = ", ".join(str(name)[:40] for name, _ in shown)
+    options = " ".join(f"--field {str(name)[:40]}={target}" for name, (target, _) in shown)
+    subject = f"the field {names} is" if len(shown) == 1 else f"the fields {names} are"
+    return HistoryError(f"line {line}: {subject} not read and may hold an argument, result, key or outcome; say how to "
+                        f"read {'it' if len(shown) == 1 else 'them'}, such as {options}, or leave it out with "
+                        f"--field {str(shown[0][0])[:40]}=ignore")
