@@ -44,7 +44,7 @@ ENSEMBLE = "zookeeper"
 #: The builders of the checkers of such histories.
 ENSEMBLE_BUILDERS: tuple[Callable[[dict[str, Any]], list[Checker]], ...] = (
     client_losses.build, client_writes.build, client_reads.build, client_locks.build, client_service.build,
-    evidence.build)
+    evidence.build, requested_faults.build)
 #: The target of histories of a real Kafka cluster, which tells nothing of what its replicas and controllers decide.
 REAL_KAFKA = "kafka"
 #: The builders of the checkers of such histories.

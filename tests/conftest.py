@@ -3,10 +3,11 @@
 Hypothesis draws the same on any machine and any day, and no machine is too slow for it (`make soak` draws anew).
 Text is as wide as it comes, though pytest-xdist gives its workers a width.
 
-Tests with the marker `conformance` need a JVM. They are deselected unless `-m` names the marker, or
-FENCEPOST_CONFORMANCE is set. Two short runs, one of Kafka and one of ZooKeeper, do not have it.
+`make test` leaves out the tests with a marker of `_LEFT_OUT`. They run if `-m` names the marker; those that need a JVM
+also if FENCEPOST_CONFORMANCE is set. Two short runs, one of Kafka and one of ZooKeeper, have no marker.
 """
 
+import gc
 import os
 import signal
 
@@ -19,11 +20,14 @@ settings.load_profile("repeatable")
 
 os.environ.pop("COLUMNS", None)
 
-_MARKER = "conformance"
+_LEFT_OUT = {
+    "conformance": "needs a JVM; `make conformance` runs it",
+    "soak": "takes long, and a shorter test covers the same code; `make soak` runs it"}
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", f"{_MARKER}: needs a JVM; `make conformance` runs it, `make test` does not")
+    for marker, meaning in _LEFT_OUT.items():
+        config.addinivalue_line("markers", f"{marker}: {meaning}")
     # A shell script starts background jobs with SIGINT ignored, and child processes inherit that. They do not inherit
     # a handler, so with this one every program that a test starts gets the default.
     signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -31,7 +35,13 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    if "FENCEPOST_CONFORMANCE" in os.environ or _MARKER in config.option.markexpr:
-        return
-    config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker(_MARKER)])
-    items[:] = [item for item in items if not item.get_closest_marker(_MARKER)]
+    wanted = config.option.markexpr + (" conformance" if "FENCEPOST_CONFORMANCE" in os.environ else "")
+    markers = [marker for marker in _LEFT_OUT if marker not in wanted]
+    left_out = dict.fromkeys(item for item in items if any(map(item.get_closest_marker, markers)))
+    config.hook.pytest_deselected(items=list(left_out))
+    items[:] = [item for item in items if item not in left_out]
+
+
+def pytest_collection_finish() -> None:
+    # Every full garbage collection would otherwise walk through thousands of collected tests and their modules.
+    gc.freeze()

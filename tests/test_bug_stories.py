@@ -27,7 +27,12 @@ def test_the_rule_breaks_with_the_bug_and_nothing_without(bug_id: str) -> None:
     assert all((story.trigger, story.versions, story.fix))
     assert broken(run(story.run)) & set(all_bugs()[bug_id].rules)
     sound = run(story.sound_run)
-    assert (sound.verdict, broken(sound)) == ("valid", set())
+    assert broken(sound) == set()
+    if bug_id == "DUAL-COMMIT":
+        # Its only fault waits for a failpoint between two commits, and a consumer without the bug commits once.
+        assert ["never triggered" in reason for reason in sound.evidence.reasons] == [True]
+    else:
+        assert sound.verdict == "valid"
 
 
 @pytest.mark.parametrize("bug_id", all_bugs())

@@ -266,7 +266,7 @@ def test_the_last_lines_are_the_verdict_in_words_and_what_to_try_next(order, cap
     campaign_output.print_end(run_campaign(replace(order, first=first, seeds=seeds), quiet), {})
     _, verdict, _, _, shown, reading = capsys.readouterr().out.splitlines()
     assert (verdict, shown) == (said, f"  {command}")
-    assert (ROOT / reading.removeprefix("Read on: ")).exists()
+    assert (ROOT / reading.partition("source tree: ")[2]).exists()
 
 
 def test_a_campaign_tells_how_many_runs_are_done_and_how_many_failed(order):

@@ -116,7 +116,7 @@ def print_end(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> None:
     why, command, reading = _next(campaign, shrunk)
     page.line(f"{why}:")
     page.command("", command, 2)
-    page.line(f"Read on: {reading}")
+    page.line(f"Read on, in Fencepost's source tree: {reading}")
 
 
 def verdict_words(campaign: Campaign) -> str:
