@@ -32,8 +32,9 @@ from fencepost.model.migration_cluster import MigrationCluster
 from fencepost.model.zk_cluster import ZkCluster
 from fencepost.nemesis.faults import fault_from_data
 from fencepost.nemesis.injector import Injector
+from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
 from fencepost.nemesis.rhythm import Rhythm
-from fencepost.nemesis.selection import draw_schedule
+from fencepost.nemesis.selection import ALL, draw_schedule
 
 #: How often the end of the run is looked for once the final reads have begun.
 _END_CHECK_US = 50_000
@@ -45,8 +46,9 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
     """The spec with its schedule and workload drawn from the seed, where it had none."""
     faults = spec.faults
     if faults is None:
-        drawn = draw_schedule(
-            lambda name: Stream(spec.seed, name), rhythm_of(spec, config, times), spec.draw_from, spec.seed)
+        has_several = spec.draw_from == ALL and config.kafka.log_directories > 1
+        kinds = f"{ALL},{LogDirectoryFailure.name}" if has_several else spec.draw_from
+        drawn = draw_schedule(lambda name: Stream(spec.seed, name), rhythm_of(spec, config, times), kinds, spec.seed)
         faults = [fault.to_data() for fault in drawn]
     workload = spec.workload
     if workload is None:

@@ -248,7 +248,8 @@ def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_wri
     faults, shape = check_faults(spec.faults, where), spec.shape
     setting = Setting(
         spec.mode, () if spec.mode == "zk" else shape.controller_ids(), shape.broker_ids(),
-        shape.zookeeper_ids() if spec.mode in ON_ZOOKEEPER else (), shape.client_ids(), shape.rack_members())
+        shape.zookeeper_ids() if spec.mode in ON_ZOOKEEPER else (), shape.client_ids(), shape.rack_members(),
+        config.kafka.log_directories)
     try:
         check_schedule(faults, setting, where)
         if hand_written:

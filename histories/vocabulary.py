@@ -250,7 +250,8 @@ OBSERVATIONS: dict[str, tuple[str, str, str, str]] = {
         "topic-partition",
         "topic_id, deleted: bool",
         "leader_epoch",
-        "A broker no longer hosts the replica, or deleted the log of one that it did not host since it was started.",
+        "A broker no longer hosts the replica, or deleted the log of one that it did not host since it was started. "
+        "`deleted: false`: its log directory has failed.",
     ),
     "log-opened": (
         "topic-partition",

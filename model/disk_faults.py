@@ -8,15 +8,20 @@ excuse it by what they saw.
 
 from collections.abc import Iterable
 
+from fencepost.model.broker.directories import Directories
 from fencepost.model.broker.kafka_apis import KafkaApis
+from fencepost.model.broker.lifecycle import CLEAN_SHUTDOWN
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER
+from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.disk import BROKEN, LogFile
 from fencepost.model.kernel.node import Node
 
 
 class DiskFaults:
     """The part of a cluster that strikes disks. Nodes are named by their ids."""
+
+    config: KafkaConfig
 
     def node(self, node_id: int) -> Node:
         """Any node."""
@@ -50,6 +55,42 @@ class DiskFaults:
         """The directory with the node's logs is gone, until the disk is mended; the process ends."""
         self.fail_disk(node_id, BROKEN)
         self.node(node_id).lose_log_directory()
+
+    def _directories(self, node_id: int) -> Directories:
+        return Directories(self.node(node_id), self.config.log_directories)
+
+    def log_directories(self, node_id: int) -> dict[int, list[str]]:
+        """The index of each working log directory of a broker -> the topic-partitions in it."""
+        directories = self._directories(node_id)
+        return {index: [log.partition("/")[0] for log in directories.logs_in(index)] for index in directories.working()}
+
+    def survives_without(self, index: int) -> bool:
+        """Whether a broker goes on when this log directory fails and another one works."""
+        return True
+
+    def fail_log_directory(self, node_id: int, index: int, is_lost: bool) -> bool:
+        """Let a log directory of a running broker fail, `is_lost` with its data; returns whether the broker goes on.
+
+        Left out: Kafka notices at its next access to the directory, within seconds; this broker notices at once.
+        """
+        node, directories = self.node(node_id), self._directories(node_id)
+        node.disk.failed_directories[index] = is_lost
+        if not directories.working() or not self.survives_without(index):
+            node.kill()
+            directories.wipe_lost(self.config.metadata_log_directory)
+        elif node.paused:
+            node.schedule(0, self.running_brokers()[node_id].on_log_directory_failure)
+        else:
+            self.running_brokers()[node_id].on_log_directory_failure()
+        if CLEAN_SHUTDOWN in node.disk.files:
+            node.disk.cell(CLEAN_SHUTDOWN, -1).write(-1)
+        return node.running
+
+    def repair_log_directory(self, node_id: int, index: int) -> None:
+        """Let a failed log directory of a stopped broker work again."""
+        directories = self._directories(node_id)
+        directories.wipe_lost(self.config.metadata_log_directory)
+        directories.repair(index)
 
     def power_off_in_write(self, node_id: int) -> None:
         """The host loses power in the middle of a write: what had been written before it survives."""

@@ -125,6 +125,10 @@ class KRaftCluster(SimulatedCluster):
         controller.fail_next_request()
         return True
 
+    def survives_without(self, index: int) -> bool:
+        """A broker stops when the directory of its metadata log fails (KIP-858)."""
+        return index != self.config.metadata_log_directory
+
     def last_copy_on(self, node_id: int, log: str | None) -> str | None:
         """See `DiskFaults`."""
         if node_id in self.controllers and log in (None, LOG_FILE):

@@ -135,6 +135,11 @@ class MigrationCluster(ZkCluster):
             **roles, "active-controller": deciding or roles["active-controller"],
             "raft-leader": [node.node_id for node in running if node.raft is not None and node.raft.is_leader]}
 
+    def survives_without(self, index: int) -> bool:
+        """A broker in migration mode stops when any log directory fails (ReplicaManager.handleLogDirFailure). Left out:
+        Kafka's brokers go on before they enter that mode, and once they run in KRaft mode."""
+        return False
+
     def last_copy_on(self, node_id: int, log: str | None) -> str | None:
         """See `DiskFaults`: of both sides."""
         if node_id in self.controllers and log in (None, LOG_FILE):

@@ -150,6 +150,15 @@ class Cluster(Protocol):
     def lose_log_directory(self, node_id: int) -> None:
         """Take the node's log directory away until the disk is mended; the process ends."""
 
+    def log_directories(self, node_id: int) -> dict[int, list[str]]:
+        """The index of each working log directory of a broker -> the topic-partitions in it."""
+
+    def fail_log_directory(self, node_id: int, index: int, is_lost: bool) -> bool:
+        """Let a log directory of a running broker fail, `is_lost` with its data; whether the broker goes on."""
+
+    def repair_log_directory(self, node_id: int, index: int) -> None:
+        """Let a failed log directory of a stopped broker work again."""
+
     def power_off_in_write(self, node_id: int) -> None:
         """The host loses power in the middle of a write; what had been written before it survives."""
 

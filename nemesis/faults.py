@@ -104,6 +104,8 @@ class Fault:
     draws: int | None = None
     asked: bool = _NOT_GIVEN
     beyond: bool = False
+    directory: int | None = None
+    wiped: bool | None = None
     at: InitVar[str | None] = None
     duration: InitVar[str | None] = None
     delay: InitVar[str | None] = None

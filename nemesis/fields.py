@@ -89,6 +89,9 @@ FIELDS: dict[str, Field] = {
         ("orders-0", "__cluster_metadata-0"), recorded=False),
     "partition": Field(
         "the name of a topic-partition", is_partition, "such as `orders-0`", ("orders-0", "__consumer_offsets-0")),
+    "directory": Field(
+        "a whole number from 0", lambda value: _whole(value, 0), "an index into `log.dirs`, from 0", (0,)),
+    "wiped": Field("true or false", lambda value: isinstance(value, bool), "its data is lost for good", (True,)),
     "replicas": Field(
         "a list of different brokers' ids", _are_brokers, "such as `[2, 1]`; the first is the preferred leader",
         ([1, 2], [2, 1])),

@@ -13,6 +13,7 @@ from fencepost.nemesis.faults import Fault
 from fencepost.nemesis.fields import FaultError
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.kinds.administration import CREATED_PARTITIONS, MembershipKind
+from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
 from fencepost.nemesis.kinds.process import ProcessKind
 from fencepost.nemesis.kinds.voters import VotersKind
 from fencepost.nemesis.kinds.zookeeper import SlowController
@@ -99,7 +100,7 @@ def _unfit(fault: Fault, setting: Setting) -> str | None:
         return f"target: clients have no disk; {kind.name} needs a server, such as a broker"
     if groups and fault.remains and groups <= {"clients"}:
         return "target: clients cannot have a fault that remains; use a server, such as a broker"
-    if groups and isinstance(kind, MembershipKind | SlowController) and "brokers" not in groups:
+    if groups and isinstance(kind, MembershipKind | SlowController | LogDirectoryFailure) and "brokers" not in groups:
         return f"target: {kind.name} needs a broker, not one of the {' or '.join(sorted(groups))}"
     if groups and isinstance(kind, VotersKind) and "controllers" not in groups:
         return f"target: {kind.name} needs a controller, not one of the {' or '.join(sorted(groups))}"

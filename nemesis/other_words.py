@@ -33,6 +33,7 @@ KIND_WORDS: dict[str, tuple[str, ...]] = {
     "disk-failure": ("io-error", "wiped-disk"), "disk-loss": ("wiped-disk",), "wipe": ("wiped-disk",),
     "corruption": ("corrupted-record",), "corrupt": ("corrupted-record",), "bit-flip": ("corrupted-record",),
     "bitflip": ("corrupted-record",), "bit-rot": ("corrupted-record",), "torn-write": ("torn-tail",),
+    "jbod": ("log-directory-failure",), "log-dir-failure": ("log-directory-failure",),
     "lazyfs": ("power-loss",), "unmount": ("log-directory-gone",),
     "reassignment": ("reassign-partition",), "rebalance": ("reassign-partition",),
     "leader-election": ("elect-leader",), "preferred-leader-election": ("elect-leader",),

@@ -23,7 +23,7 @@ class Setting:
     """What a schedule is to be run on.
 
     mode: kraft, zk or migration. The node ids are those at the start; ZooKeeper mode has no controllers, KRaft no
-    ZooKeeper servers. racks: rack -> the ids of its nodes.
+    ZooKeeper servers. racks: rack -> the ids of its nodes. log_directories: how many each broker has.
     """
 
     mode: str
@@ -32,6 +32,7 @@ class Setting:
     zookeepers: tuple[int, ...]
     clients: tuple[int, ...]
     racks: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
+    log_directories: int = 1
 
     def nodes_with(self, faults: Sequence[Fault]) -> dict[str, tuple[int, ...]]:
         """The ids of each kind of node that there may be once these faults have added brokers and controllers."""
@@ -62,6 +63,9 @@ def check_schedule(faults: Sequence[Fault], setting: Setting, where: str) -> Non
     nodes = setting.nodes_with(faults)
     for index, fault in enumerate(faults):
         wrong = _of_mode(fault, setting.mode) or _nodes(fault, nodes) or _racks(fault, setting) or _place(fault)
+        if wrong is None and (fault.directory or 0) >= setting.log_directories:
+            wrong = (f"directory: there is no log directory {fault.directory}; they count from 0, and log.dirs has "
+                     f"{setting.log_directories}")
         if wrong is not None:
             raise FaultError(f"{where}: fault {index}: {wrong}")
 

@@ -142,7 +142,7 @@ def test_what_settings_do_together_is_pointed_out(properties: dict[str, str], br
 
 @pytest.mark.parametrize(("name", "value", "matters"), [
     ("group.max.size", "60", True), ("group.max.size", "2147483647", False),
-    ("log.dirs", "/a,/b", True), ("log.dirs", "/a", False), ("num.io.threads", "8", False)])
+    ("log.dirs", "/a,/b", False), ("broker.rack", "a", False), ("num.io.threads", "8", False)])
 def test_what_is_not_modelled_and_might_matter(name: str, value: str, matters: bool) -> None:
     assert list(may_decide([Property(name, value, "f")], "kraft")) == [name] * matters
 

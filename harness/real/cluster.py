@@ -42,7 +42,7 @@ class RealCluster:
     CANNOT: ClassVar[dict[str, str]] = {
         "torn-tail": _FROM_OUTSIDE, "slow-node": _FROM_OUTSIDE, "slow-controller": _FROM_OUTSIDE,
         "controller-exception": _FROM_OUTSIDE, "corrupted-record": _FROM_OUTSIDE, "late-timers": _FROM_OUTSIDE,
-        "full-queue": _FROM_OUTSIDE,
+        "full-queue": _FROM_OUTSIDE, "log-directory-failure": "real brokers run with one log directory",
     }
 
     def __init__(self, site: Site, clock: WallClock, recorder: WallRecorder) -> None:
@@ -327,3 +327,4 @@ class RealCluster:
 
     power_off_in_write = slow_node = slow_controller = fail_controller = stall_threads = _refused
     logs_on = corrupt_record = mend_last_copies = _refused
+    log_directories = fail_log_directory = repair_log_directory = _refused

@@ -28,10 +28,11 @@ class HighWatermarkCheckpoint:
         known: int = self._cell.value.get(log.name, 0)
         return max(log.start_offset, min(known, log.end_offset))
 
-    def write(self, partitions: Iterable[Partition]) -> bool:
-        """Write down, durably, how far each log is committed; False if the disk fails."""
+    def write(self, partitions: Iterable[Partition], offline: Iterable[str] = ()) -> bool:
+        """Write down, durably, how far each log is committed; False if the disk fails. `offline` logs keep theirs."""
         if self._disk.write_fails(CHECKPOINT):
             return False
-        self._cell.write({partition.log.name: partition.high_watermark for partition in partitions})
+        kept = {name: self._cell.value.get(name, 0) for name in offline}
+        self._cell.write(kept | {partition.log.name: partition.high_watermark for partition in partitions})
         self._cell.synced(self._cell.written())
         return True

@@ -246,6 +246,10 @@ class KafkaApis:
         else:
             reply.send(group.OffsetFetchResponse(errors.TOPIC_AUTHORIZATION_FAILED))
 
+    def on_log_directory_failure(self) -> None:
+        """A log directory has failed; each mode adds how it informs the controller."""
+        self.replica_manager.stop_offline_replicas()
+
     def _create_offsets_topic(self) -> None:
         """Auto-create __consumer_offsets, as the first FindCoordinator does."""
         if self._creating_offsets_topic:

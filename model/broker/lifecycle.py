@@ -32,6 +32,8 @@ RECOVERY = "RECOVERY"
 RUNNING = "RUNNING"
 PENDING_CONTROLLED_SHUTDOWN = "PENDING_CONTROLLED_SHUTDOWN"
 SHUTTING_DOWN = "SHUTTING_DOWN"
+#: The name of the clean-shutdown file.
+CLEAN_SHUTDOWN = "clean-shutdown"
 
 
 class LifecycleOwner(Protocol):
@@ -71,12 +73,14 @@ class BrokerLifecycle:
         #: The next heartbeat was wanted while one was under way: it follows at once.
         self._is_overdue = False
         self._got_shutdown_answer = False
-        self._clean_shutdown = node.disk.cell("clean-shutdown", -1)
+        self._clean_shutdown = node.disk.cell(CLEAN_SHUTDOWN, -1)
         stream = node.simulation.streams(f"incarnation {node.node_id}")
         self.incarnation_id = f"{node.node_id}-{stream.bits(32):08x}"
         self.broker_epoch = -1
         self.state = STARTING
         self.fenced = True
+        #: (topic id, partition) of the replicas in failed log directories; every heartbeat names them.
+        self.offline_replicas: tuple[tuple[str, int], ...] = ()
 
     def start(self) -> None:
         """Begin to register."""
@@ -104,8 +108,16 @@ class BrokerLifecycle:
             self._owner.on_shut_down()
 
     def write_clean_shutdown(self) -> None:
-        """Leave the clean-shutdown file, which names the broker epoch that ended cleanly."""
-        self._clean_shutdown.write(self.broker_epoch)
+        """Leave the clean-shutdown file, which names the broker epoch that ended cleanly. It counts only if every
+        log directory has it (LogManager.readBrokerEpochFromCleanShutdownFiles)."""
+        if not self._node.disk.failed_directories:
+            self._clean_shutdown.write(self.broker_epoch)
+
+    def report_offline(self, replicas: tuple[tuple[str, int], ...]) -> None:
+        """Send a heartbeat with these offline replicas at once (BrokerLifecycleManager.propagateDirectoryFailure)."""
+        self.offline_replicas = replicas
+        if self.broker_epoch >= 0 and self.state != SHUTTING_DOWN:
+            self._schedule(0)
 
     # --- registration ---------------------------------------------------------------------------------------------
 
@@ -137,6 +149,7 @@ class BrokerLifecycle:
         request = BrokerHeartbeatRequest(
             self._node.node_id, self.broker_epoch, self._metadata_offset(),
             want_fence=self.state == STARTING, want_shut_down=self.state == PENDING_CONTROLLED_SHUTDOWN,
+            offline_replicas=self.offline_replicas,
         )
         self._channel.send(request, self._on_heartbeat)
 

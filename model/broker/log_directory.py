@@ -4,6 +4,7 @@ A log's name is `<topic>-<partition>/<topic id>`. The directory is read once, wh
 is kept up to date, so that looking one log up costs the same however many there are.
 """
 
+from fencepost.model.broker.directories import Directories
 from fencepost.model.broker.replica_log import ReplicaLog
 from fencepost.model.kernel.disk import LogFile
 from fencepost.model.kernel.node import Node
@@ -13,10 +14,11 @@ class LogDirectory:
     """Opens, finds and deletes logs. There is at most one log of a name; a topic-partition may have several, of topics
     that bore its name one after the other."""
 
-    __slots__ = ("_known", "_node")
+    __slots__ = ("_known", "_node", "directories")
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: Node, directories: int = 1) -> None:
         self._node = node
+        self.directories = Directories(node, directories)
         #: topic-partition -> the topic ids of its logs; None before the disk was read
         self._known: dict[str, dict[str, None]] | None = None
 
@@ -32,11 +34,15 @@ class LogDirectory:
         """The log, made when there is none."""
         if self._known is not None:
             self._known.setdefault(partition, {})[topic_id] = None
+        self.directories.place(f"{partition}/{topic_id}")
         return ReplicaLog(self._node, f"{partition}/{topic_id}")
 
     def delete(self, name: str) -> None:
-        """Remove a log from the disk."""
+        """Remove a log from the disk; one in a failed directory stays."""
+        if self.directories.is_offline(name):
+            return
         ReplicaLog(self._node, name).delete()
+        self.directories.forget(name)
         partition, _, topic_id = name.partition("/")
         if self._known is not None:
             ids = self._known.get(partition, {})

@@ -56,7 +56,8 @@ class ReplicaManager:
         self.partitions: dict[str, Partition] = {}
         #: (topic id, partition) -> name, of what is hosted
         self._hosted: dict[tuple[str, int], str] = {}
-        self._logs = LogDirectory(node)
+        self._logs = LogDirectory(node, config.log_directories)
+        self.directories = self._logs.directories
         self._fetchers: dict[int, ReplicaFetcher] = {}
         self._checkpoint = HighWatermarkCheckpoint(node)
         self.follower_fetches = FollowerFetches(node, self)
@@ -118,7 +119,10 @@ class ReplicaManager:
         """The answer for a topic-partition that this broker does not host: by metadata, others do or nobody does."""
         if topic_id is not None and topic_id not in self.image.topic_names:
             return errors.UNKNOWN_TOPIC_ID
-        known = (self.image.topics.get(topic, ""), partition) in self.image.partitions
+        topic_id = self.image.topics.get(topic, "")
+        if self.directories.is_offline(f"{topic}-{partition}/{topic_id}"):
+            return errors.KAFKA_STORAGE_ERROR
+        known = (topic_id, partition) in self.image.partitions
         return errors.NOT_LEADER_OR_FOLLOWER if known else errors.UNKNOWN_TOPIC_OR_PARTITION
 
     def on_registered(self, broker_epoch: int) -> None:
@@ -140,6 +144,8 @@ class ReplicaManager:
 
     def take_role(self, topic: str, topic_id: str, index: int, state: PartitionRegistration) -> None:
         """Lead or follow as the state says; what is older than the partition's own epochs changes nothing."""
+        if self._node.disk.failed_directories and self.directories.is_offline(f"{topic}-{index}/{topic_id}"):
+            return
         self.follower_fetches.note_change()
         partition = self._host(topic, topic_id, index)
         old_epoch, old_leader = partition.leader_epoch, partition.leader_id
@@ -177,8 +183,19 @@ class ReplicaManager:
             self._node.observe("log-opened", key=name, value=value)
         return partition
 
+    def offline_replicas(self) -> tuple[tuple[str, int], ...]:
+        """(topic id, partition) of the logs in failed directories."""
+        names = [log.partition("/") for log in self.directories.offline_logs()]
+        return tuple((topic_id, int(name.rpartition("-")[2])) for name, _, topic_id in names)
+
+    def stop_offline_replicas(self) -> None:
+        """Stop the replicas in failed directories (ReplicaManager.handleLogDirFailure)."""
+        for topic_id, index in self.offline_replicas():
+            self.stop(topic_id, index)
+        self.directories.wipe_lost(self._config.metadata_log_directory)
+
     def stop(self, topic_id: str, index: int) -> None:
-        """Host the replica no longer, and delete its log."""
+        """Host the replica no longer, and delete its log unless that is in a failed directory."""
         name = self._hosted.pop((topic_id, index), None)
         if name is None:
             return
@@ -188,8 +205,8 @@ class ReplicaManager:
         partition.role = None
         partition.fail_waiting(self.missing_error(partition.topic, index))
         self._drop_waiting_fetches(partition)
+        value = {"topic_id": topic_id, "deleted": not self.directories.is_offline(partition.log.name)}
         self._logs.delete(partition.log.name)
-        value = {"topic_id": topic_id, "deleted": True}
         self._node.observe("replica-stopped", key=name, value=value, leader_epoch=partition.leader_epoch)
         for listener in self.partition_listeners:
             listener.on_resign(partition.topic, index, None)
@@ -255,5 +272,5 @@ class ReplicaManager:
         self._node.schedule(self._config.log_flush_scheduler_interval_us, self._flush_logs)
 
     def _write_checkpoint(self) -> None:
-        if self._checkpoint.write(self.partitions.values()):
+        if self._checkpoint.write(self.partitions.values(), self.directories.offline_logs()):
             self._node.schedule(self._config.replica_high_watermark_checkpoint_interval_us, self._write_checkpoint)

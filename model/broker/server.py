@@ -41,7 +41,13 @@ class BrokerServer(KafkaApis):
 
     def start(self) -> None:
         """Begin the broker's life."""
+        self.lifecycle.offline_replicas = self.replica_manager.offline_replicas()
         self.lifecycle.start()
+
+    def on_log_directory_failure(self) -> None:
+        """Stop the directory's replicas, and report them in a heartbeat."""
+        super().on_log_directory_failure()
+        self.lifecycle.report_offline(self.replica_manager.offline_replicas())
 
     def begin_shut_down(self) -> None:
         """Ask the controller to move the leaderships away, with controlled.shutdown.enable; harmless when repeated. A

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from fencepost.model.configuration.checked import GivenProperties
-from fencepost.model.configuration.known import RELEASE_OF_MODE, definitions, shown
+from fencepost.model.configuration.known import LOG_DIRECTORIES, RELEASE_OF_MODE, definitions, shown
 from fencepost.model.configuration.node import NodeShape, read_server_file
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.shape import FIRST_CLIENT_ID, FIRST_CONTROLLER_ID, FIRST_ZOOKEEPER_ID, MAX_ZOOKEEPERS
@@ -20,6 +20,7 @@ _OF_CONTROLLERS = (
     "unclean.leader.election.interval.ms", "leader.imbalance.check.interval.seconds", "auto.leader.rebalance.enable",
 )
 
+_OF_DIRECTORIES = ("log.dirs", "log.dir", "metadata.log.dir")
 _REPLICATION = ("default.replication.factor", "offsets.topic.replication.factor")
 
 
@@ -67,7 +68,25 @@ def read_cluster(files: Sequence[tuple[str, list[Property]]], mode: str) -> Give
         raise PropertyError(*wrong)
     for source, given, shape in nodes:
         given.remarks += _left_out(source, given, shape)
-    return _with_ensemble(_with_racks(_counted(nodes, mode), [shape for _, _, shape in nodes]), nodes)
+    cluster = _with_ensemble(_with_racks(_counted(nodes, mode), [shape for _, _, shape in nodes]), nodes)
+    _note_log_directories(cluster.given, [node for node in nodes if node[2].roles != {"controller"}])
+    return cluster
+
+
+def _note_log_directories(given: GivenProperties, brokers: list[_Node]) -> None:
+    """Set the model's properties for several log directories, by what most brokers have."""
+    layouts = [(shape.log_directories, shape.metadata_directory) for _, _, shape in brokers]
+    count, metadata = max(layouts, key=layouts.count, default=(1, 0))
+    if len(set(layouts)) > 1:
+        given.remarks.append(f"the log directories differ between brokers; in the run each has {count}")
+    if count == 1:
+        return
+    items = brokers[layouts.index((count, metadata))][1].items
+    origin = (items.get("log.dirs") or items["log.dir"]).origin
+    for name, value in ((LOG_DIRECTORIES, count), ("fencepost.metadata.log.directory", metadata)):
+        if value and name not in given.modelled:
+            given.modelled[name], given.items[name] = str(value), Property(name, str(value), origin)
+    given.not_modelled[:] = [name for name in given.not_modelled if name not in _OF_DIRECTORIES]
 
 
 def _counted(nodes: list[_Node], mode: str) -> GivenCluster:

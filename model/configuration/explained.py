@@ -6,6 +6,7 @@ from typing import NamedTuple
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, EffectiveConfig
 from fencepost.model.configuration.known import (
     KAFKAS_DEFAULT,
+    LOG_DIRECTORIES,
     RELEASE_OF_MODE,
     TOPIC_PROPERTIES,
     definitions,
@@ -25,11 +26,9 @@ DECIDING = (
 #: Properties that can decide whether something is lost, or how long it is away, and are not modelled -> what they do
 #: unless they have Kafka's default.
 _MAY_DECIDE: Mapping[str, str] = {
-    "broker.rack": "replicas are spread over racks",
     "enable.auto.commit": "offsets are committed whether or not their records were processed",
     "group.max.size": "a group that is full refuses members",
     "isolation.level": "transactions",
-    "log.dirs": "a broker with several goes on when one fails",
     "offsets.commit.required.acks": "offsets are acknowledged before they are replicated",
     "producer.id.expiration.ms": "a producer that was away for longer can write duplicates",
     "remote.log.storage.system.enable": "old records are kept elsewhere",
@@ -71,6 +70,8 @@ def explained(
             settings.append(Setting(name, field_text(item, item.default), KAFKAS_DEFAULT))
         else:
             settings.append(Setting(name, config.properties[name], f"the {profile} profile"))
+    if LOG_DIRECTORIES in given:
+        settings.append(Setting(LOG_DIRECTORIES, given[LOG_DIRECTORIES], sources.get(LOG_DIRECTORIES, "given")))
     return [*settings, _acks(config, producers, sources)]
 
 
@@ -113,4 +114,4 @@ def may_decide(properties: Iterable[Property], mode: str, scope: str = "broker")
         item.name: _MAY_DECIDE[item.name] for item in properties
         if item.name in _MAY_DECIDE and item.name in known and item.name != _PLAYED_IN.get(mode)
         and (item.value.lower() == "true" if item.name == "enable.auto.commit" else
-             "," in item.value if item.name == "log.dirs" else item.value.lower() != known[item.name].default)}
+             item.value.lower() != known[item.name].default)}

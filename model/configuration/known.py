@@ -28,6 +28,8 @@ KAFKAS_DEFAULT = "Kafka's defaults"
 
 #: Whether the quorum's voters can change (kraft.version 1, KIP-853), as `kafka-storage format` decides it.
 DYNAMIC_QUORUM = "fencepost.quorum.dynamic"
+#: How many entries log.dirs has.
+LOG_DIRECTORIES = "fencepost.log.directories"
 
 #: Say what a node is; a simulated cluster takes its shape from them, and they must fit together.
 NODE_PROPERTIES = (

@@ -117,6 +117,9 @@ class KafkaConfig:
     log_flush_interval_messages: int = _number("log.flush.interval.messages", NEVER, low=1)
     log_flush_interval_us: int | None = _ms("log.flush.interval.ms", None)
     log_flush_scheduler_interval_us: int = _ms("log.flush.scheduler.interval.ms", NEVER)
+    # How many entries log.dirs has, and the index of the one with KRaft's metadata log; -1 for a metadata.log.dir apart
+    log_directories: int = _number("fencepost.log.directories", 1, low=1)
+    metadata_log_directory: int = _number("fencepost.metadata.log.directory", 0, low=-1)
     # Consumer groups
     offsets_topic_num_partitions: int = _number("offsets.topic.num.partitions", 50, 3, low=1)
     offsets_topic_replication_factor: int = _number("offsets.topic.replication.factor", 3, low=1)

@@ -20,6 +20,7 @@ class NodeShape:
     does not say. combined: whether the node has both roles, controllers: how many there are; None likewise.
     voters: the ids of controller.quorum.voters, in order. rack: broker.rack, or None.
     zookeepers: the different host:port entries of zookeeper.connect.
+    log_directories: how many log.dirs it has. metadata_directory: which of them has the metadata log; -1 for none.
     """
 
     roles: frozenset[str] = frozenset()
@@ -29,6 +30,8 @@ class NodeShape:
     voters: tuple[int, ...] = ()
     rack: str | None = None
     zookeepers: tuple[str, ...] = ()
+    log_directories: int = 1
+    metadata_directory: int = 0
 
 
 def mode_of(properties: Iterable[Property]) -> str | None:
@@ -72,7 +75,21 @@ def read_as(properties: Iterable[Property], mode: str, release: str) -> tuple[Gi
     return given, NodeShape(
         roles, _node_id(settings), len(roles) == 2 if roles else None,
         len(voters) or _bootstrap_controllers(settings), voters, _known_text(given, "broker.rack") or None,
-        () if roles else zookeeper_servers(_known_text(given, "zookeeper.connect")))
+        () if roles else zookeeper_servers(_known_text(given, "zookeeper.connect")), *_log_directories(given))
+
+
+def log_directories(given: GivenProperties) -> list[str]:
+    """The entries of log.dirs, or else of log.dir; empty if the file has neither."""
+    listed = _known_text(given, "log.dirs") or _known_text(given, "log.dir")
+    return [entry.strip().rstrip("/") for entry in listed.split(",") if entry.strip()]
+
+
+def _log_directories(given: GivenProperties) -> tuple[int, int]:
+    """How many there are, and the index of the one with the metadata log: the first, unless metadata.log.dir is set."""
+    listed, metadata = log_directories(given), _known_text(given, "metadata.log.dir").rstrip("/")
+    if len(listed) < 2 or not metadata:
+        return len(listed) or 1, 0
+    return len(listed), listed.index(metadata) if metadata in listed else -1
 
 
 def _known_text(given: GivenProperties, name: str) -> str:

@@ -11,7 +11,10 @@ what took it out. Fencing writes the ISR changes first, so that no fenced broker
 member. A heartbeat keeps the session of its broker from the moment at which it comes in, for it may wait in the
 controller's queue until it is too late to be answered (KAFKA-15019, KAFKA-17793).
 
-Left out: cluster ids, features and listeners of brokers, and log directories.
+A heartbeat that names new offline replicas takes them out of their ISRs, and they cannot be elected until the broker
+has registered again (KIP-858). The broker's state changes with the next heartbeat.
+
+Left out: cluster ids, features and listeners of brokers.
 """
 
 from typing import Any
@@ -165,6 +168,8 @@ class ClusterControl:
         following = self.next_state(request, registration, current)
         records: list[Any] = []
         points: tuple[str, ...] = ()
+        if request.offline_replicas and (records := self._replication.changes_for_offline_replicas(request)):
+            following = current
         if following != current:
             records, points = self._transition(registration, following)
         state = self.heartbeats.state(broker_id)

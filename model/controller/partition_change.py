@@ -7,8 +7,6 @@ empty: the last member stays, with no leader.
 
 In a migration the leader epoch rises with every shrink of the ISR, for brokers on ZooKeeper only take over what comes
 with a newer one (KAFKA-15109); below metadata.version 3.6, which is left out, it always did.
-
-Left out: directories (KIP-858).
 """
 
 from fencepost.model.metadata.image import PartitionRegistration

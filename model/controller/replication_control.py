@@ -6,8 +6,8 @@ partition epoch, the ISR itself, leader recovery, eligibility of the members. Th
 after a lost answer gets INVALID_UPDATE_VERSION. A change that completes a reassignment may replace the sender as
 leader, which it is told by NEW_LEADER_ELECTED although the record is written.
 
-Left out: the limit on elections in one periodic round (1,000), and log directories. Where a reassignment replaces one
-in progress, the replicas being added are worked out afresh, so that none is forgotten.
+Left out: the limit on elections in one periodic round (1,000). Where a reassignment replaces one in progress,
+the replicas being added are worked out afresh, so that none is forgotten.
 """
 
 from typing import Any
@@ -25,8 +25,13 @@ from fencepost.model.controller.partition_change import (
 )
 from fencepost.model.controller.result import ApiError, Evidence, Result, refused
 from fencepost.model.metadata.image import MIGRATION_STATE, BrokerRegistration, MetadataImage, PartitionRegistration
-from fencepost.model.metadata.records import MIGRATION, NO_LEADER, NO_LEADER_CHANGE
-from fencepost.model.protocol.controller import AdminResponse, AlterPartitionRequest, AlterPartitionResponse
+from fencepost.model.metadata.records import MIGRATION, NO_LEADER, NO_LEADER_CHANGE, OfflineReplicasRecord
+from fencepost.model.protocol.controller import (
+    AdminResponse,
+    AlterPartitionRequest,
+    AlterPartitionResponse,
+    BrokerHeartbeatRequest,
+)
 
 NOBODY = -1
 
@@ -80,6 +85,17 @@ class ReplicationControl:
         """With eligible leader replicas: a broker that did not shut down cleanly leaves every ISR and ELR (KIP-966)."""
         keys = sorted({*self.partitions_with_isr_member(broker_id), *self.partitions_with_eligible_leader(broker_id)})
         return self._leader_and_isr_updates(keys, unclean=broker_id)
+
+    def changes_for_offline_replicas(self, request: BrokerHeartbeatRequest) -> list[Any]:
+        """Take the replicas in a broker's failed log directories out of their ISRs (handleDirectoriesOffline); nothing
+        if they are known."""
+        broker_id = request.broker_id
+        known = self._image.offline_replicas.get(broker_id, ())
+        new = [key for key in request.offline_replicas if key not in known]
+        if not new:
+            return []
+        keys = [key for key in self.partitions_with_isr_member(broker_id) if key in new]
+        return [*self._leader_and_isr_updates(keys, remove=broker_id), OfflineReplicasRecord(broker_id, (*known, *new))]
 
     def changes_for_unfenced_broker(self, broker_id: int) -> list[Any]:
         """Let a broker that is about to be unfenced lead where there is no leader."""
@@ -295,7 +311,8 @@ class ReplicationControl:
         acceptable, records = self._active_brokers(), []
         for index, partition in enumerate(self._image.topic_partitions(topic_id)):
             effective = min(minimum, len(partition.replicas))
-            builder = self._composer(PartitionChangeBuilder)(topic_id, index, partition, acceptable, effective, True)
+            online = self._online(acceptable, (topic_id, index))
+            builder = self._composer(PartitionChangeBuilder)(topic_id, index, partition, online, effective, True)
             record = builder.build() if partition.eligible_leader_replicas else None
             if record is not None:
                 records.append(record)
@@ -312,9 +329,14 @@ class ReplicationControl:
         elr_enabled = self._configuration.is_elr_enabled()
         min_isr = min(self._configuration.min_insync_replicas(topic), len(partition.replicas))
         builder = self._composer(PartitionChangeBuilder)(
-            key[0], key[1], partition, acceptable, min_isr, elr_enabled, election)
+            key[0], key[1], partition, self._online(acceptable, key), min_isr, elr_enabled, election)
         builder.is_migrating = self._image.scalars.get(MIGRATION_STATE) == MIGRATION
         return builder
+
+    def _online(self, brokers: frozenset[int], key: PartitionKey) -> frozenset[int]:
+        """Those of the brokers whose replica of the partition is in no failed log directory (LeaderAcceptor)."""
+        offline = self._image.offline_replicas
+        return brokers - {broker for broker, keys in offline.items() if key in keys} if offline else brokers
 
     def _active_brokers(self) -> frozenset[int]:
         return frozenset(broker_id for broker_id, broker in self._image.brokers.items() if broker.active)

@@ -14,7 +14,7 @@ Left out: a truncation is durable at once (the file's new size could in truth re
 recovery treats the resurrected tail as any other uncommitted suffix), and files do not share one journal.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any, Generic, Protocol, TypeVar
 
 from fencepost.model.kernel.randomness import Stream
@@ -229,12 +229,13 @@ class Disk:
     fsync_latency_us: the least time an fsync takes; with `jitter`, up to as much again is drawn on top.
     slowdown_us: so much longer does every fsync take.
     failure: FULL or BROKEN as long as no write succeeds, else None.
+    failed_directories: index of a log directory that has failed -> whether its files are still to be wiped.
     on_failure: told the file whose write has just failed.
     """
 
     __slots__ = (
-        "_held", "_jitter", "_scheduler", "_stalls", "_stream", "dirty_expire_us", "failure", "files",
-        "fsync_latency_us", "on_failure", "slowdown_us",
+        "_held", "_jitter", "_scheduler", "_stalls", "_stream", "dirty_expire_us", "failed_directories", "failure",
+        "files", "fsync_latency_us", "on_failure", "slowdown_us",
     )
 
     def __init__(
@@ -247,6 +248,7 @@ class Disk:
         self.dirty_expire_us = dirty_expire_us
         self.slowdown_us = 0
         self.failure: str | None = None
+        self.failed_directories: dict[int, bool] = {}
         self.on_failure: Callable[[str], None] | None = None
         self.files: dict[str, DurableFile] = {}
         self._stalls = 0
@@ -354,14 +356,13 @@ class Disk:
                 losses.append((name, lost))
         return losses
 
-    def wipe(self) -> list[tuple[str, dict[str, Any]]]:
-        """The disk is replaced by an empty one: what was lost, by file, in the order of the names."""
+    def wipe(self, names: Iterable[str] | None = None) -> list[tuple[str, dict[str, Any]]]:
+        """These files are gone, or all of them: what was lost, by file, in the order of the names."""
         losses: list[tuple[str, dict[str, Any]]] = []
-        for name in sorted(self.files):
-            file = self.files[name]
+        for name in sorted(self.files if names is None else names):
+            file = self.files.pop(name)
             if isinstance(file, LogFile):
                 losses.append((name, {"from_offset": 0, "end_offset": file.end_offset, "wiped": True}))
             else:
                 losses.append((name, {"wiped": True}))
-        self.files.clear()
         return losses

@@ -141,6 +141,10 @@ class Node:
         self.power_off()
         self._observe_lost(self.disk.wipe())
 
+    def lose_files(self, names: list[str]) -> None:
+        """One of the host's disks fails for good, with these files on it."""
+        self._observe_lost(self.disk.wipe(names))
+
     def lose_log_directory(self) -> None:
         """The log directory is gone from under the process, and with it what was still to be written back: the process
         ends."""

@@ -15,6 +15,7 @@ from fencepost.model.metadata.records import (
     ClientQuotaRecord,
     ConfigRecord,
     FeatureLevelRecord,
+    OfflineReplicasRecord,
     PartitionChangeRecord,
     PartitionRecord,
     ProducerIdsRecord,
@@ -99,12 +100,15 @@ class MetadataImage:
     """The tables and their digest.
 
     configs: of topics and brokers; of users and clients, their quotas and credentials.
+    offline_replicas: broker -> (topic id, partition) of its replicas in failed log directories.
     next_offset: the offset after the last record applied (exclusive end).
     epoch: the leader epoch of the last batch applied.
     changes: (table, key) of every change since `drain_changes`; only kept if `track_changes`.
     """
 
-    TABLES = ("brokers", "topics", "topic_names", "partition_counts", "partitions", "configs", "acls", "scalars")
+    TABLES = (
+        "brokers", "topics", "topic_names", "partition_counts", "partitions", "configs", "acls", "scalars",
+        "offline_replicas")
 
     __slots__ = (*TABLES, "_changes", "_digest", "_track_changes", "epoch", "next_offset")
 
@@ -117,6 +121,7 @@ class MetadataImage:
         self.configs: dict[tuple[str, str, str], str] = {}
         self.acls: dict[tuple[str, str, str, str, str], bool] = {}
         self.scalars: dict[str, int] = {}
+        self.offline_replicas: dict[int, tuple[tuple[str, int], ...]] = {}
         self.next_offset = 0
         self.epoch = 0
         self._digest = 0
@@ -224,7 +229,13 @@ class MetadataImage:
             record.broker_id, record.incarnation_id, record.broker_epoch, offset, record.fenced,
             record.in_controlled_shutdown
         )
+        if record.broker_id in self.offline_replicas and record.fenced:
+            # Its first heartbeat names them again, before it can be unfenced.
+            self._set("offline_replicas", record.broker_id, None, undo)
         self._set("brokers", record.broker_id, registration, undo)
+
+    def _set_offline_replicas(self, record: OfflineReplicasRecord, offset: int, undo: list[Undo] | None) -> None:
+        self._set("offline_replicas", record.broker_id, record.replicas, undo)
 
     def _change_broker(self, record: BrokerRegistrationChangeRecord, offset: int, undo: list[Undo] | None) -> None:
         broker = self.brokers[record.broker_id]
@@ -300,6 +311,7 @@ _HANDLERS: dict[type, Any] = {
     RegisterBrokerRecord: MetadataImage._register_broker,
     BrokerRegistrationChangeRecord: MetadataImage._change_broker,
     UnregisterBrokerRecord: MetadataImage._unregister_broker,
+    OfflineReplicasRecord: MetadataImage._set_offline_replicas,
     TopicRecord: MetadataImage._add_topic,
     RemoveTopicRecord: MetadataImage._remove_topic,
     PartitionRecord: MetadataImage._add_partition,

@@ -29,6 +29,14 @@ class BrokerRegistrationChangeRecord(NamedTuple):
     in_controlled_shutdown: bool | None = None
 
 
+class OfflineReplicasRecord(NamedTuple):
+    """All replicas, as (topic id, partition), that are in failed log directories of a broker's incarnation: what Kafka
+    has as BrokerRegistrationChangeRecord.LogDirs and PartitionRecord.Directories (KIP-858)."""
+
+    broker_id: int
+    replicas: tuple[tuple[str, int], ...]
+
+
 class UnregisterBrokerRecord(NamedTuple):
     """A broker id is forgotten."""
 

@@ -27,13 +27,18 @@ class BrokerRegistrationResponse:
 
 @dataclass(slots=True)
 class BrokerHeartbeatRequest:
-    """BrokerHeartbeat (63)."""
+    """BrokerHeartbeat (63).
+
+    offline_replicas: (topic id, partition) of the replicas in failed log directories. Kafka's names the directories,
+    and the controller knows their replicas from AssignReplicasToDirs (KIP-858).
+    """
 
     broker_id: int
     broker_epoch: int
     current_metadata_offset: int
     want_fence: bool
     want_shut_down: bool
+    offline_replicas: tuple[tuple[str, int], ...] = ()
 
 
 @dataclass(slots=True)

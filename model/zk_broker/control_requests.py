@@ -228,6 +228,8 @@ class ControlRequests:
 
     def _take_role(self, state: PartitionState) -> str | None:
         manager = self._replica_manager
+        if manager.directories.is_offline(f"{state.topic}-{state.partition}/{state.topic_id}"):
+            return errors.KAFKA_STORAGE_ERROR
         logged = manager.logged_topic_id(state.topic, state.partition)
         if logged is not None and logged != state.topic_id:
             if not self.may_replace_other_topic():
@@ -282,6 +284,8 @@ class ControlRequests:
     def _stop(self, state: StopReplicaState) -> str | None:
         manager = self._replica_manager
         partition = manager.partitions.get(f"{state.topic}-{state.partition}")
+        if any(log.startswith(f"{state.topic}-{state.partition}/") for log in manager.directories.offline_logs()):
+            return errors.KAFKA_STORAGE_ERROR
         if partition is None:
             topic_id = manager.logged_topic_id(state.topic, state.partition)
             if state.delete_partition and topic_id is not None:

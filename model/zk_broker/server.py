@@ -29,6 +29,7 @@ from fencepost.model.zk_controller.admin_manager import ZkAdminManager
 from fencepost.model.zk_controller.controller import ZkController, uses_alter_partition
 from fencepost.model.zk_controller.isr_propagation import ZkIsrManager
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.log_directory_events import notify_controller
 from fencepost.model.zk_controller.registration import BrokerRegistrar
 from fencepost.model.zookeeper.client import ClientTimeouts, ZooKeeperClient
 
@@ -74,6 +75,12 @@ class ZkBrokerServer(KafkaApis):
     def start(self) -> None:
         """Begin the broker's life."""
         self.lifecycle.start()
+
+    def on_log_directory_failure(self) -> None:
+        """Stop the directory's replicas, and notify the controller through ZooKeeper."""
+        super().on_log_directory_failure()
+        if self.registrar.broker_epoch >= 0:
+            notify_controller(self.client, self._node.node_id)
 
     def _make_session(self, listener: KafkaZkClient) -> ZooKeeperClient:
         return ZooKeeperClient(self._node, self._timeouts, self._servers, self._chroot, listener)

@@ -14,7 +14,13 @@ from fencepost.model.protocol.zk_controller import (
     TopicPartition,
 )
 from fencepost.model.zk_controller import znodes
-from fencepost.model.zk_controller.context import OFFLINE_PARTITION, OFFLINE_REPLICA, ONLINE_PARTITION, ONLINE_REPLICA
+from fencepost.model.zk_controller.context import (
+    OFFLINE_PARTITION,
+    OFFLINE_REPLICA,
+    ONLINE_PARTITION,
+    ONLINE_REPLICA,
+    Replica,
+)
 from fencepost.model.zk_controller.election import elect_for_controlled_shutdown
 from fencepost.model.zk_controller.kafka_zk_client import Outcome
 from fencepost.model.zk_controller.parts import ControllerParts
@@ -138,8 +144,13 @@ class BrokerEvents:
         parts, context = self._parts, self._context
         for broker_id in broker_ids:
             context.shutting_down.pop(broker_id, None)
+            context.on_offline_directories.pop(broker_id, None)
             parts.client.change_handlers.pop(znodes.broker_path(broker_id), None)
-        replicas = context.replicas_on(broker_ids)
+        self.on_replicas_offline(context.replicas_on(broker_ids))
+
+    def on_replicas_offline(self, replicas: list[Replica]) -> None:
+        """Plan: elect other leaders, then take the replicas out of their ISRs (onReplicasBecomeOffline)."""
+        parts, context = self._parts, self._context
         kept = [replica for replica in replicas if replica[0][0] not in context.topics_to_be_deleted]
         deleting = [replica for replica in replicas if replica[0][0] in context.topics_to_be_deleted]
         leaderless = [partition for partition in context.partitions() if context.has_offline_leader(partition)]

@@ -85,6 +85,7 @@ class ControllerContext:
         0 and -1 before it has won one.
     live_brokers: broker id -> broker epoch, of brokers in /brokers/ids; those that shut down included.
     shutting_down: brokers that asked for a controlled shutdown.
+    on_offline_directories: broker id -> its partitions in failed log directories.
     topics: topic -> topic id; assignments: topic -> partition -> replicas.
     leadership: topic-partition -> the last state that this controller has read or written.
     """
@@ -99,6 +100,7 @@ class ControllerContext:
         self.epoch, self.epoch_zk_version = 0, -1
         self.live_brokers: dict[int, int] = {}
         self.shutting_down: dict[int, None] = {}
+        self.on_offline_directories: dict[int, dict[TopicPartition, None]] = {}
         self.topics: dict[str, str] = {}
         self.assignments: dict[str, dict[int, ReplicaAssignment]] = {}
         self.leadership: dict[TopicPartition, LeaderAndIsr] = {}
@@ -114,6 +116,10 @@ class ControllerContext:
     def is_live(self, broker_id: int) -> bool:
         """The broker is registered and does not shut down."""
         return broker_id in self.live_brokers and broker_id not in self.shutting_down
+
+    def is_online(self, broker_id: int, partition: TopicPartition) -> bool:
+        """The broker is live, and its replica of the partition is in no failed log directory (isReplicaOnline)."""
+        return self.is_live(broker_id) and partition not in self.on_offline_directories.get(broker_id, ())
 
     def live_broker_ids(self) -> list[int]:
         """Registered brokers that do not shut down, sorted."""
@@ -161,7 +167,8 @@ class ControllerContext:
     def has_offline_leader(self, partition: TopicPartition) -> bool:
         """The partition's leader, if it has one, is not alive, and the topic is not being deleted."""
         state = self.leadership.get(partition)
-        return state is not None and not self.is_live(state.leader) and partition[0] not in self.topics_to_be_deleted
+        is_offline = state is not None and not self.is_online(state.leader, partition)
+        return is_offline and partition[0] not in self.topics_to_be_deleted
 
     def remove_topic(self, topic: str) -> None:
         """Forget a topic that is gone."""

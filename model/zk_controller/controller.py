@@ -22,6 +22,7 @@ from fencepost.model.protocol.controller import (
 from fencepost.model.protocol.zk_controller import (
     ControlledShutdownRequest,
     ControlledShutdownResponse,
+    LeaderAndIsrRequest,
     StopReplicaRequest,
     StopReplicaResponse,
 )
@@ -31,6 +32,7 @@ from fencepost.model.zk_controller.controller_election import ControllerElection
 from fencepost.model.zk_controller.election_events import AdminCallback, ElectionEvents
 from fencepost.model.zk_controller.isr_events import IsrEvents
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.log_directory_events import LogDirectoryEvents
 from fencepost.model.zk_controller.parts import NOBODY, ControllerParts
 from fencepost.model.zk_controller.registration import BrokerRegistrar
 from fencepost.model.zk_controller.topic_events import TopicEvents
@@ -59,6 +61,7 @@ class ZkController:
         watch = None if uses_alter_partition(config) else self._on_reassigned_state
         self.parts = parts = ControllerParts(node, config, client, composer, self._on_answer, watch)
         self.brokers = composer(BrokerEvents)(parts)
+        self._log_directories = LogDirectoryEvents(parts, self.brokers)
         self._late = composer(LateRequests)()
         self.topics = composer(TopicEvents)(parts)
         self.elections = composer(ElectionEvents)(parts)
@@ -139,10 +142,12 @@ class ZkController:
         self.parts.events.put(self.elections.on_unclean_election_enabled, topic)
 
     def _on_answer(self, broker_id: int, request: Any, response: Any) -> None:
-        """Only deletions are waited for; the answers to the other requests change nothing (no log dir ever fails).
+        """Deletions are waited for, and the response to a LeaderAndIsr names offline replicas.
 
         A refusal of the whole request, such as STALE_BROKER_EPOCH, names no partitions and is ignored.
         """
+        if isinstance(request, LeaderAndIsrRequest):
+            self._log_directories.on_response(broker_id, request, response)
         if not isinstance(request, StopReplicaRequest) or response.error is not None:
             return
         if any(each.delete_partition for each in request.partitions):
@@ -243,6 +248,9 @@ class ZkController:
                 (znodes.DELETE_TOPICS, self.topics.on_topic_deletion),
                 (znodes.ISR_CHANGES, self.topics.on_isr_change_notification))
         })
+        if self._config.log_directories > 1:  # a broker with one directory stops, and notifies nobody
+            notified = partial(self._put_event, self._log_directories.on_notification)
+            self._client.child_handlers[znodes.LOG_DIR_EVENTS] = notified
         self._client.change_handlers.update({
             znodes.PREFERRED_ELECTION: partial(self._put_event, self.elections.on_preferred_election_znode),
             znodes.REASSIGN_PARTITIONS: partial(self._put_event, self.elections.on_reassignment_znode),
@@ -288,7 +296,7 @@ class ZkController:
     def _resign(self) -> None:
         """Forget everything, and tell nobody anything any more (onControllerResignation)."""
         parts, epoch = self.parts, self.parts.context.epoch
-        for path in (znodes.BROKER_IDS, znodes.TOPICS, znodes.DELETE_TOPICS, znodes.ISR_CHANGES):
+        for path in (znodes.BROKER_IDS, znodes.TOPICS, znodes.DELETE_TOPICS, znodes.ISR_CHANGES, znodes.LOG_DIR_EVENTS):
             self._client.child_handlers.pop(path, None)
         for path in list(self._client.change_handlers):
             if path.startswith(_WATCHED_IN_OFFICE):

@@ -150,7 +150,7 @@ class PartitionStateMachine:
         context = self._context
         topics = dict.fromkeys(
             partition[0] for partition, state in readable.items()
-            if not any(context.is_live(member) for member in state.isr))
+            if not any(context.is_online(member, partition) for member in state.isr))
         reads = [zk.GetDataOp(znodes.config_path("topic", topic)) for topic in topics]
         reads.append(zk.GetDataOp(znodes.config_path("broker", "")))
         self._zk.ask(reads if topics else [], self._on_configs_read, tuple(topics), readable, elected)

@@ -141,7 +141,8 @@ class PartitionReassignment:
 
     def _move_leader(self, partition: TopicPartition, completed: ReplicaAssignment) -> None:
         state = self._context.leadership.get(partition)
-        if state is not None and state.leader in completed.replicas and self._context.is_live(state.leader):
+        if state is not None and state.leader in completed.replicas and self._context.is_online(
+                state.leader, partition):
             self._raise_epoch_and_tell(partition, completed.replicas)
         else:
             self._partitions.change([partition], ONLINE_PARTITION, elect_for_reassignment)

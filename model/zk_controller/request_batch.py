@@ -74,7 +74,7 @@ class ControllerBrokerRequestBatch:
     def _partition_state(self, partition: TopicPartition, state: LeaderAndIsr) -> PartitionState:
         context = self._context
         assignment = context.assignment(partition)
-        offline = tuple(replica for replica in assignment.replicas if not context.is_live(replica))
+        offline = tuple(replica for replica in assignment.replicas if not context.is_online(replica, partition))
         return PartitionState(
             partition[0], context.topics.get(partition[0], ""), partition[1], state.controller_epoch, state.leader,
             state.leader_epoch, state.isr, state.partition_epoch, assignment.replicas, assignment.adding,

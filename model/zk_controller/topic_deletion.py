@@ -141,7 +141,7 @@ class TopicDeletionManager:
         context = self._context
         dead, retry = [], []
         for replica in context.replicas_of(context.partitions_of(topics)):
-            if not context.is_live(replica[1]):
+            if not context.is_online(replica[1], replica[0]):
                 dead.append(replica)
             elif context.replica_states.get(replica) != DELETION_SUCCESSFUL:
                 retry.append(replica)

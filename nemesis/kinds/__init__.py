@@ -5,6 +5,7 @@ from fencepost.nemesis.kinds import (
     clock,
     disk,
     failures,
+    log_directories,
     migration,
     partitions,
     process,
@@ -19,6 +20,6 @@ from fencepost.nemesis.kinds.kind import DEFINED, PLANES, Kind, Strike
 KINDS: dict[str, Kind] = dict(sorted(DEFINED.items(), key=lambda item: PLANES.index(item[1].plane)))
 
 __all__ = [
-    "KINDS", "Kind", "Strike", "administration", "clock", "disk", "failures", "migration", "partitions", "process",
-    "repeated", "traffic", "voters", "zookeeper",
+    "KINDS", "Kind", "Strike", "administration", "clock", "disk", "failures", "log_directories", "migration",
+    "partitions", "process", "repeated", "traffic", "voters", "zookeeper",
 ]

@@ -13,7 +13,7 @@ from fencepost.nemesis.rhythm import Rhythm
 from fencepost.nemesis.targets import Draws
 
 #: What keeps a disk from taking anything, for `Strike.hold`.
-_FAILING = "disk fails"
+FAILING = "disk fails"
 
 
 class DiskKind(ProcessKind):
@@ -78,7 +78,7 @@ class FailingDisk(DiskKind):
 
     def begin(self, strike: Strike) -> None:
         """From now on no write succeeds."""
-        strike.hold(_FAILING, strike.target)
+        strike.hold(FAILING, strike.target)
         strike.cluster.fail_disk(strike.target, self.failure)
 
     def undo(self, strike: Strike) -> None:
@@ -92,7 +92,7 @@ class FailingDisk(DiskKind):
 
 def mend(strike: Strike) -> bool:
     """Whether writes succeed again: not if another fault still keeps them from it."""
-    is_mended = strike.release(_FAILING, strike.target)
+    is_mended = strike.release(FAILING, strike.target)
     if is_mended:
         strike.cluster.mend_disk(strike.target)
     return is_mended
@@ -138,7 +138,7 @@ class LogDirectoryGone(DiskKind):
 
     def begin(self, strike: Strike) -> None:
         """Take it away."""
-        strike.hold(_FAILING, strike.target)
+        strike.hold(FAILING, strike.target)
         strike.hold(DOWN, strike.target)
         strike.cluster.lose_log_directory(strike.target)
 

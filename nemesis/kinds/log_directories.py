@@ -1,0 +1,103 @@
+"""The failure of one of a broker's log directories (`log.dirs`, JBOD)."""
+
+from collections.abc import Mapping
+from typing import Any, ClassVar
+
+from fencepost.nemesis.cluster import Cluster
+from fencepost.nemesis.kinds.disk import FAILING, mend
+from fencepost.nemesis.kinds.kind import Kind, Strike, kind
+from fencepost.nemesis.kinds.process import DOWN, start_again
+from fencepost.nemesis.kinds.voters import replace_lost_voter
+from fencepost.nemesis.rhythm import Rhythm
+from fencepost.nemesis.targets import Draws
+
+#: The controlled shutdown for the repair begins at most this long before the end of the fault.
+_SHUTDOWN_US = 1_000_000
+#: `Strike.state`: the broker runs; it was asked to shut down for the repair; the failure has stopped it.
+_RUNS, _SHUTS_DOWN, _HALTED = range(3)
+
+
+@kind
+class LogDirectoryFailure(Kind):
+    """One log directory of a broker fails: the one with the index `directory`, the one that holds `partition`, or a
+    random one. Its replicas go offline, and the broker keeps serving the others. The broker stops if that was its last
+    directory or the one with the KRaft metadata log, and always in a migration. With `wiped` the data is lost; unless
+    the fault is asked, it is then skipped where that could be the last copy. At the end the broker is restarted with
+    the directory repaired. Generated only for brokers with several `log.dirs`, or where `--faults` names it.
+
+    Stands for: one disk of several fails (JBOD; KIP-112, KIP-858).
+    """
+
+    name = "log-directory-failure"
+    plane = "disk"
+    may = ("directory", "partition", "wiped")
+    default_target: ClassVar[Mapping[str, Any]] = {"role": "broker"}
+    only_if_named = True
+    heal_rank = 1
+    told = "a log directory of {struck} failed"
+
+    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+        """The directory of a partition's leader or follower, with its data or without."""
+        partition = draws.choice(rhythm.partitions)
+        return {"target": {"role": draws.choice(("leader", "follower")), "partition": partition},
+                "partition": partition, **({"wiped": True} if draws.chance(1, 2) else {})}
+
+    def refusal(self, fields: Mapping[str, Any]) -> str | None:
+        """A directory is chosen in one way."""
+        both = "directory" in fields and "partition" in fields
+        return "directory and partition both choose the log directory; keep one of them" if both else None
+
+    def applies_to(self, cluster: Cluster, node: int) -> bool:
+        """Only brokers have log.dirs."""
+        return node in cluster.brokers
+
+    def strike(self, strike: Strike) -> None:
+        """Choose the directory, and let it fail."""
+        cluster, node, fault = strike.cluster, strike.target, strike.fault
+        index = self._directory(strike)
+        if isinstance(index, str):
+            strike.skip(index)
+            return
+        strike.record([node], directory=index, partitions=cluster.log_directories(node)[index])
+        strike.left = [index]
+        if not cluster.fail_log_directory(node, index, bool(fault.wiped)):
+            strike.state = _HALTED
+            strike.hold(DOWN, node)
+            strike.hold(FAILING, node)
+            cluster.fail_disk(node, "broken")
+        else:
+            strike.after(fault.duration_us - min(fault.duration_us // 4, _SHUTDOWN_US), self._shut_down)
+
+    @staticmethod
+    def _directory(strike: Strike) -> int | str:
+        """The index of the directory, or why none fails."""
+        cluster, node, fault = strike.cluster, strike.target, strike.fault
+        if node not in cluster.brokers:
+            return f"node {node} is no broker"
+        if not cluster.is_running(node):
+            return f"node {node} is down already"
+        fitting = [index for index, partitions in cluster.log_directories(node).items()
+                   if fault.directory in (None, index) and fault.partition in (None, *partitions)]
+        if not fitting:
+            return f"node {node} has no such log directory that works"
+        danger = strike.may_destroy(None) if fault.wiped else None
+        return danger or int(strike.draws.choice(fitting))
+
+    @staticmethod
+    def _shut_down(strike: Strike) -> None:
+        strike.state = _SHUTS_DOWN
+        strike.hold(DOWN, strike.target)
+        strike.cluster.shut_down(strike.target)
+
+    def undo(self, strike: Strike) -> None:
+        """Repair the directory while the broker is down, and start it."""
+        cluster, node = strike.cluster, strike.target
+        if strike.state == _RUNS:
+            strike.hold(DOWN, node)
+        if cluster.is_running(node):
+            cluster.kill(node)
+        cluster.repair_log_directory(node, strike.left[0])
+        if strike.state == _HALTED:
+            mend(strike)
+        start_again(strike, node)
+        replace_lost_voter(strike, node)
