@@ -2,11 +2,9 @@
 
 from pathlib import Path
 
-import click
 import pytest
-from command_line import in_process
+from command_line import in_process, spec_of
 
-from fencepost.harness.cli.options import build_spec, spec_options
 from fencepost.harness.cluster_under_test import cluster_under_test
 from fencepost.harness.spec import spec_from_data
 from fencepost.model.configuration.client import read_client_file
@@ -25,18 +23,6 @@ def node(number: int, roles: str, more: str = "") -> str:
     listeners = ",".join(f"{name}://:{port}" for role, name, port in (
         ("broker", "PLAINTEXT", 9092), ("controller", "CONTROLLER", 9093)) if role in roles)
     return f"process.roles={roles}\nnode.id={number}\nlisteners={listeners}\n{KRAFT}{more}"
-
-
-@click.command()
-@spec_options
-def command(**options):
-    """What `run` and `campaign` do first."""
-    return build_spec(1, options)
-
-
-def spec_of(*arguments):
-    """The spec that the shared options ask for, and the names without effect."""
-    return command.main(list(map(str, arguments)), standalone_mode=False)
 
 
 def each(paths):

@@ -121,7 +121,7 @@ def read_configuration(options: dict[str, Any], description: Description, mode: 
         client("producer_properties", "producer"), client("consumer_properties", "consumer"),
         nodes[0][0] if nodes else "options")
     if wrong:
-        raise PropertyError(*wrong)
+        raise PropertyError(*dict.fromkeys(wrong))
     return configuration
 
 

@@ -14,6 +14,10 @@ from fencepost.model.configuration.properties_file import Property, PropertyErro
 
 JAVA, LIBRDKAFKA = "java", "librdkafka"
 _OTHER_SCOPE = {"producer": "consumer", "consumer": "producer"}
+#: A file with one of these is meant for that client. Files for both often have others, such as session.timeout.ms.
+_TYPICAL = {"producer": {"acks", "enable.idempotence", "transactional.id", "key.serializer", "value.serializer"},
+            "consumer": {"group.id", "auto.offset.reset", "enable.auto.commit", "key.deserializer",
+                         "value.deserializer"}}
 
 
 def read_client(
@@ -49,7 +53,7 @@ def _check_scope(properties: Sequence[Property], scope: str, path: Path) -> None
     """Refuse a file whose settings would all be ignored, or whose `acks` would."""
     names, other = {item.name for item in properties}, _OTHER_SCOPE[scope]
     javas = {librdkafka.RENAMED.get(name, name) for name in names}
-    if javas & known_names(other) - known_names(scope) and not javas & known_names(scope) - known_names(other):
+    if javas & _TYPICAL[other] and not javas & known_names(scope) - known_names(other):
         raise PropertyError(f"{path}: this seems to be the properties of a {other}; give it with --{other}-properties")
     for item in properties if scope == "producer" and "acks" not in javas else ():
         if re.search(r"(^|[._-])acks$", item.name, re.IGNORECASE) and item.name not in librdkafka.OWN_NAMES:

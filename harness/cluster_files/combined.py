@@ -8,6 +8,7 @@ from fencepost.harness.cluster_files.compose import read_compose
 from fencepost.harness.cluster_files.described_configs import Section, read_described_configs
 from fencepost.harness.cluster_files.described_topics import read_described_topics
 from fencepost.harness.cluster_files.description import (
+    ASSUMED,
     IDENTITY,
     RACK,
     Description,
@@ -34,8 +35,7 @@ from fencepost.model.configuration.known import (
 )
 from fencepost.model.configuration.properties_file import Property, PropertyError
 
-_WANTED = ("a server.properties, a container's environment, a Compose file, Strimzi's resources, Bitnami's Helm "
-           "values, or the output of kafka-topics or kafka-configs --describe")
+_WANTED = "server.properties, an env file, Compose, Strimzi, Bitnami's Helm values, or Kafka's --describe output"
 _OF_CLUSTERS = (Form.SERVER, Form.ENVIRONMENT, Form.COMPOSE, Form.STRIMZI, Form.HELM, Form.DESCRIBED, Form.ZOOKEEPER)
 _SUFFIXES = (".properties", ".yaml", ".yml", ".json", ".txt", ".env")
 
@@ -134,7 +134,10 @@ def _add_described(files: Sequence[File], description: Description) -> None:
         if not described and not own:
             raise PropertyError(f"{file.path}: this output describes no broker and no topic; give that of "
                                 "`kafka-configs --describe --all --entity-type brokers`")
-        topics |= {topic.name: topic for topic in described}
+        for topic in described:
+            # Without its first line the output says nothing about a topic's settings.
+            is_partial = topic.partitions is None and topic.name in topics
+            topics[topic.name] = replace(topics[topic.name], placement=topic.placement) if is_partial else topic
         sections += own
     for section in sections:
         if section.kind == "topic":
@@ -199,7 +202,7 @@ def _add_unknown_brokers(description: Description) -> None:
     properties = [Property(TOPIC_PROPERTIES[name], value, source) for name, value in sorted(shared) if has_offsets]
     brokers = len(description.placed_brokers)
     if 0 < brokers < 3 and not has_offsets:
-        properties.append(Property("offsets.topic.replication.factor", str(brokers), "assumed"))
+        properties.append(Property("offsets.topic.replication.factor", str(brokers), ASSUMED))
     description.nodes.append((source, properties))
     description.notes.append(
         f"{source}: it describes only topics; the other settings are assumed to be Kafka's defaults, with 3 "

@@ -10,16 +10,18 @@ from fencepost.harness.cluster_files.description import (
     IDENTITY,
     RACK,
     Description,
+    node_id_of,
     roles_of,
     topic_settings,
     values_of,
     with_plain_listeners,
 )
-from fencepost.harness.cluster_files.images import APACHE, CONFLUENT
-from fencepost.harness.cluster_files.interpolation import UNSET
+from fencepost.harness.cluster_files.images import APACHE
+from fencepost.harness.cluster_files.interpolation import UNSET, interpolated
 from fencepost.harness.cluster_files.topics import Topic
 from fencepost.model.configuration.environment import (
     BITNAMI,
+    DEBEZIUM,
     EXAMPLE_FILE,
     WURSTMEISTER,
     container_properties,
@@ -31,7 +33,11 @@ from fencepost.model.configuration.properties_file import Property, PropertyErro
 
 _STARTS_A_BROKER = re.compile(r"kafka-server-start|docker/(?:run|launch)|run\.sh|start-kafka")
 #: Containers that create topics or wait use Kafka's image, and often its variables.
-_IS_A_TOOL = re.compile(r"kafka-\w+|connect-\w+|\bcub\b|\bsleep\b|\btail\b|^(?:/bin/)?(?:ba)?sh$")
+_IS_A_TOOL = re.compile(
+    r"kafka-(?:topics|configs|acls|console|producer|consumer|verifiable|mirror|reassign|broker-api|ready)|connect-\w+"
+    r"|\bsleep\b|\btail\b|^(?:/bin/)?(?:ba)?sh$")
+_NAMED_AS_A_NODE = re.compile(r"(?:kafka|broker|controller)[-_]?\d*")
+_OF_THE_QUORUM = {"controller.quorum.voters", "controller.quorum.bootstrap.servers"}
 _OVERRIDE = re.compile(r"--override[ =]+[\"']?([\w.]+)=(\S*)")
 _CREATION = re.compile(r"kafka-topics(?:\.sh)?\s((?:\\\n|(?!kafka-topics)[^\n;&|])*)")
 _OPTION = re.compile(r"--(topic|partitions|replication-factor|config)[ =]+(\S+)")
@@ -61,8 +67,10 @@ def read_compose(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -
         [(service, _properties(service, bool(ensemble), notes)) for service in started], source, notes)
     if not any("broker" in roles_of(properties) for _, properties in members):
         names = ", ".join(service.name for service in services[:8]) or "none"
-        raise PropertyError(f"{source}: a Docker Compose file without a Kafka broker (its services: {names}); give the "
-                            "file that has the brokers")
+        raise PropertyError(f"{source}: a Docker Compose file in which no service ({names}) has the image or the "
+                            "variables of a Kafka broker; give the file that has the brokers' settings")
+    notes += [f"{service.origin}: {service.name} is left out; it has neither the image nor the variables of a broker"
+              for service in services if service not in candidates and _NAMED_AS_A_NODE.fullmatch(service.name)]
     for service, properties in members:
         if service.replicas > 1 and values_of(properties).get("process.roles"):
             raise PropertyError(f"{service.origin}: the {service.replicas} replicas of {service.name} would have the "
@@ -102,9 +110,9 @@ def _properties(service: Service, has_zookeeper: bool, notes: list[str]) -> list
     for origin, path in service.missing_files:
         raise PropertyError(f"{origin}: {path}, with settings of {service.name}, is not there; put it there, or give "
                             "the output of `docker compose config`")
-    maker, file = service.image.maker, _mounted_file(service)
+    maker, file = _maker(service), _mounted_file(service)
     overrides = [Property(name, unquoted(value).rstrip("\"'"), service.origin)
-                 for name, value in _OVERRIDE.findall(service.command)]
+                 for name, value in _OVERRIDE.findall(interpolated(service.command, values_of(service.variables)))]
     variables = kafka_properties(service.variables, maker)
     if "kafka-server-start" in service.command and (file or overrides or not variables):
         if not file and not overrides:
@@ -118,8 +126,25 @@ def _properties(service: Service, has_zookeeper: bool, notes: list[str]) -> list
         properties = container_properties(service.variables, maker)
         _note_image(service, notes)
     properties = list(_with_values(properties))
-    return properties if values_of(properties).keys() & {"process.roles", "zookeeper.connect"} else (
+    names = values_of(properties).keys()
+    if maker == DEBEZIUM and "process.roles" in names and not names & _OF_THE_QUORUM:
+        properties.append(_own_quorum(properties, service))
+    return properties if names & {"process.roles", "zookeeper.connect"} else (
         _without_identity(service, properties, has_zookeeper, notes))
+
+
+def _own_quorum(properties: list[Property], service: Service) -> Property:
+    node_id = node_id_of(properties)
+    return Property("controller.quorum.voters", f"{1 if node_id is None else node_id}@localhost:9093", service.origin)
+
+
+def _maker(service: Service) -> str:
+    """Whose conventions the service's image follows; for an unknown image, whose its variables follow."""
+    names = {item.name for item in service.variables}
+    if service.image.maker is None and any(name.startswith("KAFKA_CFG_") for name in names):
+        return BITNAMI
+    is_wurstmeisters = names & {"KAFKA_CREATE_TOPICS", "HOSTNAME_COMMAND", "KAFKA_ADVERTISED_HOST_NAME"}
+    return service.image.maker or (WURSTMEISTER if is_wurstmeisters else APACHE)
 
 
 def _mounted_file(service: Service) -> list[Property]:
@@ -127,7 +152,7 @@ def _mounted_file(service: Service) -> list[Property]:
     for target, path in service.mounts.items():
         is_file = target.endswith("server.properties") or (target.endswith(".properties") and target in service.command
                                                            and "kafka-server-start" in service.command)
-        if is_file and not path.is_file():
+        if (is_file and not path.is_file()) or (target in _CONFIG_FOLDERS and not path.is_dir()):
             raise PropertyError(f"{service.origin}: {path}, with the settings of {service.name}, is not there")
         if is_file or (target in _CONFIG_FOLDERS and (path / "server.properties").is_file()):
             return read_properties_file(path if is_file else path / "server.properties")
@@ -135,10 +160,10 @@ def _mounted_file(service: Service) -> list[Property]:
 
 
 def _note_image(service: Service, notes: list[str]) -> None:
-    source, maker = service.origin.partition(" line ")[0], service.image.maker
-    if maker is None:
-        notes.append(f"{source}: the image {service.image.name or 'that is built here'} is not known; it is assumed to "
-                     "take KAFKA_ variables as Apache's does")
+    source, maker = service.origin.partition(" line ")[0], _maker(service)
+    if service.image.maker is None:
+        notes.append(f"{source}: the image {service.image.name or 'of the brokers'} is not known; it is assumed to "
+                     f"work as {maker}'s does")
     used = {item.origin for item in kafka_properties(service.variables, maker)}
     other_maker = APACHE if maker == BITNAMI else BITNAMI
     ignored = [item.name for item in service.variables if item.origin not in used and any(
@@ -156,7 +181,7 @@ def _with_values(properties: list[Property]) -> Iterator[Property]:
         unset = UNSET.search(item.value)
         if unset is None:
             yield from [item] if item.value else []
-        elif item.name in server_fields() or item.name in ("process.roles", "node.id", RACK) or (
+        elif item.name in server_fields().keys() - {"super.users"} | {"process.roles", "node.id", RACK} or (
                 item.name in IDENTITY - {"broker.id"} and UNSET.fullmatch(item.value)):
             raise PropertyError(f"{item.origin}: {item.name} needs the variable {unset[1]}, which has no value; set it "
                                 "in .env beside the Compose file, or in a file for --env-file")
@@ -177,12 +202,12 @@ def _without_identity(
         raise PropertyError(f"{service.origin}: the settings of {service.name} are not in KAFKA_ variables, and its "
                             "image is not known; give its server.properties instead")
     identity = {"zookeeper.connect": "zookeeper:2181"}
-    if not has_zookeeper and image.maker != WURSTMEISTER:
-        values = values_of(properties)
-        node_id = values.get("node.id") or values.get("broker.id") or "1"
-        identity = {"process.roles": "broker,controller", "node.id": node_id,
-                    "controller.quorum.voters": values.get("controller.quorum.voters", f"{node_id}@localhost:9093")}
-    is_usual = is_apaches_default or (image.maker == CONFLUENT and image.name == "confluent-local")
+    if not has_zookeeper and _maker(service) != WURSTMEISTER:
+        own_id = {"node.id": "1"} if node_id_of(properties) is None else {}
+        identity = {"process.roles": "broker,controller", **own_id}
+        if not values_of(properties).keys() & _OF_THE_QUORUM:
+            properties = [*properties, _own_quorum(properties, service)]
+    is_usual = is_apaches_default or image.name == "confluent-local"
     notes.append(f"{service.origin}: {service.name} sets neither process.roles nor zookeeper.connect; "
                  f"{'its image makes it' if is_usual else 'it is assumed to be'} a broker "
                  f"{'and controller' if 'process.roles' in identity else 'on ZooKeeper'}")
@@ -238,7 +263,7 @@ def _read_ensemble(ensemble: list[Service], broker: list[Property], description:
 def _created_topics(service: Service) -> Iterator[Topic]:
     """The topics of wurstmeister's KAFKA_CREATE_TOPICS, and of `kafka-topics --create` with plain values."""
     for item in service.variables:
-        if item.name == "KAFKA_CREATE_TOPICS" and service.image.maker in (WURSTMEISTER, None):
+        if item.name == "KAFKA_CREATE_TOPICS" and _maker(service) == WURSTMEISTER:
             for name, partitions, replicas in re.findall(r"([\w.-]+):([1-9]\d{0,6}):([1-9]\d{0,2})\b", item.value):
                 yield Topic(name, int(partitions), int(replicas), origin=item.origin)
     for arguments in _CREATION.findall(service.command):

@@ -7,7 +7,8 @@ from fencepost.harness.cluster_files.description import topic_settings
 from fencepost.harness.cluster_files.topics import Partition, Topic, usual_replicas
 from fencepost.model.configuration.properties_file import Property, PropertyError
 
-_START = re.compile(r"^[ \t\xa0]*Topic:[ \t\xa0]*\S+\s+(?:TopicId|PartitionCount|Partition):", re.I | re.MULTILINE)
+_START = re.compile(
+    r"^[^\S\n]*Topic:[^\S\n]*[\w.-]+[^\S\n]+(?:TopicId|PartitionCount|Partition):", re.IGNORECASE | re.MULTILINE)
 _LABELS = ("TopicId|Topic|PartitionCount|ReplicationFactor|Configs|Partition|Leader|Adding Replicas|Removing Replicas"
            "|Replicas|Isr|Offline|LastKnownElr|Elr|Observers|LiveObservers|MarkedForDeletion")
 _LABEL = re.compile(rf"(?:^|\s)({_LABELS}):", re.IGNORECASE)

@@ -16,6 +16,8 @@ from fencepost.model.configuration.values import whole_number
 Node = tuple[str, list[Property]]
 
 RACK = "broker.rack"
+#: The origin of a value that no input states.
+ASSUMED = "assumed"
 MOST_PARTITIONS = 10_000_000
 #: So many zones are assumed where a file turns rack awareness on and does not name the racks.
 ASSUMED_ZONES = 3
@@ -29,6 +31,8 @@ _OF_LISTENERS = frozenset((
 IDENTITY = frozenset((
     "process.roles", "node.id", "broker.id", "controller.quorum.voters", "controller.quorum.bootstrap.servers",
     "zookeeper.connect"))
+#: reserved.broker.max.id. ZooKeeper generates the ids above it, and Kafka refuses them in a file.
+_MOST_GIVEN_ID = 1000
 _FLOAT = re.compile(r"-?\d{1,19}(\.\d{1,19})?e\+?\d{1,2}|-?\d{1,19}\.0", re.ASCII)
 
 
@@ -80,6 +84,8 @@ def with_plain_listeners(properties: Sequence[Property], origin: str) -> list[Pr
     """A node's properties with the simplest listeners for its roles in place of its own."""
     values, roles = values_of(properties), roles_of(properties)
     kept = [item for item in properties if item.name not in _OF_LISTENERS]
+    if "zookeeper.connect" in values and (node_id_of(properties) or 0) > _MOST_GIVEN_ID:
+        kept.append(Property("broker.id.generation.enable", "false", origin))
     if not values.get("process.roles") and values.get("zookeeper.metadata.migration.enable", "").lower() != "true":
         return kept
     listeners = [listener for role, listener in (("broker", "PLAINTEXT://:9092"), ("controller", "CONTROLLER://:9093"))
@@ -88,13 +94,15 @@ def with_plain_listeners(properties: Sequence[Property], origin: str) -> list[Pr
             Property("controller.listener.names", "CONTROLLER", origin)]
 
 
-def counted_nodes(source: str, members: Sequence[tuple[int, str, Sequence[Property]]]) -> list[Node]:
+def counted_nodes(
+    source: str, members: Sequence[tuple[int, str, Sequence[Property]]], zookeeper_connect: str = "zookeeper:2181"
+) -> list[Node]:
     """The nodes of a form that counts them. members: (id, process.roles, settings); no roles means on ZooKeeper."""
     voters = ",".join(f"{node_id}@node-{node_id}:9093" for node_id, roles, _ in members if "controller" in roles)
     nodes = []
     for node_id, roles, settings in members:
         identity = {"process.roles": roles, "node.id": str(node_id), "controller.quorum.voters": voters} if roles else {
-            "broker.id": str(node_id), "broker.id.generation.enable": "false", "zookeeper.connect": "zookeeper:2181"}
+            "broker.id": str(node_id), "zookeeper.connect": zookeeper_connect}
         properties = [*(item for item in settings if item.name not in IDENTITY),
                       *(Property(name, value, source) for name, value in identity.items())]
         nodes.append((f"{source} (node {node_id})", with_plain_listeners(properties, source)))

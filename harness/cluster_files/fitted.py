@@ -2,9 +2,17 @@
 
 from dataclasses import replace
 
-from fencepost.harness.cluster_files.description import RACK, Description, Node, node_id_of, roles_of, values_of
+from fencepost.harness.cluster_files.description import (
+    ASSUMED,
+    RACK,
+    Description,
+    Node,
+    node_id_of,
+    roles_of,
+    values_of,
+)
 from fencepost.harness.cluster_files.topics import OFFSETS_TOPIC
-from fencepost.harness.spec import MAX_BROKERS
+from fencepost.harness.spec import MAX_BROKERS, MAX_CONTROLLERS
 from fencepost.model.configuration.cluster import GivenCluster, read_cluster
 from fencepost.model.configuration.known import server_fields
 from fencepost.model.configuration.properties_file import Property
@@ -32,12 +40,17 @@ def given_cluster(description: Description, mode: str, has_broker_count: bool) -
               if item.name in server_fields() and item.name not in (*given.modelled, *given.without_effect)}
     description.notes += [f"{item.origin}: {name} is not set on the nodes that decide it, so Kafka's default counts"
                           for name, item in unused.items()]
+    if mode == "zk" and any(0 <= one - FIRST_CONTROLLER_ID < MAX_CONTROLLERS for one in cluster.broker_ids):
+        description.notes.append(f"the model keeps the ids from {FIRST_CONTROLLER_ID} for controllers, so the run "
+                                 "counts the brokers from 1")
+        cluster = replace(cluster, broker_ids=())
     if description.zookeepers is not None:
         given.remarks[:] = [line for line in given.remarks if "zookeeper.connect" not in line]
         cluster = replace(cluster, zookeepers=description.zookeepers)
     if description.is_whole and cluster.brokers is None:
         given.remarks[:] = [line for line in given.remarks if RACK not in line]
-        return replace(cluster, brokers=(cluster.controllers or 1) if cluster.combined else 1)
+        controllers = (cluster.controllers or 1) if cluster.combined else cluster.controllers
+        return replace(cluster, controllers=controllers, brokers=controllers if cluster.combined else 1)
     return cluster if description.is_whole or has_broker_count else _with_placed_brokers(cluster, description)
 
 
@@ -47,7 +60,7 @@ def real_racks(description: Description) -> dict[int, str]:
              for _, properties in description.nodes if "broker" in roles_of(properties)}
     return {} if description.has_assumed_racks else {
         node_id: rack.value for node_id, rack in racks.items()
-        if node_id is not None and rack is not None and rack.value and rack.origin != "assumed"}
+        if node_id is not None and rack is not None and rack.value and rack.origin != ASSUMED}
 
 
 def _with_real_offsets_topic(description: Description) -> list[Node]:

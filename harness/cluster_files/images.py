@@ -3,7 +3,7 @@
 import re
 from dataclasses import dataclass
 
-from fencepost.model.configuration.environment import BITNAMI, WURSTMEISTER
+from fencepost.model.configuration.environment import BITNAMI, DEBEZIUM, WURSTMEISTER
 
 APACHE, CONFLUENT = "Apache", "Confluent"
 _CONFLUENTS = ("cp-kafka", "cp-server", "cp-enterprise-kafka", "confluent-local")
@@ -45,7 +45,7 @@ class Image:
         """Whose conventions a Kafka image follows; None if they are not known."""
         if self.name in _CONFLUENTS:
             return CONFLUENT
-        makers = (maker for maker in (BITNAMI, WURSTMEISTER, APACHE) if maker.lower() in self.owner)
+        makers = (maker for maker in (BITNAMI, WURSTMEISTER, DEBEZIUM, APACHE) if maker.lower() in self.owner)
         return next(makers, None) if self.is_kafka else None
 
     @property
@@ -59,7 +59,7 @@ class Image:
             return release_in(self.tag.rpartition("-")[2])  # Scala's release comes first
         if "kafka-" in self.tag:
             return release_in(self.tag.partition("kafka-")[2])  # Strimzi's
-        return release_in(self.tag) if self.maker else None
+        return release_in(self.tag) if self.maker in (APACHE, BITNAMI) else None
 
 
 def image_of(reference: str) -> Image:

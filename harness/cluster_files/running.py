@@ -27,7 +27,7 @@ def broker_properties(settings: Iterable[Reported]) -> list[Property]:
     """
     listed = [setting for setting in settings if setting.item.value]
     values = {item.name: item.value for item, _ in listed}
-    deciding = {*may_decide([item for item, _ in listed], "zk"), *IDENTITY, RACK, "log.dirs"}
+    deciding = {*may_decide([item for item, _ in listed], "zk"), *IDENTITY, RACK, "log.dirs", "metadata.log.dir"}
     if values.get("process.roles"):
         deciding -= {"broker.id"} if "node.id" in values else set()
     else:
@@ -38,9 +38,7 @@ def broker_properties(settings: Iterable[Reported]) -> list[Property]:
         differs = field is not None and item.value != field_text(field, field.default)
         if (differs and item.name not in _OF_THE_RELEASE) if is_default else (field or item.name in deciding):
             kept.append(item)
-    # Generated ids are above reserved.broker.max.id, which Kafka refuses in a file.
-    return [*kept, *(Property("broker.id.generation.enable", "false", item.origin) for item in kept
-                     if item.name == "broker.id" and item.value.isdigit() and int(item.value) > 1000)]
+    return kept
 
 
 def reported_topic_settings(settings: Iterable[Reported]) -> tuple[tuple[str, str], ...]:

@@ -76,7 +76,12 @@ def read_spring(
             layer.append(Property(name, _value(name, _resolved(item, settings, notes)), item.origin))
         else:
             unused.append(name)
-    return [item for layer in layers for item in layer], unused
+    properties = [item for layer in layers for item in layer]
+    for item in settings.values() if scope == "producer" and all(one.name != "acks" for one in properties) else ():
+        if re.search(r"[._-]acks$", item.name, re.IGNORECASE) and not re.search("consumer|streams|admin", item.name):
+            raise PropertyError(f"{item.origin}: {item.name}: Spring does not hand this to its producers; if your code "
+                                "does, write it as spring.kafka.producer.acks")
+    return properties, unused
 
 
 def _note_ignored(item: Property, own: str, scope: str, notes: list[str]) -> None:

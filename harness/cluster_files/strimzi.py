@@ -93,8 +93,9 @@ def _read_cluster(cluster: Any, pools: list[Any], description: Description) -> N
         if not on_zookeeper:
             description.notes.append(f"{source}: neither spec.zookeeper nor a KafkaNodePool is here; {replicas} nodes "
                                      "that are both broker and controller are assumed")
-    if not on_zookeeper and not any("controller" in roles for _, roles, _ in members):
-        raise PropertyError(f"{_origin(cluster)}: no KafkaNodePool has the role controller; give all pools")
+    for role in () if on_zookeeper else _ROLES:
+        if not any(role in roles for _, roles, _ in members):
+            raise PropertyError(f"{_origin(cluster)}: no KafkaNodePool has the role {role}; give all pools")
     description.nodes, description.is_whole = counted_nodes(source, members), True
     if on_zookeeper:
         description.zookeepers = count_at(cluster, "spec", "zookeeper", "replicas", low=1)

@@ -2,8 +2,8 @@
 
 Apache's and Confluent's images read KAFKA_LOG_DIRS as log.dirs, Bitnami's KAFKA_CFG_LOG_DIRS; two underscores stand for
 one, three for a hyphen. Variables that are settings of the image itself are left out. Images add what nobody gave:
-Confluent's listens wherever the broker is advertised, and Bitnami's and wurstmeister's begin with Kafka's example file,
-by which the offsets topic has one replica.
+Confluent's listens wherever the broker is advertised. Bitnami's, wurstmeister's and Debezium's begin with Kafka's
+example file, by which the offsets topic has one replica.
 """
 
 import re
@@ -13,7 +13,7 @@ from pathlib import Path
 from fencepost.model.configuration.properties_file import Property, PropertyError, read_text
 
 #: The makers of images that differ from Apache's and Confluent's.
-BITNAMI, WURSTMEISTER = "Bitnami", "wurstmeister"
+BITNAMI, WURSTMEISTER, DEBEZIUM = "Bitnami", "wurstmeister", "Debezium"
 #: Where config/server.properties of Kafka's releases differs from the defaults in what matters here.
 EXAMPLE_FILE = {
     "offsets.topic.replication.factor": "1", "transaction.state.log.replication.factor": "1",
@@ -33,7 +33,10 @@ _WITHOUT_CFG = frozenset((
     "log.retention.hours", "message.max.bytes", "node.id", "num.partitions", "offsets.topic.replication.factor",
     "process.roles", "transaction.state.log.min.isr", "transaction.state.log.replication.factor", "zookeeper.connect"))
 _ADDED_BY = {BITNAMI: {**EXAMPLE_FILE, "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"},
-             WURSTMEISTER: EXAMPLE_FILE}
+             WURSTMEISTER: EXAMPLE_FILE, DEBEZIUM: EXAMPLE_FILE}
+#: Variables of Debezium's image that have no prefix.
+_DEBEZIUMS = {"NODE_ID": "node.id", "BROKER_ID": "broker.id", "ZOOKEEPER_CONNECT": "zookeeper.connect",
+              "NODE_ROLE": "process.roles"}
 #: A value in quotes or without, and a comment after it.
 _COMMENTED = re.compile(r"""("[^"]*"|'[^']*'|[^"'#]*[^"'#\s])\s+#.*""")
 _HOST = re.compile(r"://(\[[^\]]*\]|[^:,]*):")
@@ -75,6 +78,9 @@ def kafka_properties(variables: Iterable[Property], maker: str | None = None) ->
     bitnami = (maker or _maker(listed)) == BITNAMI
     properties = []
     for item in listed:
+        if maker == DEBEZIUM and item.name in _DEBEZIUMS:
+            value = "broker,controller" if item.value == "combined" else item.value
+            properties.append(Property(_DEBEZIUMS[item.name], value, item.origin))
         prefix = "KAFKA_CFG_" if item.name.startswith("KAFKA_CFG_") else "KAFKA_"
         if not item.name.startswith(prefix) or _OF_THE_IMAGE.fullmatch(item.name):
             continue

@@ -4,9 +4,11 @@ import sys
 import threading
 from collections.abc import Callable
 
+import click
 import pytest
 
 from fencepost.harness.cli import entry, progress
+from fencepost.harness.cli.options import Asked, build_spec, live_options, spec_options
 
 #: Takes arguments; gives the exit code, stdout and stderr.
 Command = Callable[..., tuple[int, str, str]]
@@ -24,3 +26,15 @@ def in_process(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[st
         return int(stop.value.code or 0), captured.out, captured.err
 
     return call
+
+
+def spec_of(*arguments: object, each_topic: bool = False) -> Asked:
+    """What the options of `run`, `campaign` and `advise` ask for; nothing is run."""
+    @click.command()
+    @live_options
+    @spec_options
+    def command(**options: object) -> Asked:
+        return build_spec(1, options, each_topic=each_topic)
+
+    asked: Asked = command.main(list(map(str, arguments)), standalone_mode=False)
+    return asked
