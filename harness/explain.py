@@ -126,6 +126,8 @@ class Explainer:
         nodes = list(dict.fromkeys(self.nodes_of(fault)))
         end_us = self.end_us(fault)
         span = f"from {seconds(fault.time_us)} " + ("on" if end_us is None else f"to {seconds(end_us)}")
+        if end_us is not None and seconds(end_us) == seconds(fault.time_us):
+            span = f"at {seconds(fault.time_us)}, for less than 1 ms"
         if fault.f in _PROCESS_FAULTS and nodes:
             return f"{self.names(nodes[0])} was {_PROCESS_FAULTS[fault.f]} {span}"
         if _is_global(fault):

@@ -299,6 +299,12 @@ def test_names_complete(zombie: StoredRun) -> None:
     assert [(one.text, one.start_position) for one in completions] == [("violation ", -2)]
 
 
+def test_messages_are_wrapped_and_not_cut(zombie: StoredRun) -> None:
+    narrow, wide = (session_on(zombie, width)[1]("messages LeaderAndIsrRequest") for width in (80, None))
+    assert max(map(len, wide.splitlines())) > 160
+    assert narrow.split() == wide.split()
+
+
 def test_on_a_narrow_terminal(zombie: StoredRun) -> None:
     _, ask = session_on(zombie, 80)
     shown = ask("goto violation", "why 20", "show broker-2", "messages", "diff 1s", "help", "faults")

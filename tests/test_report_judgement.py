@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from browser import opened
 from command_line import Command, in_process
+from matplotlib.image import imread
 
 LINES = [
     ("invoke", 0, "write", 1, 1), ("invoke", 1, "write", 2, 3), ("info", "nemesis", "start-partition", "n1", 4),
@@ -49,6 +50,17 @@ def test_the_first_operation_that_cannot_be_placed_and_the_order_before_it(comma
     document, console = opened(page.as_uri(), tmp_path / "profile")
     assert console == []
     assert "3 operations in order, then: read 2 but the register holds 1" in document
+
+
+def test_an_indeterminate_operation_has_a_bar(command: Command, tmp_path: Path) -> None:
+    history = _written(tmp_path / "history.jsonl", [
+        ("invoke", 0, "write", 1, 10), ("info", 0, "write", 1, 20), ("invoke", 1, "read", None, 30),
+        ("ok", 1, "read", 1, 90)])
+    command("check", history, "--model", "register", "--report", tmp_path / "page.html")
+    opened((tmp_path / "page.html").as_uri(), tmp_path / "profile", tmp_path / "page.png")
+    red, green, blue = imread(tmp_path / "page.png").transpose(2, 0, 1)[:3]
+    is_purple = (red > green + 0.15) & (blue > green + 0.1)
+    assert is_purple.sum(axis=1).max() > 200, "wider than the legend's sample"
 
 
 def test_a_linearizable_history_is_drawn_without_a_violation(command: Command, tmp_path: Path) -> None:

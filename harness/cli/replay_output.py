@@ -88,7 +88,9 @@ def print_moment(moment: "Moment") -> None:
             if state:
                 page.line(f"  {part:<14}{facts(state)}", hang=16)
         rows += [
-            (partition, name, *(plain(state.get(fact)) for fact in _PARTITION_FACTS))
+            # Only a leader maintains an ISR.
+            (partition, name, *(plain(None if fact == "isr" and state.get("role") != "leader" else state.get(fact))
+                                for fact in _PARTITION_FACTS))
             for partition, state in partitions.items()
         ]
     if rows:

@@ -5,6 +5,7 @@ from typing import Any
 
 from fencepost.harness.cli import output
 from fencepost.harness.cli.page import Page
+from fencepost.harness.fault_words import scheduled_fault_words
 from fencepost.harness.run import report
 from fencepost.harness.shrinking.shrinker import Shrinker, Shrunk, Size
 from fencepost.harness.watch import Watch
@@ -12,8 +13,8 @@ from fencepost.harness.words import clock, count, duration, shape_words
 
 #: How many operations are told.
 MAX_OPERATIONS = 15
-#: What of an operation and of a fault is told elsewhere in its line, or says nothing to a reader.
-_TOLD = ("at_us", "client", "f", "kind", "duration_us", "draws", "at_point", "retry", "topics", "configs", "remains")
+#: The fields of an operation that are printed elsewhere in its line, or say nothing to a reader.
+_TOLD = ("at_us", "client", "f", "retry", "topics", "configs")
 
 
 def telling(watch: Watch) -> Callable[[Shrinker], None]:
@@ -51,8 +52,7 @@ def print_shrunk(shrunk: Shrunk) -> None:
     page.line(f"  {shape_words(spec.mode, spec.shape)}, {count(spec.shape.clients, 'client')}"
               + (", latencies steady" if spec.steady else ""))
     for fault in spec.faults or ():
-        length = "to the end" if fault.get("remains") else f"for {duration(fault['duration_us'])}"
-        page.line(f"  {_when(fault):>12}  {fault['kind']} {length}  {_rest(fault)}", hang=16)
+        page.line(f"  {_when(fault):>12}  {scheduled_fault_words(fault, spec.faults or ())}", hang=16)
     operations = spec.workload or []
     for operation in operations[:MAX_OPERATIONS]:
         page.line(f"  {_when(operation):>12}  client {operation['client']}  {operation['f']}  {_rest(operation)}",

@@ -84,15 +84,12 @@ def print_node(page: Page, state: ClusterState, names: NodeNames, places: Places
 
 
 def print_messages(page: Page, places: Places, messages: Sequence[Message], label: str) -> None:
-    """Messages under a heading: when each was sent, how long it took or takes, and what it says, in two lines."""
+    """Messages under a heading: when each was sent, how long it took or takes, and what it says."""
     if messages:
         page.line((f"  {label}", "bold"))
     for message in messages:
         took = "lost" if message.arrived_us is None else f"+{(message.arrived_us - message.sent_us) / 1_000:.1f} ms"
-        words = f"  {seconds(message.sent_us):>9} {took:>9}  {places.message_words(message)}"
-        if page.width is not None and len(words) > 2 * page.width - 10:
-            words = words[:2 * page.width - 13] + "..."
-        page.line(words, hang=6)
+        page.line(f"  {seconds(message.sent_us):>9} {took:>9}  {places.message_words(message)}", hang=6)
 
 
 def _controller(state: ClusterState, broker: KafkaApis) -> str:

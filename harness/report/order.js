@@ -34,7 +34,7 @@ function orderWords(orders) {
             timeline.ask();
           },
         },
-        `${order.positions.length} operations in order, then: ${order.reason}`,
+        `${order.positions.length} operation${order.positions.length === 1 ? "" : "s"} in order, then: ${order.reason}`,
       ),
     ),
   );

@@ -77,7 +77,7 @@ function legend(place, paint, servers) {
   const ofClients = [
     ["operation: ok", [paint.outcomes.ok, 1]],
     ["failed", [paint.outcomes.fail, 1], ["paused", paint.paper]],
-    ["nobody knows (info)", [paint.paper, 1], ["info", paint.outcomes.info]],
+    ["indeterminate (info)", [paint.paper, 1], ["info", paint.outcomes.info]],
   ];
   place.replaceChildren(
     ...[...(servers ? ofServers : []), ...ofClients].map(([words, fill, texture]) => {

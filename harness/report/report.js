@@ -106,7 +106,7 @@ function choose(position, moves = true) {
   );
 }
 
-/** What was broken, the decision that was wrong, what led to it. */
+/** The rule, the decision that was wrong, what led to it. */
 function writeWords(picture) {
   const broken = picture.violations[violation],
     verdict = element("span", {class: report.verdict}, report.verdict.toUpperCase());
@@ -134,7 +134,7 @@ function writeWords(picture) {
     element("h1", {}, verdict, ` ${broken.rule} at ${seconds(broken.time_us)}`),
     element("p", {class: "facts"}, facts),
     ...notes.map(note => element("p", {}, note)),
-    broken.means ? element("h2", {}, "What was broken") : null,
+    broken.means ? element("h2", {}, "Rule") : null,
     broken.means ? element("p", {}, broken.means) : null,
     element("h2", {}, decision),
     element("ol", {class: "decision"}, step("!", "broken", broken.message, last)),

@@ -12,7 +12,8 @@ function* visible(spans, view) {
   for (const each of spans) {
     if (each[1] < view.from || each[0] > view.to) continue;
     const left = Math.max(view.x(each[0]), view.left),
-      right = Math.min(Math.max(view.x(each[1]), left + 1), view.right);
+      // A span that never ends has Infinity as its end, which a scale cannot map.
+      right = Math.min(Math.max(view.x(Math.min(each[1], view.to)), left + 1), view.right);
     if (right - left <= 1 && left < drawn) continue;
     drawn = left + 1;
     yield [each, left, right - left];

@@ -161,8 +161,8 @@ def drawn(run: Judged, events: Sequence[Event] | None = None) -> dict[str, Any]:
     """The picture of a run, or of some of its events. Raises HistoryError where an event does not hold its facts."""
     with facts_expected(run):
         data = picture(run.header, run.events if events is None else events, run.results.get("violations", []))
-    for violation in data["violations"]:
-        violation["means"] = rule_words(violation["rule"])
+    for violation, reported in zip(data["violations"], run.results.get("violations", []), strict=False):
+        violation["means"] = rule_words(violation["rule"], reported.get("checker"), run.header.get("mode"))
     positions = {event.index: position for position, event in enumerate(data["events"])}
     for violation, steps in zip(data["violations"], run.steps, strict=False):
         violation["steps"] = [
