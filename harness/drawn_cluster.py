@@ -49,8 +49,10 @@ BROKERS_WORDS, REPLICAS_WORDS = "3 to 6 brokers", "2 to 4 replicas"
 
 
 def release_of(spec: RunSpec) -> str:
-    """The release of Kafka that a run is about: that of its mode, unless its seed has drawn 4.1."""
-    if spec.draws_cluster and spec.mode == "kraft" and _OF_4_1 not in kafka_config_with(spec.bugs, spec.mode, {}):
+    """The release of Kafka that a run is about: that of its mode, unless its seed or a bug needs 4.1."""
+    if _OF_4_1 in kafka_config_with(spec.bugs, spec.mode, {}):
+        return "4.1"
+    if spec.draws_cluster and spec.mode == "kraft":
         return "4.0 or 4.1"
     return "4.1" if spec.sources.get(_OF_4_1) == DRAWN else RELEASE_OF_MODE[spec.mode]
 

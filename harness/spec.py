@@ -22,7 +22,13 @@ from fencepost.model.configuration.checked import (
 )
 from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
 from fencepost.model.configuration.client import read_client_file
-from fencepost.model.configuration.effective import PROFILES, SHORTENED, EffectiveConfig, effective_config
+from fencepost.model.configuration.effective import (
+    AS_CONFIGURED,
+    PROFILES,
+    SHORTENED,
+    EffectiveConfig,
+    effective_config,
+)
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.shape import FIRST_CLIENT_ID, Shape
@@ -213,14 +219,29 @@ def config_of(spec: RunSpec) -> EffectiveConfig:
 
 
 def with_its_quorum(spec: RunSpec) -> RunSpec:
-    """The spec with a quorum whose voters can change, if its schedule is to change them and nobody said whether they
-    can."""
+    """The spec with a quorum whose voters can change, if its schedule is to change them or to lose their majority,
+    and nobody said whether they can."""
     if spec.mode != "kraft" or DYNAMIC_QUORUM in spec.properties:
         return spec
     drawn = spec.draw_from.split(",") if spec.faults is None else [fault.get("kind") for fault in spec.faults]
-    if not any(isinstance(KINDS.get(str(name).strip()), VotersKind) for name in drawn):
+    if not any(isinstance(KINDS.get(str(name).strip()), VotersKind) for name in drawn) and not _loses_majority(spec):
         return spec
     return replace(spec, properties={**spec.properties, DYNAMIC_QUORUM: "true"})
+
+
+def _loses_majority(spec: RunSpec) -> bool:
+    """Whether a hand-written schedule wipes the disks of at least two controllers, and at least half of them.
+
+    A static quorum would not lose them, because a controller with an empty disk votes again. A stored spec, which has
+    a workload, and a cluster from the user's files keep the quorum that they have.
+    """
+    if spec.workload is not None or spec.profile in (AS_CONFIGURED, SHORTENED):
+        return False
+    targets = [fault.get("target", {}) for fault in spec.faults or ()
+               if fault.get("kind") == "wiped-disk" and fault.get("asked")]
+    by_id = {target.get("id") for target in targets}.intersection(spec.shape.controller_ids())
+    wiped = len(by_id) + sum(target.get("role", "").endswith("controller") for target in targets)
+    return wiped >= 2 and 2 * wiped >= spec.shape.controllers
 
 
 def check_faults(faults: Any, where: str) -> list[Fault]:

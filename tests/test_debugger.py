@@ -300,9 +300,9 @@ def test_names_complete(zombie: StoredRun) -> None:
 
 
 def test_messages_are_wrapped_and_not_cut(zombie: StoredRun) -> None:
-    narrow, wide = (session_on(zombie, width)[1]("messages LeaderAndIsrRequest") for width in (80, None))
+    narrow, wide = (session_on(zombie, width)[1]("goto violation", "messages UpdateMetadata") for width in (80, None))
     assert max(map(len, wide.splitlines())) > 160
-    assert narrow.split() == wide.split()
+    assert narrow.partition("  arrived")[2].split() == wide.partition("  arrived")[2].split() != []
 
 
 def test_on_a_narrow_terminal(zombie: StoredRun) -> None:

@@ -1,4 +1,4 @@
-"""Faults and replicas in the output of `shrink`, `replay` and explanations."""
+"""Faults, replicas and releases in the output of `run`, `shrink`, `replay` and explanations."""
 
 from types import SimpleNamespace
 from typing import Any
@@ -6,8 +6,10 @@ from typing import Any
 import pytest
 
 from fencepost.harness.cli.replay_output import print_moment
+from fencepost.harness.drawn_cluster import release_of
 from fencepost.harness.explain import Explainer
 from fencepost.harness.fault_words import scheduled_fault_words
+from fencepost.harness.spec import RunSpec
 from fencepost.histories.recorder import Recorder
 
 CUT = {"kind": "cut-roles", "name": "first leader 9631694", "at_us": 2_000_000, "duration_us": 5_301_261,
@@ -41,3 +43,7 @@ def test_replay_shows_no_isr_for_a_follower(capsys: pytest.CaptureFixture[str]) 
         header={"brokers": [1, 2]}, time_us=0, why="", is_replayed=True, state={"nodes": nodes}, last_events=[]))
     output = capsys.readouterr().out
     assert ("[1, 2]" in output, "[]" in output) == (True, False)
+
+
+def test_a_bug_of_eligible_leader_replicas_is_headed_by_their_release() -> None:
+    assert [release_of(RunSpec(0, bugs=bugs)) for bugs in ((), ("ELR-CLEARED",))] == ["4.0", "4.1"]

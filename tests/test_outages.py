@@ -233,3 +233,9 @@ def test_a_short_fault_does_not_hide_a_long_one_as_the_cause(story: Story) -> No
     story.strikes(3, "link", [2], 1, links=[[2, 3]])
     story.says(9, "isr-changed", 1, "orders-0", {"isr": [1]})
     assert [each[4] for each in story.outages()] == ["cut-roles"]
+
+
+def test_no_timeout_is_blamed_for_an_outage_that_never_ends(story: Story) -> None:
+    story.says(1, "controller-claimed", 101, controller_epoch=1)
+    story.kills(5, 101)
+    assert story.outages() == [("controller", None, 5, 60, "kill", None)]

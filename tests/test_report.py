@@ -72,7 +72,7 @@ def test_lanes_tell_what_each_node_believed() -> None:
     (partition,) = drawn["partitions"]
     assert (partition["roles"], partition["isr"]) == ([[30, 95, "leads", 0, 1]], [[30, [1, 2]]])
     assert drawn["operations"] == [[0, 3, 4]]
-    assert drawn["faults"] == [[40, 90, "broker 2 was paused (a GC pause) from 0.000 s to 0.000 s", 5]]
+    assert drawn["faults"] == [[40, 90, "broker 2 was paused (a GC pause) at 0.000 s, for less than 1 ms", 5]]
 
 
 def test_of_a_small_run_that_repeats_it_is_told_what_set_off_what(tmp_path: Path) -> None:

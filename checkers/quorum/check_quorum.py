@@ -174,7 +174,8 @@ class StaleLeader(Findings):
             RULE,
             f"Node {node} has led epoch {leader.epoch} of the metadata quorum without a majority since "
             f"{seconds(contact_us)}: until {seconds(event.time_us)} fewer than {leader.wanted} of the other "
-            f"{len(leader.others)} voters have fetched from it, while it ran and was not paused. It must resign within "
+            f"voters ({len(leader.others)}) have fetched from it, while it ran and was not paused. "
+            "It must resign within "
             f"{seconds(promised_us)}, and had {seconds(limit_us)}.",
             event, (leader.event, leader.last_event), node=node)
 

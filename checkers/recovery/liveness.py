@@ -177,7 +177,8 @@ class Liveness(Findings):
                 self.excuse(rule, OUTSIDE, f"nobody joined {key} late: {waits}", event, (attempts.event,))
                 continue
             last = "is still open" if hanging else f"ended with {attempts.error}"
-            what = f"None of {failed + hanging} late attempts at the {words} {key} succeeded"
+            what = (f"The one late attempt at the {words} {key} did not succeed" if failed + hanging == 1 else
+                    f"None of {failed + hanging} late attempts at the {words} {key} succeeded")
             why = self._why_no_groups() if about == "group" and place is None else None
             # With ZooKeeper, where there are no voters, brokers forward nothing.
             if about == "cluster" and attempts.error == "TIMED_OUT" and self._voters.known:

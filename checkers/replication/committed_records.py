@@ -117,7 +117,8 @@ class CommittedRecords(Findings):
             if asked is None and partition.acknowledged:
                 first = next(iter(partition.acknowledged.values()))
                 self.violate(ACKED, f"topic {partition.topic} ({partition.topic_id}) was removed at "
-                             f"{seconds(removal.time_us)} with {len(partition.acknowledged)} acknowledged records of "
+                             f"{seconds(removal.time_us)} with {len(partition.acknowledged)} acknowledged "
+                             f"{'record' if len(partition.acknowledged) == 1 else 'records'} of "
                              f"{partition.key}, although nobody asked for its deletion", event,
                              (first.event.index, removal.event), None, partition.key)
             return

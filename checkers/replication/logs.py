@@ -268,7 +268,8 @@ class Replication(Findings):
         self.violate(
             CANDIDATES, f"{entry} of {partition.key} is committed, but replica {node}, which the quorum's ISR (or its "
             f"eligible leader replicas) lists and which may be elected, does not hold it: its log ends at {log.end} "
-            f"({len(missing)} committed records are missing at {seconds(event.time_us)})", event,
+            f"({len(missing)} committed {'record is' if len(missing) == 1 else 'records are'} missing at "
+            f"{seconds(event.time_us)})", event,
             () if committed is None else (committed,), node, partition.key)
 
     def _lacks(self, partition: PartitionLedger, node: int) -> bool:

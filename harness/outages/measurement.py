@@ -146,6 +146,8 @@ class _Observer:
         """What is still away has not ended."""
         for outage in self._open.values():
             outage.until_us, outage.ended = self._now_us, False
+            if ".ms=" in (outage.setting or ""):
+                outage.setting = None  # No timeout has ended it.
             self._found.append(outage)
         return [outage for outage in self._found if outage.length_us >= SHORTEST_US
                 and (outage.what != COORDINATOR or outage.key in self._homes)]

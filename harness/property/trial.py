@@ -19,7 +19,7 @@ from fencepost.harness.property.written_faults import Faults, check_written, rea
 from fencepost.harness.pytest_plugin import given
 from fencepost.harness.run import RunResult, report, run
 from fencepost.harness.skips import skip_line
-from fencepost.harness.spec import RunSpec
+from fencepost.harness.spec import RunSpec, with_its_quorum
 from fencepost.harness.words import count
 from fencepost.histories.errors import StoreError
 from fencepost.histories.event import Event
@@ -161,7 +161,7 @@ class ClusterUnderTest:
             self.spec, seed=self.spec.seed if seed is None else seed, shape=shape or self.spec.shape,
             properties=self.spec.properties if properties is None else dict(properties))
         if faults is not None:
-            spec = replace(spec, faults=read_faults(faults, spec.mode, _test_name()))
+            spec = with_its_quorum(replace(spec, faults=read_faults(faults, spec.mode, _test_name())))
         spec = replace(spec, workload=None if workload is None else list(workload))
         check_written(spec, _test_name())
         if spec.workload is not None:
