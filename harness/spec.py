@@ -240,7 +240,7 @@ def _loses_majority(spec: RunSpec) -> bool:
     targets = [fault.get("target", {}) for fault in spec.faults or ()
                if fault.get("kind") == "wiped-disk" and fault.get("asked")]
     by_id = {target.get("id") for target in targets}.intersection(spec.shape.controller_ids())
-    wiped = len(by_id) + sum(target.get("role", "").endswith("controller") for target in targets)
+    wiped: int = len(by_id) + sum(target.get("role", "").endswith("controller") for target in targets)
     return wiped >= 2 and 2 * wiped >= spec.shape.controllers
 
 

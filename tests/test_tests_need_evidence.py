@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import find, given, settings
 from hypothesis import strategies as st
 from hypothesis.errors import FailedHealthCheck, Unsatisfiable
 from plugged_pytest import run_pytest
@@ -14,7 +14,7 @@ from fencepost.harness import pytest_plugin
 from fencepost.harness.property.marked import specs_of
 from fencepost.harness.property.trial import ClusterFailure, ClusterUnderTest
 from fencepost.histories.errors import InputError
-from fencepost.strategies import Fault, Trigger
+from fencepost.strategies import Fault, Trigger, faults
 from fencepost.testing import (
     Call,
     ClusterMachine,
@@ -82,6 +82,16 @@ def test_a_hand_written_fault_must_be_injected(small: ClusterUnderTest) -> None:
     with pytest.raises(ClusterFailure, match=r"fault 1 kill at 1.6 s: node \d is down already"):
         trial.assert_valid()
     small.run([KILL, Fault(**again, asked=False)], []).assert_valid()
+
+
+def test_an_operation_after_the_end_is_refused(small: ClusterUnderTest) -> None:
+    with pytest.raises(InputError, match=r"operation 0 is due at 60\.000 s, but the final reads begin"):
+        small.run([], [{"at_us": 60_000_000, "client": 0, "f": "describe-topics"}])
+
+
+def test_a_strategy_refuses_an_unknown_kind() -> None:
+    with pytest.raises(InputError, match="unknown kind of fault 'kil'; did you mean kill"):
+        find(faults(kinds=["kil"]), lambda _: True)
 
 
 def test_a_state_machine_validates_a_fault_and_waits_for_it() -> None:
@@ -167,12 +177,12 @@ def test_without_the_plugin_hypothesis_fails_the_test(monkeypatch: pytest.Monkey
 
 TESTS = '''
 import pytest
-from hypothesis import example, given, settings, strategies as st
+from hypothesis import Phase, example, given, settings, strategies as st
 from fencepost.harness import run
 from fencepost.strategies import Fault, Trigger, scenarios, schedules, triggers
 from fencepost.testing import *
 
-FEW, ONE = settings(max_examples=15), settings(max_examples=1, stateful_step_count=1)
+FEW, ONE = settings(max_examples=10), settings(max_examples=1, stateful_step_count=1)
 BOTH = interleavings({"write": st.integers(1, 3), "read": st.none()})
 NEVER = Fault("kill", 1, at_point=Trigger("broker.appended", 10**6), target="broker", draws=0)
 KILL = Fault("kill", at="1s", duration="1s", target="broker", draws=0)
@@ -244,8 +254,9 @@ def test_good_without_faults_on_purpose(cluster, _):
     cluster.run([], []).assert_valid()
 
 
-@ONE
+@settings(ONE, phases=[Phase.explicit])
 @given(st.just(NEVER))
+@example(NEVER)
 def test_bad_crashed_model(cluster, fault):
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(run.Execution, "run_to_end", lambda self: 1 / 0)

@@ -20,8 +20,9 @@ from fencepost.harness.property.draws import HypothesisDraws
 from fencepost.harness.spec import RunSpec, config_of
 from fencepost.harness.timing import phases
 from fencepost.harness.words import read_duration
+from fencepost.histories.errors import InputError
 from fencepost.nemesis.drawing import in_order
-from fencepost.nemesis.faults import Fault, Trigger, kinds_of, without_dangling
+from fencepost.nemesis.faults import Fault, Trigger, kinds_of, unknown_kind, without_dangling
 from fencepost.nemesis.fields import FIELDS
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.points import PARTITION_POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS
@@ -108,6 +109,9 @@ def _variants(
     mode: str, kinds: tuple[str, ...], points: tuple[str, ...]
 ) -> list[tuple[str, dict[str, Any], tuple[str, int] | None]]:
     """Every kind with what it needs besides a target; then the same at the points, one in four at the node itself."""
+    for name in kinds:
+        if name not in KINDS:
+            raise InputError(f"kinds: {unknown_kind(name, KINDS)}")
     fields = {kind: _own_fields(kind, mode) for kind in KINDS if KINDS[kind].needs}
     longest = max(len(variants) for variants in fields.values())
     # Every kind has equally many, and three faults in four have no point.

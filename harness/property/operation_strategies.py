@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from fencepost.harness.property.defaults import BEGIN_US, DURATION, SHAPE, TOPICS, partition_names
 from fencepost.harness.spec import RunSpec, config_of
 from fencepost.harness.timing import phases
-from fencepost.harness.words import read_duration
+from fencepost.harness.words import read_duration, seconds
 from fencepost.harness.workload import (
     GROUPS,
     PARTITIONS,
@@ -24,6 +24,7 @@ from fencepost.harness.workload import (
     partitions_of,
     topic_creations,
 )
+from fencepost.histories.errors import InputError
 
 _AT_US = 10_000
 #: A burst has at most so many operations, so far from each other.
@@ -103,12 +104,16 @@ def bursts(draw: st.DrawFn, operation: st.SearchStrategy[ClientOperation]) -> li
 def framed(workload: Iterable[dict[str, Any]], spec: RunSpec) -> Operations:
     """The workload with its frame: its topics are created first, written to late in the quiet phase, and read.
 
-    spec: the run's; its own workload does not matter.
+    spec: the run's; its own workload does not matter. Raises InputError for an operation that would never be invoked.
     """
     given = [dict(operation) for operation in workload]
     topics = tuple(dict.fromkeys([*TOPICS, *(topic for operation in given for topic in _topics(operation))]))
-    warm_up_us = phases(spec.mode, spec.duration_us, config_of(spec)).faults_us
-    return framed_from(warm_up_us * 3 // 10, given, topics, spec)
+    times = phases(spec.mode, spec.duration_us, config_of(spec))
+    for index, operation in enumerate(given):
+        if _time(operation) > times.final_us:
+            raise InputError(f"operation {index} is due at {seconds(_time(operation))}, but the final reads begin at "
+                             f"{seconds(times.final_us)}; begin it earlier, or give the cluster a longer duration")
+    return framed_from(times.faults_us * 3 // 10, given, topics, spec)
 
 
 def framed_from(
