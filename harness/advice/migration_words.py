@@ -17,10 +17,12 @@ class Step(NamedTuple):
 
 WORDS = {
     "start": Step("start the controllers", "stop them again"),
-    "enable": Step("restart the brokers, migration enabled", "stop the controllers, restart the brokers as they were"),
+    "enable": Step("restart the brokers, migration enabled", "stop the controllers, restart the brokers as they were; "
+                   "after the last broker, as from step 3"),
     "take-over": Step(
-        "the quorum takes over", "stop the controllers, the active one last, delete /controller and /migration at "
-        "once, restart the brokers as they were"),
+        "the quorum takes over", "stop the controllers, the active one last, set /controller_epoch above "
+        "kraft_controller_epoch in /migration if it is lower, delete /controller and /migration at once, restart the "
+        "brokers as they were"),
     "restart": Step(
         "restart the brokers in KRaft mode", "restart them as in step 2, then go back as from step 3"),
     "finalise": Step("restart the controllers, migration disabled", "none"),

@@ -69,7 +69,7 @@ def advise(
         counts = migration_advice.numbers(partitions, topics)
         migration_advice.check_files(options)
         own = {"mode": "migration", "profile": options["profile"] or "kafka-defaults"}
-        asked = build_spec(first, {**options, **_FIXED, **own, "store": store})
+        asked = build_spec(first, {**options, **_FIXED, **own, "store": store}, lists_preconditions=True)
         return migration_advice.advise_migration(asked, *counts, jobs or available_cpus(), form)
     migration_advice.refuse_without_migration(partitions, topics)
     asked = build_spec(first, {**options, **_FIXED, "store": store})

@@ -3,13 +3,13 @@
 from dataclasses import replace
 from typing import Any
 
-import click
-
 from fencepost.harness.cli.options import Asked
-from fencepost.histories.errors import EXIT_VALID, InputError
+from fencepost.harness.cli.plain import say
+from fencepost.histories.errors import EXIT_INVALID, EXIT_VALID, InputError
 
 MOST_PARTITIONS = 100_000
 _PARTITIONS_PER_TOPIC = 10
+_NOT_READY = "NOT READY: Kafka refuses to migrate this configuration"
 
 
 def refuse_without_migration(partitions: int | None, topics: int | None) -> None:
@@ -42,38 +42,53 @@ def numbers(partitions: int | None, topics: int | None) -> tuple[int, int]:
 
 
 def advise_migration(asked: Asked, partitions: int, topics: int, jobs: int, form: str) -> int:
-    """Answer, in the form that was asked for."""
+    """Answer, in the form that was asked for. The exit code is 1 if a setting blocks the migration."""
     from fencepost.harness.advice import migration, migration_words
     from fencepost.harness.cli import output
     from fencepost.harness.cli.progress import Progress
     from fencepost.harness.cluster_under_test import cluster_under_test
+    from fencepost.model.configuration.migration import PROTOCOL_VERSION
 
     spec = replace(asked.spec, draws_cluster=False)
     cluster = cluster_under_test(spec)
-    plant = migration.plant_of(spec, partitions, topics)
+    is_blocked = any(each.blocks for each in asked.preconditions)
+    upgraded = {name: value for name, value in spec.properties.items() if not is_blocked or name != PROTOCOL_VERSION}
+    plant = migration.plant_of(replace(spec, properties=upgraded), partitions, topics)
     if form == "text":
         output.print_judged(cluster, asked, names=False)
     with Progress() as watch:
         advice = migration.advise_migration(plant, jobs, watch)
     if form == "json":
         output.print_json({
-            "judged": cluster.to_data(), **migration_words.to_data(advice), "may_decide": asked.may_decide})
+            "judged": cluster.to_data(), **migration_words.to_data(advice), "may_decide": asked.may_decide,
+            "ready": not is_blocked, "preconditions": [each._asdict() for each in asked.preconditions]})
     elif form == "markdown":
-        _print_markdown(advice, [*cluster.lines(), *cluster.surprises, *output.may_matter(asked)])
+        _print_markdown(advice, [*cluster.lines(), *cluster.surprises, *output.may_matter(asked)], asked)
     else:
-        _print_text(advice)
-    return EXIT_VALID
+        _print_text(advice, asked)
+    return EXIT_INVALID if is_blocked else EXIT_VALID
 
 
-def _print_text(advice: Any) -> None:
+def _preconditions(asked: Asked, blocks: bool) -> list[str]:
+    return [f"{each.setting}: {each.problem}; {each.remedy}" for each in asked.preconditions if each.blocks == blocks]
+
+
+def _print_text(advice: Any, asked: Asked) -> None:
     from fencepost.harness.advice.migration_words import WORDS, basis, sizes, totals, worst
     from fencepost.harness.cli.page import Page
     from fencepost.harness.compare.tables import duration_text
 
     page = Page()
     page.line()
-    page.line((f"From ZooKeeper to KRaft with {sizes(advice)}", "bold"),
+    if blocking := _preconditions(asked, True):
+        page.line((_NOT_READY, "bold"))
+        page.listed("change", blocking, 2)
+        page.line()
+    heading = "After these changes, with" if blocking else "From ZooKeeper to KRaft with"
+    page.line((f"{heading} {sizes(advice)}", "bold"),
               "  ", (f"ABOUT {duration_text(advice.figures_us['total'])}", "bold"))
+    if notes := _preconditions(asked, False):
+        page.listed("check", notes, 2)
     page.listed("away", [totals(advice)], 2)
     for number, (step, words) in enumerate(WORDS.items(), 1):
         page.line((f"  {number} {words.does}", "bold"), f"  {duration_text(advice.figures_us[step])}")
@@ -82,16 +97,19 @@ def _print_text(advice: Any) -> None:
     page.line(f"  Times are {basis(advice)}; your own pauses come on top.", hang=2, style="dim")
 
 
-def _print_markdown(advice: Any, cluster: list[str]) -> None:
+def _print_markdown(advice: Any, cluster: list[str], asked: Asked) -> None:
     from fencepost.harness.advice.migration_words import WORDS, basis, sizes, totals, worst
     from fencepost.harness.cli.advise_output import escaped
     from fencepost.harness.compare.tables import duration_text
 
+    blocking, notes = ([f"- {escaped(line)}" for line in _preconditions(asked, blocks)] for blocks in (True, False))
     lines = [*(f"> {escaped(line)}  " for line in cluster), "",
+             *([f"**{_NOT_READY}**", "", *blocking, ""] if blocking else []),
+             *(["Check before you begin:", "", *notes, ""] if notes else []),
              f"**From ZooKeeper to KRaft with {sizes(advice)}** about "
              f"{duration_text(advice.figures_us['total'])}; {totals(advice)}", "",
              "| step | takes | the worst if one node dies | way back |", "| --- | --- | --- | --- |"]
     lines += [
         f"| {number}. {words.does} | {duration_text(advice.figures_us[step])} | {worst(advice.strikes[step])} | "
         f"{words.back} |" for number, (step, words) in enumerate(WORDS.items(), 1)]
-    click.echo("\n".join([*lines, "", f"Times are {basis(advice)}; your own pauses come on top."]))
+    say(*lines, "", f"Times are {basis(advice)}; your own pauses come on top.")

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from fencepost.harness.cluster_files.placement import WeakPartitions
     from fencepost.harness.cluster_files.topics import Topic
     from fencepost.harness.spec import RunSpec
+    from fencepost.model.configuration.migration import Precondition
 
 PROFILES = ("campaign", "kafka-defaults")
 #: The options that take the files of a cluster. Each takes every form.
@@ -115,6 +116,7 @@ class Asked(NamedTuple):
     topics: the user's topics, without Kafka's internal ones. weak_partitions: those worse off than their topic's
     settings suggest. release: the user's Kafka release, such as "3.7" or "3.7.1", if the input shows it.
     auto_offset_reset: of the user's consumers, if their file is given. notes: what was assumed or left out.
+    preconditions: what the brokers do not meet for a migration.
     """
 
     spec: "RunSpec"
@@ -126,13 +128,18 @@ class Asked(NamedTuple):
     release: str | None = None
     auto_offset_reset: str | None = None
     notes: tuple[str, ...] = ()
+    preconditions: "tuple[Precondition, ...]" = ()
 
 
-def build_spec(seed: int, options: dict[str, Any], has_seed: bool = True, each_topic: bool = False) -> Asked:
+def build_spec(
+    seed: int, options: dict[str, Any], has_seed: bool = True, each_topic: bool = False,
+    lists_preconditions: bool = False,
+) -> Asked:
     """The spec that the options ask for, and what of them has no effect.
 
     has_seed: False if the seed is only a default, so that the seed of a stored run comes first.
     each_topic: the caller simulates each of `Asked.topics` itself; otherwise the spec has the weakest one's settings.
+    lists_preconditions: the caller lists them itself; otherwise a migration that Kafka refuses is refused.
     Raises InputError, in one line, for anything that cannot be.
     """
     from fencepost.harness.cli.configuration_files import describe_cluster, read_configuration
@@ -174,6 +181,8 @@ def build_spec(seed: int, options: dict[str, Any], has_seed: bool = True, each_t
     )
     spec, differences = _with_stored(spec, schedule, source, options, has_seed)
     answer = _answer(spec, configuration, description, options)
+    if spec.mode == "migration":
+        answer = _with_preconditions(answer, cluster.preconditions, lists_preconditions)
     with_weakest = _with_weakest_topic(answer)
     check_spec(with_weakest.spec, "--topic-config", source, not is_spec(schedule))
     composer_with(spec.bugs, spec.mode)
@@ -204,6 +213,17 @@ def _answer(
         weak_partitions(description.topics, real_racks(description), int(spec.properties.get(MIN_ISR, "1"))),
         description.release, None if options["consumer_properties"] is None else reset,
         tuple(dict.fromkeys([*description.notes, *configuration.remarks])))
+
+
+def _with_preconditions(asked: Asked, preconditions: "tuple[Precondition, ...]", are_listed: bool) -> Asked:
+    """Raises InputError for a setting that blocks the migration, unless the caller lists it."""
+    from fencepost.model.configuration.properties_file import PropertyError
+
+    if are_listed:
+        return asked._replace(preconditions=preconditions)
+    if any(each.blocks for each in preconditions):
+        raise PropertyError(*(each.line for each in preconditions if each.blocks))
+    return asked._replace(preconditions=preconditions, notes=(*asked.notes, *(each.line for each in preconditions)))
 
 
 def _with_weakest_topic(asked: Asked) -> Asked:

@@ -45,6 +45,14 @@ class AddsOne(MigrationZk):
         return stored + 1
 
 
+class SkipsEpochCheck(QuorumRemoval):
+    """The operator follows the manual as it was before KAFKA-20488."""
+
+    def must_compare_epochs(self) -> bool:
+        """Never."""
+        return False
+
+
 class WritesStatesOnce(MigrationDriver):
     """Several changes of a partition are written as one."""
 
@@ -134,8 +142,8 @@ BUGS: tuple[KnownBug, ...] = (
         "ROLL-BACK-EPOCH", "migration",
         "After a way back to ZooKeeper, the states of partitions are of a later epoch than the new controller's. It "
         "leaves them alone, and partitions lose their leaders for good.",
-        "ZkTopicMigrationClient and PartitionStateMachine.doElectLeaderForPartitions in 3.9; no JIRA found",
-        ("LeaderBoundedTime", "EventuallyLeaderElected"), (AddsOne,)),
+        "ZkTopicMigrationClient and PartitionStateMachine.doElectLeaderForPartitions in 3.9; KAFKA-20488",
+        ("LeaderBoundedTime", "EventuallyLeaderElected"), (AddsOne, SkipsEpochCheck)),
     KnownBug(
         "ROLL-BACK-PARTITION-EPOCH", "migration",
         "After a way back to ZooKeeper, partitions' epochs are lower than the brokers know them.",

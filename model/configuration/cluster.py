@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 
 from fencepost.model.configuration.checked import GivenProperties
 from fencepost.model.configuration.known import LOG_DIRECTORIES, RELEASE_OF_MODE, definitions, shown
+from fencepost.model.configuration.migration import Precondition, migration_preconditions
 from fencepost.model.configuration.node import NodeShape, read_server_file
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.shape import FIRST_CLIENT_ID, FIRST_CONTROLLER_ID, FIRST_ZOOKEEPER_ID, MAX_ZOOKEEPERS
@@ -30,6 +31,7 @@ class GivenCluster:
 
     racks, controller_racks: as `Shape` takes them; empty unless the files are those of all brokers, or of all isolated
     controllers. zookeepers: how many servers zookeeper.connect names.
+    preconditions: what brokers on ZooKeeper do not meet for a migration, each once, blocking settings first.
     """
 
     given: GivenProperties = field(default_factory=GivenProperties)
@@ -41,6 +43,7 @@ class GivenCluster:
     racks: tuple[str | None, ...] = ()
     controller_racks: tuple[str | None, ...] = ()
     zookeepers: int | None = None
+    preconditions: tuple[Precondition, ...] = ()
 
     @property
     def replicas(self) -> int:
@@ -70,7 +73,15 @@ def read_cluster(files: Sequence[tuple[str, list[Property]]], mode: str) -> Give
         given.remarks += _left_out(source, given, shape)
     cluster = _with_ensemble(_with_racks(_counted(nodes, mode), [shape for _, _, shape in nodes]), nodes)
     _note_log_directories(cluster.given, [node for node in nodes if node[2].roles != {"controller"}])
-    return cluster
+    return replace(cluster, preconditions=_preconditions(nodes)) if mode == "zk" else cluster
+
+
+def _preconditions(nodes: list[_Node]) -> tuple[Precondition, ...]:
+    found: dict[tuple[str, str], Precondition] = {}
+    for _, given, shape in nodes:
+        for precondition in migration_preconditions(given, shape):
+            found.setdefault((precondition.name, precondition.problem), precondition)
+    return tuple(sorted(found.values(), key=lambda precondition: not precondition.blocks))
 
 
 def _note_log_directories(given: GivenProperties, brokers: list[_Node]) -> None:

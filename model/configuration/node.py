@@ -78,7 +78,7 @@ def read_as(properties: Iterable[Property], mode: str, release: str) -> tuple[Gi
         () if roles else zookeeper_servers(_known_text(given, "zookeeper.connect")), *_log_directories(given))
 
 
-def log_directories(given: GivenProperties) -> list[str]:
+def _directory_names(given: GivenProperties) -> list[str]:
     """The entries of log.dirs, or else of log.dir; empty if the file has neither."""
     listed = _known_text(given, "log.dirs") or _known_text(given, "log.dir")
     return [entry.strip().rstrip("/") for entry in listed.split(",") if entry.strip()]
@@ -86,7 +86,7 @@ def log_directories(given: GivenProperties) -> list[str]:
 
 def _log_directories(given: GivenProperties) -> tuple[int, int]:
     """How many there are, and the index of the one with the metadata log: the first, unless metadata.log.dir is set."""
-    listed, metadata = log_directories(given), _known_text(given, "metadata.log.dir").rstrip("/")
+    listed, metadata = _directory_names(given), _known_text(given, "metadata.log.dir").rstrip("/")
     if len(listed) < 2 or not metadata:
         return len(listed) or 1, 0
     return len(listed), listed.index(metadata) if metadata in listed else -1

@@ -5,7 +5,8 @@ ZooKeeper is written behind. So the standbys end first: from then on nothing mor
 ends when ZooKeeper holds all that is (its metric ZkWriteBehindLag is 0). If it leads no more by then, or somebody else
 may have led since, all are started again, and the operator begins anew.
 
-Then /controller goes, and brokers elect a controller among themselves, and last /migration.
+Then the operator compares /controller_epoch with kraft_controller_epoch in /migration, and sets it above that if it is
+lower (KAFKA-20488). Then /controller goes, and brokers elect a controller among themselves, and last /migration.
 
 3.9's manual lets the controllers end in any order, which can lose the last changes of ISRs.
 """
@@ -13,8 +14,10 @@ Then /controller goes, and brokers elect a controller among themselves, and last
 from typing import TYPE_CHECKING
 
 from fencepost.model.migration.driver import DUAL_WRITE
+from fencepost.model.protocol.zookeeper import DeleteOp, SetDataOp
 from fencepost.model.raft.core import ElectionState
 from fencepost.model.zk_controller import znodes
+from fencepost.model.zookeeper.data_tree import DataTree
 
 if TYPE_CHECKING:
     from fencepost.model.migration.controller_node import MigrationControllerNode
@@ -28,7 +31,7 @@ class QuorumRemoval:
         self._cluster = cluster
         #: Who ends last.
         self._last: int | None = None
-        #: The ensemble's leader and its epoch that were asked to delete something.
+        #: The ensemble's leader and its epoch that were asked to write something.
         self._asked: tuple[str, int, int | None] | None = None
 
     # --- the controllers ----------------------------------------------------------------------------------------------
@@ -71,7 +74,8 @@ class QuorumRemoval:
     # --- the znodes ---------------------------------------------------------------------------------------------------
 
     def delete_znodes(self) -> bool:
-        """Delete /controller, if it is the quorum's, and /migration. Each leader of the ensemble is asked once."""
+        """Raise /controller_epoch and delete /controller, if that is the quorum's, and delete /migration. Each leader
+        of the ensemble is asked once."""
         for server in self._cluster.ensemble.values():
             if not server.is_leading or server.peer is None:
                 continue
@@ -80,10 +84,24 @@ class QuorumRemoval:
             path = znodes.CONTROLLER if is_claimed else znodes.MIGRATION
             if server.peer.tree.get(path) is None:
                 return True
-            asked = (path, server.node_id, server.established_epoch)
-            if self._asked != asked and server.delete(path):
+            raised = self._raised_epoch(server.peer.tree) if is_claimed and self.must_compare_epochs() else None
+            operation = raised or DeleteOp(path)
+            asked = (operation.path, server.node_id, server.established_epoch)
+            if self._asked != asked and server.write(operation):
                 self._asked = asked
         return False
+
+    def must_compare_epochs(self) -> bool:
+        """Whether the operator follows the manual as it is since KAFKA-20488."""
+        return True
+
+    @staticmethod
+    def _raised_epoch(tree: DataTree) -> SetDataOp | None:
+        """The write that takes /controller_epoch above the quorum's epoch; None if it is not below that."""
+        stored, migration = tree.get(znodes.CONTROLLER_EPOCH), tree.get(znodes.MIGRATION)
+        if stored is None or migration is None or int(stored.data) >= migration.data.kraft_controller_epoch:
+            return None
+        return SetDataOp(znodes.CONTROLLER_EPOCH, str(migration.data.kraft_controller_epoch + 1))
 
 
 def _epoch(node: "MigrationControllerNode") -> int:

@@ -9,7 +9,7 @@ from fencepost.model.kernel.connection import Connection
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Simulation
-from fencepost.model.protocol.zookeeper import DeleteOp
+from fencepost.model.protocol.zookeeper import DeleteOp, SetDataOp
 from fencepost.model.zookeeper.peer import QuorumPeer
 from fencepost.model.zookeeper.transactions import Transaction
 
@@ -77,10 +77,14 @@ class ZooKeeperServer(Node):
     def delete(self, path: str) -> bool:
         """Delete a znode for an operator whose shell is connected here (a fault); only at the leader, and only what
         is there."""
+        return self.write(DeleteOp(path))
+
+    def write(self, operation: DeleteOp | SetDataOp) -> bool:
+        """Change a znode for such an operator; whether the request was sent."""
         peer = None if self.paused else self.peer
-        if peer is None or peer.leader is None or not self.is_leading or peer.tree.get(path) is None:
+        if peer is None or peer.leader is None or not self.is_leading or peer.tree.get(operation.path) is None:
             return False
-        peer.leader.write_once(peer.service.new_session_id(), DeleteOp(path))
+        peer.leader.write_once(peer.service.new_session_id(), operation)
         return True
 
     def describe(self) -> dict[str, Any]:
