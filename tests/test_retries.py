@@ -31,7 +31,7 @@ def test_each_duplicate_is_listed_as_expected(mode: str) -> None:
     result = with_producer({"enable.idempotence": "false", "retries": "3"}, mode)
     listed = [excuse for checker in result.results for excuse in checker.excused]
     assert result.verdict == "valid"
-    assert {(excuse.rule, excuse.reason) for excuse in listed} == {("duplicate", "retries-without-idempotence")}
+    assert {(excuse.rule, excuse.reason) for excuse in listed} == {("duplicate", "duplicate-without-idempotence")}
     assert sorted(excuse.message.split()[0] for excuse in listed) == read_twice(result)
 
 

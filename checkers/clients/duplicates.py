@@ -5,7 +5,7 @@ is lost or is a retriable error, and the leader cannot know that it has the batc
 offset 9 of orders-0 and the connection breaks; the retry is appended at offset 10.
 
 Kafka documents this as at-least-once delivery, so each such record is an expected outcome with the reason
-`retries-without-idempotence`, and a violation with `--no-excuses`. Only committed copies count.
+`duplicate-without-idempotence`, and a violation with `--no-excuses`. Only committed copies count.
 """
 
 from typing import Any
@@ -17,7 +17,7 @@ from fencepost.checkers.ledgers.replica_logs import Entry
 from fencepost.checkers.verdict import KEPT_PER_RULE, Findings, Result
 from fencepost.histories.event import INVOKE, Event
 
-RETRIES = "retries-without-idempotence"
+RETRIES = "duplicate-without-idempotence"
 
 
 class Duplicates(Findings):
