@@ -3,9 +3,10 @@
 import os
 import platform
 
-from benchmarks import kernel, linearizability, simulation
+from benchmarks import advise, kernel, linearizability, simulation
 
 print(f"{platform.python_implementation()} {platform.python_version()} on {platform.system()} {platform.machine()}, "
       f"{os.cpu_count()} cores")
 simulation.main(kernel.main())
+advise.main([])
 linearizability.main(["--timeout", "10"])

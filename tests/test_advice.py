@@ -1,131 +1,317 @@
-"""What a cluster is told of itself: three known incidents, each with its cause."""
+"""`fencepost advise`: its scenarios, its verdicts and gates, its changes, and what it prints.
 
-from collections.abc import Sequence
+tests/test_advice_guarantees.py checks the table itself. Here the command simulates only the rows that a test is about.
+"""
+
+import json
+from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import pytest
-from command_line import in_process
+from command_line import Command, in_process
 
-from fencepost.harness.advice import asking
-from fencepost.harness.advice.asking import Advice, Answer, Finding, Plan, advise
-from fencepost.harness.advice.changes import Change, changed, least_changes, possible_changes
-from fencepost.harness.advice.threats import THREATS
-from fencepost.harness.advice.words import sections
-from fencepost.harness.cli.advise_output import print_markdown, to_data
-from fencepost.harness.cluster_under_test import cluster_under_test
-from fencepost.harness.outages.totals import Away
+from fencepost.checkers.decision import Evidence
+from fencepost.harness.advice import assessment, improvements, scenario_run, simulator
+from fencepost.harness.advice.changes import changed, needed, possible_changes
+from fencepost.harness.advice.flaws import exposures
+from fencepost.harness.advice.layout import Layout, layout_of
+from fencepost.harness.advice.outcome import Loss, Outcome
+from fencepost.harness.advice.releases import following, release_of
+from fencepost.harness.advice.rows import ROWS
+from fencepost.harness.advice.scenarios import DISK, KINDS, LEADER, STOP, Hit, Scenario, scenarios
+from fencepost.harness.advice.subjects import Subject, subjects
+from fencepost.harness.cluster_files.topics import Partition, Topic
 from fencepost.harness.spec import RunSpec
-from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY
+from fencepost.model.bugs.catalogue import all_bugs
+from fencepost.model.cluster import SimulatedCluster
+from fencepost.model.configuration.effective import SHORTENED
 from fencepost.model.shape import Shape
 
+SAFE = {"default.replication.factor": "3", "min.insync.replicas": "2"}
+SIX_IN_THREE_RACKS = Shape(brokers=6, racks=("a", "a", "b", "b", "c", "c"))
+Advise = Callable[..., tuple[int, str, str]]
 
-def asked(store: Path, name: str, seed: int = 0, acks: str | None = None, **properties: str) -> Advice:
-    """One run of one threat, and what was tried after it. acks: of the producers, where they are configured."""
+
+def cluster(shape: Shape | None = None, mode: str = "kraft", **properties: str) -> RunSpec:
+    """Three replicas with a minimum of two, unless the properties say otherwise."""
     given = {name.replace("_", "."): value for name, value in properties.items()}
-    plan = Plan(1, seed, 1, store, each=1, shrink_seconds=0, threats=[each for each in THREATS if each.name == name])
-    return advise(RunSpec(0, properties=given, producer_properties={"acks": acks} if acks else {}), plan)
+    return RunSpec(0, mode, SHORTENED, shape or Shape(), properties={**SAFE, **given})
 
 
-def told(advice: Advice) -> str:
-    """What is said of losses."""
-    return "\n".join(text for _, text in sections(advice, 10)[0].lines)
+@pytest.fixture
+def command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Command:
+    """The `fencepost` command."""
+    return in_process(monkeypatch, capsys)
 
 
-def test_the_first_broker_back_after_a_full_outage_loses_messages(tmp_path: Path) -> None:
-    advice = asked(tmp_path, "first-back", unclean_leader_election_enable="true")
-    assert advice.verdict == "invalid"
-    assert "unclean.leader.election.enable=true permits it. With unclean.leader.election.enable=false: none in 1" in (
-        told(advice))
+@pytest.fixture
+def advise(command: Command, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Advise:
+    """The command with the key scenarios of some rows, on a file with these properties. Random runs are stubs."""
+    def call(rows: str, *options: object, changes: bool = False, **properties: str) -> tuple[int, str, str]:
+        def some(layout: Layout, only_key: bool = False) -> dict[str, list[Scenario]]:
+            return {name: listed for name, listed in scenarios(layout, True).items() if name in rows.split(",")}
+
+        for module in (assessment, improvements):
+            monkeypatch.setattr(module, "scenarios", some)
+        monkeypatch.setattr(improvements, "possible_changes", possible_changes if changes else lambda *_: [])
+        if "random" not in rows:
+            monkeypatch.setattr(simulator, "check_run", lambda _: Outcome(Evidence({"runs": 1})))
+        path = tmp_path / "server.properties"
+        path.write_text("".join(f"{name}={value}\n" for name, value in cluster(**properties).properties.items()))
+        return command("advise", "--server-properties", path, "--jobs", 1, "--seeds", 1, "--budget", 0, "--store",
+                       tmp_path / "store", *options)
+    return call
 
 
-def test_one_replica_of_the_offsets_topic_loses_committed_offsets(tmp_path: Path) -> None:
-    advice = asked(tmp_path, "disk-of-one", offsets_topic_replication_factor="1")
-    assert [change.name for change in advice.losing[0].changes or ()] == ["offsets.topic.replication.factor"]
-    assert "offsets.topic.replication.factor=1 permits it. With offsets.topic.replication.factor=3: none in 1" in (
-        told(advice))
+def rows_of(printed: str) -> dict[str, dict[str, Any]]:
+    """The rows of `--json` by name."""
+    return {row["name"]: row for row in json.loads(printed)["rows"]}
 
 
-def test_a_whole_cluster_that_loses_power_needs_acks_all_and_its_logs_flushed(tmp_path: Path) -> None:
-    advice = asked(tmp_path, "power-of-all", seed=1, acks="1")
-    assert [str(change) for change in advice.losing[0].changes or ()] == ["acks=all", "log.flush.interval.messages=1"]
-    assert "acks=1 and log.flush.interval.messages=never permit it" in told(advice), "not: no setting permits it"
+def written(path: Path, text: str) -> Path:
+    """The path of a new file."""
+    path.write_text(text)
+    return path
 
 
-def test_one_replica_loses_what_acks_1_acknowledged(tmp_path: Path) -> None:
-    advice = asked(tmp_path, "disk-of-one", seed=1, acks="1", default_replication_factor="1")
-    assert "default.replication.factor" in [change.name for change in advice.losing[0].changes or ()]
+# --- what is enumerated -------------------------------------------------------------------------------------------
+
+def test_every_kind_hits_every_role_alone_in_pairs_and_during_maintenance() -> None:
+    layout = layout_of(Subject(cluster()))
+    every = [scenario for listed in scenarios(layout).values() for scenario in listed]
+    follower, (active, standby, _) = layout.replicas[1], layout.quorum
+    for kind in KINDS:
+        for position in (LEADER, follower, active, standby):
+            assert Scenario((Hit(kind, position),), active) in every
+        for down in (1, 2):
+            stops = tuple(Hit(STOP, position) for position in layout.followers[:down])
+            assert Scenario((Hit(kind, LEADER),), active, stops) in every
+    for pair in ((LEADER, follower), (LEADER, active), (follower, active), (active, standby)):
+        kinds = {tuple(hit.kind for hit in sorted(scenario.last, key=lambda hit: hit.position)) for scenario in every
+                 if sorted(hit.position for hit in scenario.last) == list(pair)}
+        assert len(kinds) == 16, "a stop in a pair is maintenance"
 
 
-def test_what_keeps_everything_is_told_so(tmp_path: Path) -> None:
-    plan = Plan(1, 0, 1, tmp_path, each=1, threats=[each for each in THREATS if each.name == "power-of-one"])
-    replicas = {"default.replication.factor": "3", "min.insync.replicas": "2"}
-    advice = advise(RunSpec(0, profile=SHORTENED, properties=replicas), plan)
-    losses, away = sections(advice, SHORTENED_BY)
-    assert (advice.verdict, losses.answer) == ("valid", "NOT IN THESE RUNS")
-    assert losses.lines == (("kept", "if a broker loses its power (1 run)"),)
-    assert away.answer.startswith("ABOUT ")
-    assert "broker.session.timeout.ms=9000" in away.lines[0][1], "as it is in the cluster, not in the run"
+def test_a_large_cluster_reduces_to_the_same_scenarios() -> None:
+    large = Shape(brokers=99, racks=("a", "b", "c") * 33)
+    assert layout_of(Subject(cluster(large))) == layout_of(Subject(cluster(SIX_IN_THREE_RACKS)))
+    assert layout_of(Subject(cluster(large))).racks == ("a", "b", "c") * 2
 
 
-def test_who_could_not_be_struck_has_not_survived(tmp_path: Path) -> None:
-    plan = Plan(1, 0, 1, tmp_path, each=1, threats=[each for each in THREATS if each.name == "disk-of-one"])
-    files = RunSpec(0, profile="as-configured-shortened", shape=Shape(brokers=1))
-    advice = advise(files, plan)
-    assert (advice.verdict, advice.findings[0].runs) == ("unknown", 0), "one broker cannot hold the offsets topic"
+def test_topics_are_grouped_by_what_they_do_and_not_by_who_set_it() -> None:
+    spread, together = (Partition(0, brokers, brokers, brokers[0]) for brokers in ((1, 3, 5), (1, 2, 3)))
+    topics = [*(Topic(f"t{number}", placement=(spread,)) for number in range(2000)),
+              Topic("own", replicas=3, settings=(("min.insync.replicas", "2"),)), Topic("single", replicas=1),
+              Topic("mixed", placement=(spread, together))]
+    found = subjects(cluster(SIX_IN_THREE_RACKS), topics)
+    assert [(group.replicas, group.racks, len(group.topics)) for group in found] == [
+        (1, (), 1), (3, ("a", "a", "b"), 1), (3, (), 2002)]
 
 
-def test_who_loses_all_topics_with_the_metadata_has_kept_nothing(tmp_path: Path) -> None:
-    plan = Plan(1, 1, 1, tmp_path, each=1, shrink_seconds=0, threats=[
-        each for each in THREATS if each.name == "disk-of-one"])
-    advice = advise(RunSpec(0, profile=SHORTENED, shape=Shape(1, 1, combined=True)), plan)
-    assert (advice.verdict, advice.losing[0].lost[0].lost) == ("invalid", "ConsistentCommittedData")
+def test_every_row_is_documented() -> None:
+    page = (Path(__file__).parents[1] / "docs/how-to/can-my-cluster-lose-data.md").read_text()
+    assert [name for name in ROWS if f"`{name}`" not in page] == []
 
 
-@pytest.mark.parametrize(("needed", "found"), [("ac", "ac"), ("b", "b"), ("", "a"), ("d", None)])
-def test_only_the_changes_that_it_takes_are_left(needed: str, found: str | None) -> None:
-    changes = [Change(name, "1", "0") for name in "abc"]
+# --- single outcomes ----------------------------------------------------------------------------------------------
 
-    def helps(some: Sequence[Change]) -> bool:
-        return set(needed) <= {change.name for change in some}
-
-    left = least_changes(changes, helps)
-    assert (None if left is None else "".join(change.name for change in left)) == found
+def outcome_of(subject: Subject, row: str) -> Outcome:
+    """The first key scenario of a row."""
+    layout = layout_of(subject)
+    return scenario_run.simulate(scenario_run.Task(subject.spec, layout, scenarios(layout)[row][0]))
 
 
-def test_only_what_could_be_better_is_tried() -> None:
-    weak = RunSpec(0, properties={"min.insync.replicas": "1"}, topic_config={"unclean.leader.election.enable": "true"})
-    changes = possible_changes(weak)
-    assert [str(change) for change in changes] == [
-        "unclean.leader.election.enable=false", "min.insync.replicas=2", "log.flush.interval.messages=1"]
-    assert possible_changes(changed(weak, changes)) == []
+@pytest.mark.parametrize(("mode", "members", "loss"), [
+    ("kraft", 1, Loss.METADATA), ("zk", 1, Loss.METADATA), ("kraft", 3, Loss.KEPT), ("zk", 3, Loss.KEPT)])
+def test_the_disk_of_the_only_member_of_the_quorum_holds_all_metadata(mode: str, members: int, loss: Loss) -> None:
+    spec = cluster(Shape(controllers=members, zookeepers=members), mode)
+    layout = layout_of(Subject(spec))
+    scenario = Scenario((Hit(DISK, layout.quorum[0]),), layout.controllers[0])
+    assert scenario in scenarios(layout, only_key=True)["controller-disk"]
+    outcome = scenario_run.simulate(scenario_run.Task(spec, layout, scenario))
+    assert (outcome.records, outcome.offsets, outcome.evidence.gaps) == (loss, loss, [])
 
 
-def test_the_command_answers_by_the_files_of_the_user(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+@pytest.mark.parametrize(("producer", "duplicates"), [
+    ({"enable.idempotence": "false"}, True), ({"acks": "1"}, True), ({}, False),
+    ({"enable.idempotence": "false", "retries": "0"}, False)])
+def test_only_retries_without_idempotence_duplicate(producer: dict[str, str], duplicates: bool) -> None:
+    assert outcome_of(Subject(replace(cluster(), producer_properties=producer)), "power").duplicates == duplicates
+
+
+def test_replicas_in_one_rack_do_not_survive_it() -> None:
+    spec = cluster(Shape(brokers=6, racks=("a", "b") * 3))
+    assert outcome_of(Subject(spec, racks=("b", "b", "b")), "rack-disks").records == Loss.NO_COPY
+    assert outcome_of(Subject(spec, offsets_racks=("b", "b", "b")), "rack-disks").offsets == Loss.NO_COPY
+    assert outcome_of(Subject(spec), "rack-disks").loss == Loss.KEPT
+
+
+@pytest.mark.parametrize(("release", "loss"), [("4.0", Loss.COPY_LEFT), ("4.1.0", Loss.KEPT)])
+def test_eligible_leader_replicas_follow_the_release(release: str, loss: Loss) -> None:
+    spec = following(cluster(), release_of("kraft", release, None))
+    assert outcome_of(Subject(spec), "disk-several-down").records == loss
+
+
+# --- exit codes ---------------------------------------------------------------------------------------------------
+
+@pytest.mark.parametrize(("gates", "code"), [
+    ((), 1), (("--must-survive", "broker"), 0), (("--must-survive", "broker,power-everywhere"), 1),
+    (("--must-stay-writable", "broker"), 0),
+    (("--must-survive", "broker", "--must-stay-writable", "power-everywhere"), 1)])
+def test_only_the_rows_of_a_gate_decide(advise: Advise, gates: tuple[str, ...], code: int) -> None:
+    assert advise("broker,power-everywhere", *gates)[0] == code
+
+
+def test_a_minimum_of_all_replicas_stops_writes_until_the_repair(advise: Advise) -> None:
+    code, printed, _ = advise("broker", "--json", "--must-stay-writable", "broker", min_insync_replicas="3")
+    assert (code, json.loads(printed)["verdict"]) == (1, "valid")
+    assert rows_of(printed)["broker"]["writes"] == {"resumes": "after-repair", "seconds": None}
+
+
+def test_downtime_is_in_the_seconds_of_the_users_timeouts(advise: Advise) -> None:
+    printed = advise("broker", "--json", broker_session_timeout_ms="20000")[1]
+    assert 18 < rows_of(printed)["broker"]["writes"]["seconds"] < 25
+
+
+def _crash(*_: object) -> None:
+    raise RuntimeError("broken model")
+
+
+@pytest.mark.parametrize("gate", ["--must-survive", "--must-stay-writable"])
+@pytest.mark.parametrize(("method", "broken", "reason"), [
+    ("cannot", lambda *_: "no such fault here", "kill was not injected"), ("kill", _crash, "the model crashed"),
+    ("start", lambda _: None, None)])
+def test_a_row_without_evidence_is_unknown(
+    advise: Advise, monkeypatch: pytest.MonkeyPatch, gate: str, method: str, broken: Any, reason: str | None
 ) -> None:
-    monkeypatch.setattr(asking, "THREATS", [each for each in THREATS if each.name == "disk-of-one"])
-    path = tmp_path / "server.properties"
-    path.write_text("offsets.topic.replication.factor=1\n")
-    say = in_process(monkeypatch, capsys)
-    asks = ("advise", "--server-properties", path, "--brokers", 1, "--jobs", 1, "--store", tmp_path)
-    code, told, _ = say(*asks, "--budget", "1s")
-    assert (code, "be lost?  YES" in told, "all times divided by 10" in told) == (1, True, True)
-    assert "if a broker loses its disk (3 of 3 runs); no setting was found that changes it" in told
-    report, = tmp_path.glob("*/report.html")
-    assert f"report   {report}" in told
-    assert "report  " not in say(*asks, "--budget", "0s")[1], "nothing is stored, so there is none"
+    """The last cluster has no clients, so nothing is acknowledged."""
+    monkeypatch.setattr(SimulatedCluster, method, broken)
+    code, printed, _ = advise("broker", gate, "broker")
+    (row,) = (line for line in printed.splitlines() if line.startswith("broker "))
+    assert (code, "UNKNOWN" in row, "kept" in row) == (2, True, False)
+    assert (reason or "no record was acknowledged") in printed
 
 
-def test_the_answer_fits_a_ticket_and_programs(capsys: pytest.CaptureFixture[str]) -> None:
-    threat = next(each for each in THREATS if each.name == "power-of-all")
-    answer = Answer(RunSpec(3), "NoAckedRecordLost", "p0-1 is gone", (), Away())
-    finding = Finding(threat, 3, [answer], (Change("min.insync.replicas", "2", "1"),), 0)
-    advice = Advice(RunSpec(0), [finding], Away())
-    print_markdown(["orders_1 <b>"], sections(advice, 1), advice)
-    assert capsys.readouterr().out.splitlines() == [
-        "> orders\\_1 \\<b\\>  ", "", "**Can acknowledged records or committed offsets be lost?** YES", "",
-        "- **lost** if all brokers lose their power at once (1 of 3 runs): min.insync.replicas=1 permits it. With "
-        "min.insync.replicas=2: none in 3 runs", "", "**How long is it away when one node fails?** NO TIME AT ALL", ""]
-    (told,) = to_data(advice, cluster_under_test(advice.cluster))["threats"]
-    assert (told["lost"], told["example"], told["changes"]) == (
-        1, "p0-1 is gone", [{"name": "min.insync.replicas", "before": "1", "value": "2"}])
+def test_ctrl_c_leaves_the_other_rows_unknown(advise: Advise, monkeypatch: pytest.MonkeyPatch) -> None:
+    def once() -> Iterator[Outcome]:
+        yield Outcome(Evidence({"acknowledged records": 1}))
+        raise KeyboardInterrupt
+
+    outcomes = once()
+    monkeypatch.setattr(simulator, "simulate", lambda _: next(outcomes))
+    code, printed, _ = advise("broker,disk", "--json", "--must-survive", "disk")
+    assert (code, json.loads(printed)["interrupted"]) == (2, True)
+    assert [row["records"] for row in rows_of(printed).values()] == ["kept", "unknown", "unknown"]
+
+
+@pytest.mark.parametrize(("options", "message"), [
+    (("--must-survive", "broker,disc"), "disc: there is no such row; did you mean disk?"),
+    (("--must-stay-writable", "rack"), "rack: this cluster has no such row, because it needs brokers with broker.rack"),
+    (("--must-survive", ""), "a row's name is empty"), (("--must-stay-writable", "random"), "has no downtime"),
+    (("--kafka-version", "7.6"), "must be a release of Apache Kafka"),
+    (("--kafka-version", "4.0", "--mode", "zk"), "have no ZooKeeper mode"),
+    (("--migration", "--must-survive", "broker"), "cannot be used with --migration")])
+def test_a_bad_option_is_refused_before_any_work(
+    command: Command, monkeypatch: pytest.MonkeyPatch, options: tuple[str, ...], message: str
+) -> None:
+    monkeypatch.setattr(assessment, "advise", _crash)
+    code, printed, error = command("advise", *options)
+    assert (code, printed, error.count("\n"), message in error) == (254, "", 1, True)
+
+
+def test_a_gate_holds_over_all_topics(advise: Advise, tmp_path: Path) -> None:
+    topics = written(tmp_path / "topics.txt", "".join(
+        f"Topic: {name}\tPartitionCount: 1\tReplicationFactor: {len(brokers.split(','))}\tConfigs: {configs}\n"
+        f"\tTopic: {name}\tPartition: 0\tLeader: 1\tReplicas: {brokers}\tIsr: {isr}\n"
+        for name, brokers, isr, configs in (
+            ("logs", "1,2", "1", "min.insync.replicas=1"), ("ledger", "1,2,3", "1,2,3", "min.insync.replicas=3"))))
+    code, printed, _ = advise("broker", "--cluster-file", topics, "--must-stay-writable", "broker")
+    assert code == 1, "only the second group stops"
+    assert printed.index("Topic logs: 2 replicas") < printed.index("Topic ledger: 3 replicas, min.insync.replicas=3")
+    assert "logs-0: only 1 of 2 replicas in sync" in printed
+
+
+# --- changes ------------------------------------------------------------------------------------------------------
+
+def test_a_change_is_listed_with_what_it_saves_and_what_it_costs(advise: Advise) -> None:
+    printed = advise("crash-during-maintenance,power-several-down", changes=True, min_insync_replicas="1")[1]
+    assert "1.       min.insync.replicas=2 (is 1)\n    helps  no loss in power-several-down\n" in printed
+    assert "costs  writes stop until the repair in crash-during-maintenance\n" in printed
+    assert "log.flush.interval.messages=1" not in printed, "nothing is left to save"
+    assert "while only 1 broker has it" in printed
+
+
+def test_changes_that_help_only_together_are_listed_together(advise: Advise, tmp_path: Path) -> None:
+    producer = written(tmp_path / "producer.properties", "acks=1\n")
+    data = json.loads(advise("disk", "--json", "--producer-properties", producer, changes=True,
+                             default_replication_factor="1", min_insync_replicas="1")[1])
+    wanted = [{"name": "acks", "value": "all", "before": "1"},
+              {"name": "default.replication.factor", "value": "3", "before": "1"}]
+    assert [(one["changes"], one["saves"]) for one in data["groups"][0]["improvements"]] == [(wanted, ["disk"])]
+    threat = data["threats"][0]
+    assert (threat["threat"], threat["runs"], threat["lost"], threat["changes"], threat["still_lost"]) == (
+        "disk-of-one", 1, 1, wanted, 0)
+    assert {"verdict", "judged", "shrunk", "away", "other_rules", "interrupted", "may_decide"} <= set(data)
+
+
+@pytest.mark.parametrize(("wanted", "found"), [("ac", "ac"), ("b", "b"), ("", "")])
+def test_only_the_changes_that_it_takes_are_left(wanted: str, found: str) -> None:
+    assert "".join(needed("abc", lambda some: set(wanted) <= set(some))) == found
+
+
+@pytest.mark.parametrize("shape", [Shape(), Shape(1, 1, combined=True), Shape(1, 2, racks=("a", "b"))])
+def test_nothing_is_left_to_change_after_all_changes(shape: Shape) -> None:
+    weak = replace(cluster(shape, default_replication_factor="1", min_insync_replicas="1"), topic_config={
+        "unclean.leader.election.enable": "true", "flush.messages": "500"}, producer_properties={"acks": "0"})
+    release = release_of("kraft", None, None)
+    changes = [change for together in possible_changes(Subject(weak), release) for change in together]
+    assert possible_changes(changed(Subject(weak), changes), release) == []
+
+
+# --- the rest of the answer ---------------------------------------------------------------------------------------
+
+def test_flaws_depend_on_the_release_and_the_configuration() -> None:
+    def flaws(release: str, mode: str = "kraft", **properties: str) -> dict[str, bool]:
+        known = release_of(mode, release, None)
+        found = exposures(known, [Subject(following(cluster(mode=mode, **properties), known))])
+        assert {flaw.id for flaw in found} <= set(all_bugs())
+        return {flaw.id: flaw.confirmed for flaw in found}
+
+    assert (flaws("4.1")["ELR-CLEARED"], "ELR-CLEARED" in flaws("4.0")) == (True, False)
+    assert ("KAFKA-18106" in flaws("3.9"), "KAFKA-18106" in flaws("4.0")) == (True, False)
+    assert [flaws(release)["LATE-ALTER-PARTITION"] for release in ("3.9.1", "3.6")] == [True, False]
+    assert "LATE-ALTER-PARTITION" not in flaws("4.0", default_replication_factor="1")
+    assert (flaws("3.9", "zk")["ZK-STARTED-BROKER"], flaws("0.10", "zk")["KAFKA-1211"]) == (False, True)
+    assert flaws("2.8")["KIP-841"]
+
+
+def test_the_answer_fits_80_columns_and_its_loss_replays(
+    advise: Advise, command: Command, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    consumer = written(tmp_path / "consumer.properties", "auto.offset.reset=earliest\n")
+    code, printed, _ = advise("disk,crash-during-maintenance", "--consumer-properties", consumer, "--budget", "1ms",
+                              offsets_topic_replication_factor="1", offsets_retention_minutes="60")
+    assert (code, "crash-during-maintenance  kept     kept     no    until repaired  until repaired" in printed) == (
+        1, True)
+    text = " ".join(printed.split())
+    for part in ("mildest disk: one broker loses its disk. No copy is left.", "no members for 1 hour",
+                 "__consumer_offsets has only 1 replica. A lost commit (disk)", "reads every retained record again"):
+        assert part in text
+    (stored,) = (tmp_path / "store").glob("*-shrunk")
+    assert "LeaderCompleteness" in (stored / "results.json").read_text()
+    assert command("replay", stored)[1].startswith("identical")
+
+
+def test_markdown_has_a_table_and_keeps_names_whole(advise: Advise) -> None:
+    printed = advise("broker", "--format", "markdown", "--must-survive", "broker")[1]
+    assert "| broker | kept | kept | no | 10 s | 10 s | one broker stops or crashes |" in printed
+    assert ("\\_\\_consumer\\_offsets" in printed, "**Gates** PASSED" in printed) == (True, True)
+
+
+def test_random_faults_come_on_top(advise: Advise) -> None:
+    code, printed, _ = advise("broker,random", "--json", "--faults", "power-loss", "--duration", "3s", "--clients", 2,
+                              default_replication_factor="1", min_insync_replicas="1")
+    assert (code, [row["records"] for row in rows_of(printed).values()]) == (1, ["kept", "lost-no-copy"])

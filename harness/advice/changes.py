@@ -1,76 +1,122 @@
-"""Which settings could be better, and which of them it takes: what permits a loss is found by changing it.
-
-Changes are tried on runs that lost something. All together come first; then one after the other is taken back, those
-that cost most first, as long as nothing is lost without it. What is left is what has to change.
-"""
+"""The changes that could make a cluster safer, cheapest first."""
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
+from typing import TypeVar
 
-from fencepost.harness.spec import RunSpec, config_of
+from fencepost.harness.advice.releases import ELR, Release
+from fencepost.harness.advice.subjects import Subject
+from fencepost.harness.spec import config_of
+from fencepost.model.configuration.known import TOPIC_PROPERTIES
 
-#: With so many replicas two brokers may be away, or one while another is maintained.
-_REPLICAS = 3
-#: The setting of producers.
-_ACKS, ACKS_ALL = "acks", "all"
+_UNCLEAN, _MIN_ISR, _FLUSH = "unclean.leader.election.enable", "min.insync.replicas", "log.flush.interval.messages"
+_REPLICATION, _OFFSETS_REPLICATION = "default.replication.factor", "offsets.topic.replication.factor"
+_OF_PRODUCERS = ("acks", "enable.idempotence")
+#: Changes of the cluster that are no settings.
+BROKERS, CONTROLLERS, ZOOKEEPERS, PLACEMENT = "brokers", "controllers", "ZooKeeper servers", "placement"
+#: With three replicas and a minimum of two, one broker can fail while writes continue.
+_THREE = 3
+
+#: What a change costs in normal operation, which a simulated failure does not show.
+PRICES = {
+    "acks": "each write waits for the in-sync replicas",
+    _UNCLEAN: "after a wide outage, a partition waits for a replica that was in sync",
+    _OFFSETS_REPLICATION: "an existing __consumer_offsets needs a reassignment",
+    _REPLICATION: "more disk space and traffic; existing topics need a reassignment",
+    PLACEMENT: "a reassignment, and traffic between racks",
+    ELR: "see the flaw ELR-CLEARED",
+    CONTROLLERS: "more nodes", ZOOKEEPERS: "more nodes", BROKERS: "more nodes",
+    _FLUSH: "an fsync for each write, which is slow; most operators use racks with separate power instead",
+}
+
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """A setting, under Kafka's name, as it is and as it might be."""
+    """A setting under Kafka's name, or a property of the cluster, with its proposed and its present value."""
 
     name: str
     value: str
     before: str
 
-    def __str__(self) -> str:
-        return f"{self.name}={self.value}"
+    @property
+    def is_setting(self) -> bool:
+        """Whether it is a line of a properties file."""
+        return self.name not in (BROKERS, CONTROLLERS, ZOOKEEPERS, PLACEMENT)
 
 
-def possible_changes(cluster: RunSpec) -> list[Change]:
-    """What could be set otherwise to keep more, what costs least first."""
-    config, brokers = config_of(cluster), cluster.shape.brokers
-    replicas = min(_REPLICAS, brokers)
-    wanted = [
-        ("unclean.leader.election.enable", "false"), ("offsets.topic.replication.factor", str(replicas)),
-        ("default.replication.factor", str(replicas)), ("min.insync.replicas", str(max(1, replicas - 1))),
-        ("log.flush.interval.messages", "1")]
-    changes = []
-    if cluster.producer_properties and config.producer.acks != ACKS_ALL:
-        changes.append(Change(_ACKS, ACKS_ALL, config.producer.acks))
-    for name, value in wanted:
-        before = cluster.topic_config.get(name, config.properties[name])
-        if _is_better(value, before):
-            changes.append(Change(name, value, before))
-    return changes
+def possible_changes(subject: Subject, release: Release) -> list[tuple[Change, ...]]:
+    """What is not yet at its safer value, cheapest first. The changes of one tuple only make sense together."""
+    spec, config = subject.spec, config_of(subject.spec)
+    shape, kafka, producer = spec.shape, config.kafka, config.producer
+    replicas = min(_THREE, shape.brokers)
+    minimum = min(int(subject.setting(_MIN_ISR)), kafka.min_insync_replicas)
+    quorum, members = (ZOOKEEPERS, shape.zookeepers) if spec.mode != "kraft" else (CONTROLLERS, shape.controllers)
+    flushes = {subject.setting(_FLUSH, "flush.messages"), config.properties[_FLUSH]} - {"1"}
+    numbers = ((_OFFSETS_REPLICATION, kafka.offsets_topic_replication_factor), (_REPLICATION, subject.replicas))
+    larger = (Change(BROKERS, str(_THREE), str(shape.brokers)),
+              *(Change(name, str(_THREE), str(now)) for name, now in numbers if now < _THREE),
+              *[Change(_MIN_ISR, "2", str(minimum))] * (minimum < 2))
+    candidates: list[tuple[bool, tuple[Change, ...]]] = [
+        (producer.acks != "all", (Change("acks", "all", producer.acks),)),
+        (not producer.enable_idempotence and producer.retries > 0, (Change("enable.idempotence", "true", "false"),)),
+        (subject.is_unclean or kafka.unclean_leader_election_enable, (Change(_UNCLEAN, "false", "true"),)),
+        (bool(subject.racks or subject.offsets_racks), (Change(PLACEMENT, "over all racks", "uneven"),)),
+        *((now < replicas, (Change(name, str(replicas), str(now)),)) for name, now in numbers),
+        (minimum < replicas - 1, (Change(_MIN_ISR, str(replicas - 1), str(minimum)),)),
+        (shape.brokers < _THREE, larger),
+        (members < _THREE, (Change(quorum, str(_THREE), str(members)),)),
+        (release.can_have_elr and not kafka.eligible_leader_replicas_enable, (Change(ELR, "true", "false"),)),
+        (bool(flushes), (Change(_FLUSH, "1", min(flushes, default="")),)),
+    ]
+    return [changes for applies, changes in candidates if applies]
 
 
-def _is_better(value: str, before: str) -> bool:
-    if value.isdecimal() and before.isdecimal():
-        return int(value) < int(before) if value == "1" else int(value) > int(before)
-    return value != before
+def changed(subject: Subject, changes: Iterable[Change]) -> Subject:
+    """The subject after the changes. A changed setting holds for all topics, __consumer_offsets included."""
+    for change in changes:
+        spec, name = subject.spec, change.name
+        if name == PLACEMENT:
+            subject = replace(subject, racks=(), offsets_racks=())
+        elif not change.is_setting:
+            subject = _with_nodes(subject, name, int(change.value))
+        elif name in _OF_PRODUCERS:
+            subject = replace(subject, spec=replace(
+                spec, producer_properties={**spec.producer_properties, name: change.value}))
+        else:
+            # A topic's own minimum stays if it is higher.
+            kept = {own: value for own, value in spec.topic_config.items() if TOPIC_PROPERTIES[own] != name or (
+                name == _MIN_ISR and int(value) > int(change.value))}
+            subject = replace(subject, spec=replace(
+                spec, properties={**spec.properties, name: _stricter(subject, change)}, topic_config=kept))
+    return subject
 
 
-def changed(cluster: RunSpec, changes: Iterable[Change]) -> RunSpec:
-    """The same cluster with other settings."""
-    values = {change.name: change.value for change in changes}
-    producers = {**cluster.producer_properties, _ACKS: values.pop(_ACKS)} if _ACKS in values else (
-        cluster.producer_properties)
-    topics = {name: text for name, text in cluster.topic_config.items() if name not in values}
-    return replace(
-        cluster, properties={**cluster.properties, **values}, topic_config=topics, producer_properties=producers)
+def _stricter(subject: Subject, change: Change) -> str:
+    if change.name != _MIN_ISR:
+        return change.value
+    return str(max(int(change.value), config_of(subject.spec).kafka.min_insync_replicas))
 
 
-def least_changes(changes: Sequence[Change], helps: Callable[[Sequence[Change]], bool]) -> tuple[Change, ...] | None:
-    """The changes that it takes; None where all of them do not help.
+def _with_nodes(subject: Subject, name: str, number: int) -> Subject:
+    """New brokers get racks of their own, if the cluster has racks. A combined cluster grows by combined nodes."""
+    shape = subject.spec.shape
+    if name == ZOOKEEPERS:
+        shape = replace(shape, zookeepers=number, zookeeper_racks=())
+    elif name == CONTROLLERS:
+        shape = replace(shape, controllers=number, own_controller_ids=(), controller_racks=())
+    if number > shape.brokers and (name == BROKERS or (name == CONTROLLERS and shape.combined)):
+        added = [f"new rack {place}" for place in range(shape.brokers, number) if shape.racks]
+        shape = replace(shape, brokers=number, own_broker_ids=(), own_controller_ids=(), racks=(*shape.racks, *added))
+    return replace(subject, spec=replace(subject.spec, shape=shape))
 
-    helps: whether nothing is lost with these.
-    """
-    if not changes or not helps(changes):
-        return None
-    needed = list(changes)
+
+def needed(changes: Sequence[T], helps: Callable[[Sequence[T]], bool]) -> list[T]:
+    """Leave out every change without which the others still help, the most expensive first. All together must help."""
+    left = list(changes)
     for change in reversed(changes):
-        without = [other for other in needed if other is not change]
-        if without and helps(without):
-            needed = without
-    return tuple(needed)
+        without = [other for other in left if other is not change]
+        if helps(without):
+            left = without
+    return left

@@ -1,92 +1,198 @@
-"""The answer in words: two questions, each with a few lines, for a terminal or a ticket."""
+"""The answer in words, for a terminal and for Markdown."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 
-from fencepost.harness.advice.asking import Advice, Finding
-from fencepost.harness.advice.changes import Change
-from fencepost.harness.outages.totals import Away, away_name
+from fencepost.checkers.decision import INVALID, UNKNOWN, VALID
+from fencepost.harness.advice.assessment import Advice, Assessment
+from fencepost.harness.advice.changes import PLACEMENT, PRICES, Change
+from fencepost.harness.advice.flaws import exposures
+from fencepost.harness.advice.improvements import Improvement
+from fencepost.harness.advice.layout import has_quorum_racks
+from fencepost.harness.advice.outcome import FOR_GOOD_US, UNTIL_REPAIRED_US, Loss
+from fencepost.harness.advice.releases import ELR
+from fencepost.harness.advice.rows import RANDOM, ROWS
+from fencepost.harness.advice.subjects import Subject
+from fencepost.harness.advice.table import RowResult, Table, verdict_of
+from fencepost.harness.spec import config_of
 from fencepost.harness.words import count, joined
 from fencepost.model.configuration.modelled import NEVER
+
+HEADS = ("failure", "records", "offsets", "dups", "writes stop", "groups stop")
+_LOSS_CELLS = {Loss.KEPT: "kept", Loss.COPY_LEFT: "LOST*", Loss.METADATA: "LOST+", Loss.NO_COPY: "LOST"}
+LOSS_WORDS = {
+    Loss.COPY_LEFT: "a copy is left, but Kafka elects a replica without it",
+    Loss.METADATA: "the cluster's metadata is gone, and Kafka no longer knows its topics",
+    Loss.NO_COPY: "no copy is left"}
+_UNTIL_REPAIRED, _FOR_GOOD, _UNKNOWN = "until repaired", "for good", "UNKNOWN"
+_MOST_NAMED = 3
 
 
 @dataclass(frozen=True, slots=True)
 class Section:
-    """A question, its answer in a word or two, and lines of (label, text)."""
+    """A heading with a short answer and its verdict, a table, and lines of (label, text); each may be empty."""
 
-    question: str
-    answer: str
-    lines: tuple[tuple[str, str], ...]
-
-
-def sections(advice: Advice, times: int) -> list[Section]:
-    """The whole answer. times: by how much the cluster's time-outs were shortened."""
-    return [_losses(advice), _away(advice.away, times)]
+    heading: str = ""
+    answer: str = ""
+    verdict: str | None = None
+    rows: Sequence[Sequence[str]] = ()
+    lines: Sequence[tuple[str, str]] = ()
 
 
-def _losses(advice: Advice) -> Section:
-    losing = advice.losing
-    kept = [finding for finding in advice.findings if finding.runs and not finding.lost]
-    by_changes: dict[tuple[Change, ...] | None, list[Finding]] = {}
-    for finding in losing:
-        by_changes.setdefault(finding.changes, []).append(finding)
-    lines = [("lost", _findings(changes, findings)) for changes, findings in by_changes.items()]
-    if kept:
-        runs = sum(finding.runs for finding in kept)
-        lines.append(("kept", f"{_alternatives([finding.threat.words for finding in kept])} ({count(runs, 'run')})"))
-    if advice.shrunk is not None:
-        size = advice.shrunk.after
-        lines.append(("least", f"{count(size.faults, 'fault')} and {count(size.operations, 'operation')} are enough: "
-                      f"{joined(_fault(fault) for fault in advice.shrunk.result.spec.faults or ())}"))
-    if advice.trouble:
-        broken = ", ".join(f"{rule} in {count(runs, 'run')}" for rule, runs in advice.trouble.items())
-        lines.append(("besides", f"other rules were broken: {broken}; `fencepost campaign` tells more"))
-    answer = "YES" if losing else "NOT FOUND OUT" if advice.verdict == "unknown" else "NOT IN THESE RUNS"
-    return Section("Can acknowledged records or committed offsets be lost?", answer, tuple(lines))
+def group_sections(group: Assessment, times: int, advice: Advice) -> list[Section]:
+    """One group of topics: the mildest loss, the changes, the table. times: by how much times were divided."""
+    topics = [Section(_topics(group.subject))] if group.subject.topics else []
+    changes = [] if advice.interrupted else _changes(group, times)
+    rows = [_cells(name, row, times) for name, row in group.table.items()]
+    return [*topics, _summary(group), *changes, Section(rows=rows, lines=_legend(group.table, rows))]
 
 
-def _findings(changes: tuple[Change, ...] | None, findings: Sequence[Finding]) -> str:
-    """What the same settings permit: "if a broker loses its power (2 of 3 runs). x=1 permits it; x=2: none in 3"."""
-    runs = sum(finding.runs for finding in findings)
-    lost, still_lost = sum(len(finding.lost) for finding in findings), sum(finding.still_lost for finding in findings)
-    what = f"{_alternatives([finding.threat.words for finding in findings])} ({lost} of {count(runs, 'run')})"
-    if changes is None:
-        return f"{what}; no setting was found that changes it"
-    now = joined(_before(change) for change in changes)
-    permits = "permits" if len(changes) == 1 else "permit"
-    return f"{what}: {now} {permits} it. With {joined(changes)}: {still_lost or 'none'} in {count(runs, 'run')}"
+def _topics(subject: Subject) -> str:
+    own = [f"{name}={value}" for name, value in subject.spec.topic_config.items() if name != "min.insync.replicas"]
+    racks = [f"replicas in the racks {', '.join(subject.racks)}"] if subject.racks else []
+    settings = [count(subject.replicas, "replica"), f"min.insync.replicas={subject.minimum}", *own, *racks]
+    return f"{'Topic' if len(subject.topics) == 1 else 'Topics'} {_some(subject.topics)}: {', '.join(settings)}"
 
 
-def _before(change: Change) -> str:
-    """As the first lines have it."""
-    return f"{change.name}={'never' if change.before in ('', str(NEVER)) else change.before}"
+def _some(names: Sequence[str]) -> str:
+    if len(names) <= _MOST_NAMED + 1:
+        return joined(names)
+    return f"{', '.join(names[:_MOST_NAMED])} and {len(names) - _MOST_NAMED:,} more"
 
 
-def _alternatives(words: Sequence[str]) -> str:
-    return "if " + (f"{', '.join(words[:-1])} or {words[-1]}" if len(words) > 1 else words[0])
+def _summary(group: Assessment) -> Section:
+    table, lines = group.table, []
+    verdict = verdict_of(table, table)
+    mildest, destroying = group.mildest(), group.mildest(Loss.NO_COPY)
+    for label, name in (("mildest", mildest), ("no copy", None if destroying == mildest else destroying)):
+        if name is not None:
+            lines.append((label, f"{name}: {ROWS[name].failure}. {_sentence(LOSS_WORDS[table[name].loss])}"))
+    copies = group.fewest_copies
+    if copies is not None:
+        lines.append(("copies", {
+            0: "With acks=0 a record counts as sent before any broker has it.",
+            1: "A record can be acknowledged while only 1 broker has it.",
+        }.get(copies, f"Every acknowledged record was on at least {copies} brokers.")))
+    losing = sum(bool(row.loss) for row in table.values())
+    answer = {INVALID: f"YES, in {losing} of {len(table)} failures", UNKNOWN: _UNKNOWN, VALID: "NOT IN THESE RUNS"}
+    return Section("Can acknowledged records or committed offsets be lost?", answer[verdict], verdict, lines=lines)
 
 
-def _fault(fault: dict[str, Any]) -> str:
-    target = fault.get("target") or {}
-    return " ".join([fault["kind"], *(str(part) for part in target.values())])
+def _sentence(text: str) -> str:
+    return f"{text[0].upper()}{text[1:]}."
 
 
-def _away(away: Away, times: int) -> Section:
-    data = away.to_data()
-    lines = tuple(
-        (f"{_seconds(one['median_us'] * times)} s", f"without {away_name(what)}; at worst "
-         f"{_seconds(one['worst_us'] * times)} s ({_why(one['worst'])})") for what, one in data.items())
-    worst_us = max((one["worst_us"] for one in data.values()), default=0)
-    about = "ABOUT " if times > 1 else ""
-    answer = f"{about}{_seconds(worst_us * times)} s AT WORST" if lines else "NO TIME AT ALL"
-    return Section("How long is it away when one node fails?", answer, lines)
+def _changes(group: Assessment, times: int) -> list[Section]:
+    lines = []
+    for number, improvement in enumerate(group.improvements, 1):
+        lines += [(f"{number}.", joined(map(change_words, improvement.changes))),
+                  ("  helps", _gains(improvement)), ("  costs", _costs(improvement, times))]
+    saved = {name for improvement in group.improvements for name in improvement.saves}
+    left = [name for name, row in group.table.items() if row.loss and name not in saved and name != RANDOM]
+    if left:
+        lines.append(("left", f"No change that was tried prevents the loss in {_some(left)}."))
+    return [Section("Changes that help, cheapest first, each simulated on top of those above", lines=lines)] if (
+        lines) else []
 
 
-def _why(worst: dict[str, Any]) -> str:
-    """The fault, and the setting that decides."""
-    return ", ".join(text for text in (worst["fault"], worst["setting"]) if text)
+def change_words(change: Change) -> str:
+    """ "min.insync.replicas=2 (is 1)"."""
+    if change.name == PLACEMENT:
+        return "replicas spread over all racks"
+    if change.name == ELR:
+        return "eligible leader replicas (feature eligible.leader.replicas.version=1)"
+    before = "never" if change.before == str(NEVER) else change.before
+    return f"{change.name}={change.value} (is {before})" if change.is_setting else (
+        f"{change.value} {change.name} (is {before})")
 
 
-def _seconds(time_us: int) -> str:
-    return f"{time_us / 1_000_000:.2g}" if time_us < 10_000_000 else f"{time_us / 1_000_000:.0f}"
+def _gains(improvement: Improvement) -> str:
+    return "; ".join(f"{what} in {_some(names)}" for what, names in (
+        ("no loss", improvement.saves), ("less loss, or a copy left,", improvement.softens),
+        ("no duplicates", improvement.deduplicates)) if names)
+
+
+def _costs(improvement: Improvement, times: int) -> str:
+    costs = [f"{what} stop until the repair in {_some(names)}" for what, names in (
+        ("writes", improvement.stops_writes),
+        ("groups", [name for name in improvement.stops_groups if name not in improvement.stops_writes])) if names]
+    costs += [f"writes stop for {downtime_words(time_us, times)} in {name}"
+              for name, time_us in improvement.slows.items()]
+    prices = dict.fromkeys(PRICES[change.name] for change in improvement.changes if change.name in PRICES)
+    return "; ".join([*(costs or ["no added downtime in these runs"]), *prices])
+
+
+def downtime_words(time_us: int | None, times: int) -> str:
+    """A downtime in the seconds of the user's cluster."""
+    if time_us is None:
+        return "-"
+    if time_us >= UNTIL_REPAIRED_US:
+        return _FOR_GOOD if time_us >= FOR_GOOD_US else _UNTIL_REPAIRED
+    return f"{max(1, round(time_us * times / 1_000_000))} s" if time_us else "no"
+
+
+def _cells(name: str, row: RowResult, times: int) -> tuple[str, ...]:
+    """What a run with a gap might have shown is unknown; a loss or an outage that was seen stays."""
+    is_known = not row.evidence.reasons
+    data = ["-" if loss is None and is_known else _LOSS_CELLS[loss or Loss.KEPT] if loss or is_known else _UNKNOWN
+            for loss in (row.records, row.offsets)]
+    downtimes = [downtime_words(time_us, times) if is_known or (time_us or 0) >= UNTIL_REPAIRED_US or name == RANDOM
+                 else _UNKNOWN for time_us in (row.writes_us, row.groups_us)]
+    return name, *data, "yes" if row.duplicates else "no" if is_known else "?", *downtimes
+
+
+def _legend(table: Table, rows: Sequence[Sequence[str]]) -> list[tuple[str, str]]:
+    cells = {cell for row in rows for cell in row[1:]}
+    lines = [(_LOSS_CELLS[loss], words) for loss, words in reversed(LOSS_WORDS.items()) if _LOSS_CELLS[loss] in cells]
+    lines += [(label, words) for cell, label, words in (
+        ("yes", "dups", "a producer's retry writes a record twice"),
+        (_UNTIL_REPAIRED, "until", "unavailable until the node is repaired, however long that takes"),
+    ) if cell in cells]
+    if "controller" in table and (table["controller"].controller_us or 0) >= UNTIL_REPAIRED_US:
+        lines.append(("note", "in the row controller, the cluster has no controller until the node is repaired: no "
+                      "failover, and no new topics"))
+    reasons: dict[str, list[str]] = {}
+    for name, row in table.items():
+        for reason in row.evidence.reasons:
+            reasons.setdefault(reason, []).append(name)
+    return [*lines, *((_UNKNOWN, f"{_some(names)}: {reason}") for reason, names in reasons.items())]
+
+
+def assumptions(advice: Advice) -> list[str]:
+    """What the simulation assumed where the input is silent."""
+    release, spec = advice.release, advice.groups[0].subject.spec
+    source = f"by {release.source}" if release.source else "--kafka-version names another release"
+    features = ""
+    if spec.mode == "kraft" and release.can_have_elr:
+        is_on = config_of(spec).kafka.eligible_leader_replicas_enable
+        features = f", {'with' if is_on else 'without'} eligible leader replicas" + (
+            " as in a new cluster" if is_on and ELR not in spec.sources else "")
+    lines = [f"Kafka {release.name} ({source}){features}, and without the known flaws below"]
+    if spec.mode == "migration":
+        lines.append("the cluster is still on ZooKeeper; only random faults hit the migration (see --migration)")
+    if not spec.producer_properties:
+        lines.append("the enumerated failures meet producers with acks=all and idempotence (--producer-properties "
+                     "gives yours)")
+    if any(spec.shape.racks) and not has_quorum_racks(spec.shape, spec.mode):
+        quorum = "ZooKeeper servers" if spec.mode != "kraft" else "controllers"
+        lines.append(f"no rack holds half of the {quorum} or more")
+    return lines
+
+
+def flaws_section(advice: Advice) -> Section:
+    """The known flaws that the cluster can meet."""
+    found = exposures(advice.release, [group.subject for group in advice.groups])
+    lines = [("confirmed" if flaw.confirmed else "suspected", f"{flaw.id}: {flaw.effect}") for flaw in found]
+    return Section(f"Known flaws of Kafka {advice.release.name} that can affect this configuration", lines=[
+        *lines, ("", "These are not in the table. `fencepost bugs replay ID` shows one.")])
+
+
+def gates_section(advice: Advice) -> list[Section]:
+    """The result of --must-survive and --must-stay-writable, if they were given."""
+    verdict, table, plan = advice.gate_verdict, advice.table, advice.plan
+    if verdict is None:
+        return []
+    words = {VALID: "passed", INVALID: "FAILED", UNKNOWN: _UNKNOWN}
+    lines = [(words[table[name].verdict], f"--must-survive {name}") for name in plan.must_survive]
+    lines += [(words[table[name].writable], f"--must-stay-writable {name}") for name in plan.must_stay_writable]
+    return [Section("Gates", words[verdict].upper(), verdict, lines=lines)]

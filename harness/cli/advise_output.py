@@ -1,73 +1,136 @@
 """What `fencepost advise` shows: the answer as text, as Markdown for a ticket, or as JSON."""
 
 from collections.abc import Sequence
+from dataclasses import asdict, dataclass
+from pathlib import Path
 from typing import Any
 
-import click
-
-from fencepost.harness.advice.asking import Advice
+from fencepost.harness.advice import words
+from fencepost.harness.advice.assessment import Advice
+from fencepost.harness.advice.consumers import consumer_lines
+from fencepost.harness.advice.data import advice_data
+from fencepost.harness.advice.flaws import exposures
+from fencepost.harness.advice.rows import ROWS
 from fencepost.harness.advice.words import Section
 from fencepost.harness.cli import output
+from fencepost.harness.cli.options import Asked
 from fencepost.harness.cli.page import Page
+from fencepost.harness.cli.plain import say
+from fencepost.harness.cluster_files.placement import weak_lines
 from fencepost.harness.cluster_under_test import ClusterUnderTest
+from fencepost.harness.words import count, joined
 
 
-def print_text(sections: Sequence[Section], advice: Advice) -> None:
-    """For a terminal."""
+@dataclass(frozen=True, slots=True)
+class Answer:
+    """The advice, with the question that it answers. times: by how much the simulation divided the cluster's times."""
+
+    advice: Advice
+    asked: Asked
+    cluster: ClusterUnderTest
+    times: int
+
+    @property
+    def directory(self) -> Path | None:
+        """Where the shrunk run is stored."""
+        return None if self.advice.shrunk is None else self.advice.shrunk.result.run_directory
+
+    def sections(self) -> list[Section]:
+        """All but the cluster, the run to replay and the gates."""
+        advice, weak = self.advice, weak_lines(self.asked.weak_partitions)
+        partitions = Section("Partitions that are worse off than their topic's settings suggest",
+                             lines=[("", line) for line in weak])
+        return [
+            *(section for group in advice.groups for section in words.group_sections(group, self.times, advice)),
+            *([partitions] if weak else []),
+            Section("When a consumer group loses its position",
+                    lines=consumer_lines(advice, self.asked.auto_offset_reset)),
+            words.flaws_section(advice)]
+
+    def minimal_failure(self) -> str | None:
+        """The shrunk run in a sentence."""
+        shrunk = self.advice.shrunk
+        if shrunk is None:
+            return None
+        faults = joined(" ".join([fault["kind"], *map(str, (fault.get("target") or {}).values())])
+                        for fault in shrunk.result.spec.faults or ())
+        return (f"{count(shrunk.after.faults, 'fault')} and {count(shrunk.after.operations, 'operation')} are enough "
+                f"for a loss: {faults}")
+
+
+def print_text(answer: Answer) -> None:
+    """For a terminal, below the lines that describe the cluster."""
     page = Page()
-    for number, section in enumerate(sections):
+    page.listed("assumed", words.assumptions(answer.advice))
+    _print_sections(page, answer.sections())
+    minimal = answer.minimal_failure()
+    if minimal is not None:
         page.line()
-        colour = output.COLOURS[advice.verdict] if number == 0 else "bold"
-        page.line((section.question, "bold"), "  ", (section.answer, colour))
-        for label, text in section.lines:
-            page.listed(label, [text], 2)
-        if number == 0 and _directory(advice) is not None:
-            output.print_replay_lines(page, output.replay_line(str(_directory(advice))), explains=True)
-            output.print_report_line(page, _directory(advice))
+        page.line(minimal, hang=2)
+    if answer.directory is not None:
+        output.print_replay_lines(page, output.replay_line(str(answer.directory)), explains=True)
+        output.print_report_line(page, answer.directory)
+    _print_sections(page, words.gates_section(answer.advice))
 
 
-def print_markdown(cluster: Sequence[str], sections: Sequence[Section], advice: Advice) -> None:
-    """For a ticket. cluster: what was judged, in lines."""
-    lines = [*(f"> {escaped(line)}  " for line in cluster)]
+def _print_sections(page: Page, sections: Sequence[Section]) -> None:
     for section in sections:
-        lines += ["", f"**{section.question}** {section.answer}", ""]
-        lines += [f"- **{label}** {escaped(text)}" for label, text in section.lines]
-    if _directory(advice) is not None:
-        lines += ["", f"    {output.replay_line(str(_directory(advice)))}"]
-    report = _report(advice)
+        page.line()
+        if section.answer:
+            page.line((section.heading, "bold"), "  ", (section.answer, output.COLOURS[str(section.verdict)]))
+        elif section.heading:
+            page.line((section.heading, "bold"), hang=2)
+        if section.rows:
+            page.table(words.HEADS, section.rows)
+        for label, text in section.lines:
+            if label:
+                page.listed(label, [text], 2)
+            else:
+                page.line(f"  {text}", hang=4)
+
+
+def print_markdown(answer: Answer) -> None:
+    """For a ticket."""
+    asked, cluster = answer.asked, answer.cluster
+    given = [*cluster.lines(), *cluster.surprises, *output.may_matter(asked), *asked.notes,
+             *(f"assumed: {line}" for line in words.assumptions(answer.advice))]
+    lines = [f"> {escaped(line)}  " for line in given]
+    for section in [*answer.sections(), *words.gates_section(answer.advice)]:
+        if section.heading:
+            lines += ["", f"**{escaped(section.heading)}** {section.answer}".rstrip()]
+        if section.rows:
+            table = [(*words.HEADS, "what happens"), ("---",) * (len(words.HEADS) + 1),
+                     *((*row, ROWS[row[0]].failure) for row in section.rows)]
+            lines += ["", *(f"| {' | '.join(map(escaped, row))} |" for row in table)]
+        lines += [""] * bool(section.lines) + [
+            f"{'  ' * label.startswith(' ')}- {f'**{escaped(label.strip())}** ' if label else ''}{escaped(text)}"
+            for label, text in section.lines]
+    minimal, report = answer.minimal_failure(), output.report_file(answer.directory)
+    if minimal is not None:
+        lines += ["", escaped(minimal)]
+    if answer.directory is not None:
+        lines += ["", f"    {output.replay_line(str(answer.directory))}"]
     if report is not None:
-        lines += ["", f"Report: {escaped(report)}"]
-    click.echo("\n".join(lines))
+        lines += ["", f"Report: {escaped(str(report))}"]
+    say(*lines)
 
 
 def escaped(text: str) -> str:
-    """Names keep their underscores and stars."""
+    """Text for Markdown, in which names keep their underscores and stars."""
     return "".join(f"\\{letter}" if letter in "\\`*_<>[]|" else letter for letter in text)
 
 
-def _directory(advice: Advice) -> Any:
-    return None if advice.shrunk is None else advice.shrunk.result.run_directory
-
-
-def _report(advice: Advice) -> str | None:
-    """The page that shows the smallest failure."""
-    path = output.report_file(_directory(advice))
-    return None if path is None else str(path)
-
-
-def to_data(advice: Advice, cluster: ClusterUnderTest) -> dict[str, Any]:
+def to_data(answer: Answer) -> dict[str, Any]:
     """For programs."""
+    advice, asked, directory = answer.advice, answer.asked, answer.directory
+    report = output.report_file(directory)
     return {
-        "verdict": advice.verdict, "judged": cluster.to_data(),
-        "threats": [
-            {"threat": finding.threat.name, "words": finding.threat.words, "runs": finding.runs,
-             "lost": len(finding.lost), "example": finding.lost[0].message if finding.lost else None,
-             "changes": None if finding.changes is None else [
-                 {"name": change.name, "before": change.before, "value": change.value} for change in finding.changes],
-             "still_lost": finding.still_lost} for finding in advice.findings],
+        **advice_data(advice, answer.times), "judged": answer.cluster.to_data(), "may_decide": asked.may_decide,
         "shrunk": None if advice.shrunk is None else {
             **advice.shrunk.to_data(), "faults": advice.shrunk.result.spec.faults,
-            "replay": None if _directory(advice) is None else output.replay_line(str(_directory(advice))),
-            "report": _report(advice)},
-        "away": advice.away.to_data(), "other_rules": advice.trouble,
-        "interrupted": advice.interrupted}
+            "replay": None if directory is None else output.replay_line(str(directory)),
+            "report": None if report is None else str(report)},
+        "release": advice.release.name, "assumed": [*words.assumptions(advice), *asked.notes],
+        "flaws": [flaw._asdict() for flaw in exposures(advice.release, [group.subject for group in advice.groups])],
+        "consumers": dict(consumer_lines(advice, asked.auto_offset_reset)),
+        "weak_partitions": [asdict(weak) for weak in asked.weak_partitions]}

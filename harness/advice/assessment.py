@@ -1,0 +1,174 @@
+"""The whole answer of `advise`: a table and its improvements for each group of topics, and one loss to replay."""
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from fencepost.harness.advice.changes import Change
+from fencepost.harness.advice.improvements import Improvement, Search
+from fencepost.harness.advice.layout import layout_of
+from fencepost.harness.advice.outcome import Loss
+from fencepost.harness.advice.random_runs import check_run
+from fencepost.harness.advice.releases import Release
+from fencepost.harness.advice.rows import RANDOM, ROWS
+from fencepost.harness.advice.scenarios import scenarios
+from fencepost.harness.advice.simulator import Case, Simulator, work
+from fencepost.harness.advice.subjects import Subject
+from fencepost.harness.advice.table import RowResult, Table, merged, verdict_of
+from fencepost.harness.shrinking import shrink_spec
+from fencepost.harness.shrinking.shrinker import Shrinker, Shrunk
+from fencepost.harness.watch import NOBODY, Watch
+from fencepost.harness.workers import Workers
+from fencepost.histories.errors import InputError
+from fencepost.histories.suggestions import did_you_mean
+
+#: So many losses are repeated with all checkers to find one that can be shrunk.
+_REPEATED = 4
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    """What to do.
+
+    seeds: of the runs with random faults. jobs: processes. shrink_seconds: wall-clock limit for shrinking; 0: none.
+    must_survive, must_stay_writable: the rows of the CI gates.
+    shrink_runs: shrinking also ends after so many runs; None: no such limit.
+    explains_threats: also find the fewest settings for each row that has a `threat`, as the JSON field needs.
+    """
+
+    seeds: range
+    jobs: int
+    store: Path
+    shrink_seconds: float = 0
+    must_survive: tuple[str, ...] = ()
+    must_stay_writable: tuple[str, ...] = ()
+    explains_threats: bool = False
+    shrink_runs: int | None = None
+
+    @property
+    def gated(self) -> tuple[str, ...]:
+        """The rows of both gates."""
+        return (*self.must_survive, *self.must_stay_writable)
+
+
+@dataclass(slots=True)
+class Assessment:
+    """One group of topics. settings_for: row -> the result of `Search.settings_for`."""
+
+    subject: Subject
+    table: Table
+    improvements: list[Improvement] = field(default_factory=list)
+    settings_for: dict[str, tuple[tuple[Change, ...] | None, int]] = field(default_factory=dict)
+
+    def mildest(self, loss: Loss = Loss.COPY_LEFT) -> str | None:
+        """The first row that loses data, at least as badly as `loss`."""
+        return next((name for name, row in self.table.items() if row.loss >= loss), None)
+
+    @property
+    def fewest_copies(self) -> int | None:
+        """The fewest brokers that held a record when it was acknowledged, in any run."""
+        return min((outcome.copies for row in self.table.values() for outcome in row.outcomes
+                    if outcome.copies is not None), default=None)
+
+
+@dataclass(slots=True)
+class Advice:
+    """groups: weakest first. shrunk: the smallest run found for the mildest loss."""
+
+    plan: Plan
+    release: Release
+    groups: list[Assessment]
+    shrunk: Shrunk | None = None
+    interrupted: bool = False
+
+    @property
+    def table(self) -> dict[str, RowResult]:
+        """Each row with the runs of all groups."""
+        return merged([group.table for group in self.groups], ROWS)
+
+    @property
+    def verdict(self) -> str:
+        """Whether the data survives every row."""
+        table = self.table
+        return verdict_of(table, table)
+
+    @property
+    def gate_verdict(self) -> str | None:
+        """Whether the rows of the gates pass in every group; None without gates."""
+        plan = self.plan
+        return verdict_of(self.table, plan.must_survive, plan.must_stay_writable) if plan.gated else None
+
+    @property
+    def other_rules(self) -> dict[str, int]:
+        """The rules that runs without a loss broke, with the number of runs."""
+        return dict(Counter(rule for row in self.table.values() for run in row.outcomes for rule in run.other_rules))
+
+
+def check_gates(subjects: Sequence[Subject], plan: Plan) -> None:
+    """Raises InputError for a row that does not exist, or that this cluster does not have."""
+    present = {RANDOM}.union(*(scenarios(layout_of(subject)) for subject in subjects))
+    for option, names in (("--must-survive", plan.must_survive), ("--must-stay-writable", plan.must_stay_writable)):
+        for name in names:
+            if name not in ROWS:
+                raise InputError(f"{option} {name}: there is no such row; "
+                                 f"{did_you_mean(name, ROWS, listed_by='fencepost advise --help')}")
+            if name not in present:
+                raise InputError(f"{option} {name}: this cluster has no such row, because it {ROWS[name].needs}")
+    if RANDOM in plan.must_stay_writable:
+        raise InputError(f"--must-stay-writable {RANDOM}: random faults end by themselves, so this row has no "
+                         "downtime; name another row")
+
+
+def advise(
+    subjects: Sequence[Subject], release: Release, plan: Plan, watch: Watch = NOBODY,
+    shrinking: Callable[[Shrinker], None] = lambda _: None,
+) -> Advice:
+    """Assess each group of topics. No loss is tolerated, whatever permits it. Ctrl-C ends it with what is known."""
+    subjects = [replace(subject, spec=replace(subject.spec, excuses=False, faults=None)) for subject in subjects]
+    cases = [_cases(subject, plan, is_weakest=place == 0) for place, subject in enumerate(subjects)]
+    with Workers(work, plan.jobs) as workers:
+        simulator = Simulator(workers, watch)
+        groups = [Assessment(subject, simulator.table(subject, listed, "simulating failures"))
+                  for subject, listed in zip(subjects, cases, strict=True)]
+        unexplained = [name for name, row in ROWS.items() if row.threat and plan.explains_threats]
+        for group, listed in zip(groups, cases, strict=True):
+            search = Search(simulator, group.subject, release, listed, group.table)
+            group.improvements = search.improvements()
+            group.settings_for = {name: search.settings_for(name) for name in unexplained
+                                  if name in group.table and group.table[name].loss}
+            unexplained = [name for name in unexplained if name not in group.settings_for]
+    advice = Advice(plan, release, groups, interrupted=simulator.interrupted)
+    if plan.shrink_seconds and not advice.interrupted:
+        try:
+            advice.shrunk = _shrink(advice, shrinking)
+        except KeyboardInterrupt:
+            advice.interrupted = True
+    return advice
+
+
+def _cases(subject: Subject, plan: Plan, is_weakest: bool) -> dict[str, Sequence[Case]]:
+    """The weakest group and the rows of the gates get every scenario and the random faults; the rest the key ones."""
+    layout = layout_of(subject)
+    key = scenarios(layout, only_key=True)
+    every: dict[str, Sequence[Case]] = {**scenarios(layout), RANDOM: plan.seeds}
+    return {name: listed if is_weakest or name in plan.gated else key[name] for name, listed in every.items()
+            if listed and (is_weakest or name in plan.gated or name in key)}
+
+
+def _shrink(advice: Advice, shrinking: Callable[[Shrinker], None]) -> Shrunk | None:
+    """Shrink and store the mildest loss that the checkers find in a fixed schedule, too."""
+    plan = advice.plan
+
+    def progress(shrinker: Shrinker) -> None:
+        shrinking(shrinker)
+        if plan.shrink_runs is not None and shrinker.runs >= plan.shrink_runs:
+            shrinker.budget_seconds = 0
+
+    losses = [(name, outcome.spec) for name, row in advice.table.items() for outcome in row.losing[:2] if outcome.spec]
+    for name, spec in losses[:_REPEATED]:
+        rule = check_run(spec).rule
+        if rule is not None:
+            return shrink_spec(spec, rule, f"{spec.mode}-{ROWS[name].threat or name}-{spec.seed}", plan.store,
+                               plan.shrink_seconds, progress, plan.jobs)
+    return None

@@ -1,0 +1,57 @@
+"""When a consumer group can lose its position, and what its consumers do then.
+
+Sources: KIP-211 (expiry of offsets), KIP-320 (detection of truncation), and the consumer's documentation of
+auto.offset.reset.
+"""
+
+from fencepost.harness.advice.assessment import Advice
+from fencepost.harness.words import count
+
+_RETENTION = "offsets.retention.minutes"
+_RESETS = {
+    "latest": "jumps to the end of the log and skips every record that it has not read",
+    "earliest": "starts at the beginning of the log and reads every retained record again",
+    "none": "fails with an error until somebody sets its offset",
+    "by_duration": "starts that long before the present, so it can skip records or read them again",
+}
+#: librdkafka's other names.
+_ALIASES = {"largest": "latest", "end": "latest", "smallest": "earliest", "beginning": "earliest", "error": "none"}
+
+
+def consumer_lines(advice: Advice, auto_offset_reset: str | None) -> list[tuple[str, str]]:
+    """(cause, explanation) pairs, and last what the reset does. auto_offset_reset: None if no file says it."""
+    spec, table = advice.groups[0].subject.spec, advice.table
+    # KIP-186 raised the default from one day to seven in Kafka 2.0.
+    minutes = int(spec.properties.get(_RETENTION, 1440 * (7 if advice.release.version >= (2, 0) else 1)))
+    since = "it has had no members" if advice.release.version >= (2, 1) else "it has not committed them"
+    lines = [("expiry", f"A group's offsets expire when {since} for {_minutes(minutes)} ({_RETENTION}={minutes}).")]
+    lines.append(("offsets", _of_offsets_topic(advice)))
+    truncating = [name for name, row in table.items() if row.records]
+    lines.append(("log", "Retention can delete records that a group has not read." + (
+        f" A loss of records ({_from(truncating)}) truncates the log, possibly below the group's position. The Java "
+        "consumer since 2.3 then continues where the logs diverge, if it can detect that." if truncating else "")))
+    given = auto_offset_reset or "latest"
+    does = _RESETS.get(_ALIASES.get(given, given).partition(":")[0], "does what its client library defines")
+    source = "" if auto_offset_reset else " (the default)"
+    return [*lines, ("reset", f"With auto.offset.reset={given}{source}, a consumer without a valid offset {does}.")]
+
+
+def _of_offsets_topic(advice: Advice) -> str:
+    subject, table = advice.groups[0].subject, advice.table
+    replicas = int(subject.setting("offsets.topic.replication.factor"))
+    if replicas > subject.spec.shape.brokers:
+        return f"__consumer_offsets needs {replicas} brokers and cannot be created, so no group can commit."
+    has = f"__consumer_offsets has {'only ' * (replicas < 3)}{count(replicas, 'replica')}"
+    losing = [name for name, row in table.items() if row.offsets]
+    if not losing:
+        return f"{has}. No committed offset was lost in these runs."
+    return f"{has}. A lost commit ({_from(losing)}) leaves a group with an older offset, or with none."
+
+
+def _from(names: list[str]) -> str:
+    return names[0] + (f" and {count(len(names) - 1, 'other row')}" if len(names) > 1 else "")
+
+
+def _minutes(minutes: int) -> str:
+    return next(count(minutes // size, unit) for size, unit in ((1440, "day"), (60, "hour"), (1, "minute"))
+                if minutes % size == 0)

@@ -1,0 +1,91 @@
+"""Which brokers hold a copy of each acknowledged record and committed offset."""
+
+from fencepost.histories.event import OK, Event
+from fencepost.model.broker.partition_core import LEADER, record_id
+from fencepost.model.cluster import SimulatedCluster
+from fencepost.model.kernel.disk import LogFile
+from fencepost.model.protocol.data import Record
+
+
+class Copies:
+    """Follows a run. A copy counts from when a broker appends it until a fault destroys it.
+
+    Truncation does not end a copy: it shows that Kafka discarded a record that the failure had left.
+    fewest: the fewest brokers that held a record when it was acknowledged.
+    commits: the offsets that the group has tried to commit, each with whether that was acknowledged.
+    """
+
+    def __init__(self, cluster: SimulatedCluster, group: str, partition: str) -> None:
+        self._cluster = cluster
+        self._group, self._partition = group, partition
+        self._answered: list[str] = []
+        self._written: set[str] = set()
+        #: record -> broker -> when it appended the record
+        self._held: dict[str, dict[int, int]] = {}
+        self.fewest: int | None = None
+        self.commits: list[tuple[int, bool]] = []
+        cluster.recorder.subscribe(self._on_event)
+
+    def _on_event(self, event: Event) -> None:
+        if event.f == "log-append" and event.node is not None:
+            for record in event.value["records"]:
+                self._held.setdefault(_name(record), {})[event.node] = event.time_us
+            if event.value["role"] == LEADER:
+                self._written.update(event.value["records"])
+        elif event.f == "produce" and event.type == OK:
+            self._answered += event.value["records"]
+            copies = len(self._held.get(event.value["records"][-1], ()))
+            self.fewest = copies if self.fewest is None else min(self.fewest, copies)
+        elif event.f == "commit-offsets" and event.key == self._group:
+            self.commits.append((event.value["offsets"][self._partition], event.type == OK))
+
+    @property
+    def acknowledged(self) -> list[str]:
+        """The acknowledged records. With acks=0, a record counts once a leader has written it."""
+        return [record for record in self._answered if record in self._written]
+
+    @property
+    def committed(self) -> int | None:
+        """The last offset whose commit was acknowledged."""
+        return next((offset for offset, is_acknowledged in reversed(self.commits) if is_acknowledged), None)
+
+    def may_be_committed(self, offset: int) -> bool:
+        """Whether the offset is the last acknowledged one, or that of a later commit with an unknown outcome."""
+        last = max(place for place, (_, is_acknowledged) in enumerate(self.commits) if is_acknowledged)
+        return any(offset == tried for tried, _ in self.commits[last:])
+
+    @property
+    def commit_record(self) -> str:
+        """The name of the record that holds the last acknowledged commit."""
+        return f"{self._group}/{self._partition}={self.committed}"
+
+    def has_copy(self, record: str) -> bool:
+        """Whether the faults have left the record on some broker."""
+        return bool(self._held.get(record))
+
+    def only_in_page_cache(self, broker: int) -> set[str]:
+        """Which of the last acknowledged record and the last commit a power loss of the broker can destroy now."""
+        since_us = self._cluster.now_us - self._cluster.simulation.physics.dirty_expire_us
+        recent = {record for record in (*self.acknowledged[-1:], self.commit_record)
+                  if self._held.get(record, {}).get(broker, since_us) > since_us}
+        synced = {_name(record_id(record)) for log in self._logs(broker)
+                  for record in log.entries[:log.synced_end_offset - log.start_offset]}
+        return recent - synced
+
+    def on_disk(self, broker: int) -> set[str]:
+        """The records in the broker's logs."""
+        return {_name(record_id(record)) for log in self._logs(broker) for record in log.entries}
+
+    def note_destroyed(self, broker: int, before: set[str]) -> None:
+        """A fault has hit the broker. before: `on_disk` just before the fault."""
+        for record in before - self.on_disk(broker):
+            self._held[record].pop(broker, None)
+
+    def _logs(self, broker: int) -> list[LogFile[Record]]:
+        disk = self._cluster.node(broker).disk
+        return [disk.log(name) for name in self._cluster.logs_on(broker) if "/" in name]
+
+
+def _name(record: str) -> str:
+    """A commit is named by its group, partition and offset, without the member and the time."""
+    return record.partition("(")[0]

@@ -1,0 +1,83 @@
+"""The answer as plain data, for `--json`."""
+
+from dataclasses import asdict
+from typing import Any
+
+from fencepost.harness.advice.assessment import Advice, Assessment
+from fencepost.harness.advice.improvements import Improvement
+from fencepost.harness.advice.outcome import FOR_GOOD_US, UNTIL_REPAIRED_US, Loss
+from fencepost.harness.advice.rows import ROWS
+from fencepost.harness.advice.table import RowResult, Table
+from fencepost.harness.outages.totals import Away
+
+_LOSSES = {Loss.KEPT: "kept", Loss.COPY_LEFT: "lost-copy-left", Loss.METADATA: "lost-metadata",
+           Loss.NO_COPY: "lost-no-copy"}
+#: The rows whose outages the field `away` adds up: one node fails.
+_SINGLE = ("controller", "power", "disk")
+
+
+def advice_data(advice: Advice, times: int) -> dict[str, Any]:
+    """The tables, the gates, and the fields that summarize them. times: by how much times were divided."""
+    table, plan, away = advice.table, advice.plan, Away()
+    for name, row in table.items():
+        for outcome in row.outcomes if name in _SINGLE else ():
+            away.add(outcome.away)
+    return {
+        "verdict": advice.verdict, "rows": rows_data(table, times),
+        "mildest_loss": next((name for name, row in table.items() if row.loss), None),
+        "groups": [_group(group, times) for group in advice.groups],
+        "gates": None if advice.gate_verdict is None else {
+            "verdict": advice.gate_verdict, "must_survive": {name: table[name].verdict for name in plan.must_survive},
+            "must_stay_writable": {name: table[name].writable for name in plan.must_stay_writable}},
+        "threats": [_threat(advice, name, row) for name, row in table.items() if ROWS[name].threat],
+        "away": away.to_data(), "other_rules": advice.other_rules, "interrupted": advice.interrupted}
+
+
+def rows_data(table: Table, times: int) -> list[dict[str, Any]]:
+    """The rows of a table. Downtimes are in the seconds of the user's cluster."""
+    return [{
+        "name": name, "failure": ROWS[name].failure, "verdict": row.verdict, "runs": row.runs, "lost": len(row.losing),
+        "records": _loss(row, row.records), "offsets": _loss(row, row.offsets),
+        "duplicates": row.duplicates or (None if row.evidence.reasons else False),
+        "writes": _downtime(row, row.writes_us, times), "groups": _downtime(row, row.groups_us, times),
+        "controller": _downtime(row, row.controller_us, times),
+        "example": row.losing[0].example if row.losing else None, "evidence": row.evidence.to_json(),
+    } for name, row in table.items()]
+
+
+def _loss(row: RowResult, loss: Loss | None) -> str | None:
+    if not loss and row.evidence.reasons:
+        return "unknown"
+    return None if loss is None else _LOSSES[loss]
+
+
+def _downtime(row: RowResult, time_us: int | None, times: int) -> dict[str, Any] | None:
+    if time_us is None or (time_us < UNTIL_REPAIRED_US and row.evidence.reasons):
+        return None
+    if time_us >= UNTIL_REPAIRED_US:
+        return {"resumes": "never" if time_us >= FOR_GOOD_US else "after-repair", "seconds": None}
+    return {"resumes": "by-itself", "seconds": round(time_us * times / 1_000_000, 1)}
+
+
+def _group(group: Assessment, times: int) -> dict[str, Any]:
+    subject = group.subject
+    return {
+        "topics": list(subject.topics), "replicas": subject.replicas, "min_insync_replicas": subject.minimum,
+        "topic_config": subject.spec.topic_config, "racks": list(subject.racks), "mildest_loss": group.mildest(),
+        "fewest_copies": group.fewest_copies, "rows": rows_data(group.table, times),
+        "improvements": [_improvement(improvement, times) for improvement in group.improvements]}
+
+
+def _improvement(improvement: Improvement, times: int) -> dict[str, Any]:
+    return {**asdict(improvement),
+            "slows": {name: round(time_us * times / 1_000_000, 1) for name, time_us in improvement.slows.items()}}
+
+
+def _threat(advice: Advice, name: str, row: RowResult) -> dict[str, Any]:
+    """The settings are those for the weakest group that loses data in this row."""
+    changes, still_lost = next(
+        (group.settings_for[name] for group in advice.groups if name in group.settings_for), (None, 0))
+    return {
+        "threat": ROWS[name].threat, "words": ROWS[name].failure, "runs": row.runs, "lost": len(row.losing),
+        "example": row.losing[0].example if row.losing else None,
+        "changes": None if changes is None else [asdict(change) for change in changes], "still_lost": still_lost}

@@ -1,0 +1,58 @@
+"""What one simulated failure did to the data and to the service."""
+
+from dataclasses import dataclass, field
+from enum import IntEnum
+
+from fencepost.checkers.decision import Evidence
+from fencepost.harness.outages.totals import Away
+from fencepost.harness.spec import RunSpec
+
+#: Downtimes that no timeout ends. They are above every real one, so the maximum of downtimes is the worst.
+UNTIL_REPAIRED_US, FOR_GOOD_US = 1 << 60, 1 << 61
+
+
+class Loss(IntEnum):
+    """What became of acknowledged data, from best to worst."""
+
+    KEPT = 0
+    #: A replica still had it, but Kafka elected one without it.
+    COPY_LEFT = 1
+    #: The quorum lost its metadata, so Kafka no longer knows the topic.
+    METADATA = 2
+    NO_COPY = 3
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """The result of one run. Times are virtual microseconds.
+
+    offsets: None if no offset was committed.
+    writes_us, groups_us, controller_us: the longest downtime; None if it was not measured.
+    copies: the fewest brokers that held a record when it was acknowledged. example: one loss, in words.
+    spec: repeats the run, if it lost data. rule: the rule that the loss broke, if checkers read the run.
+    other_rules: rules that a run without a loss broke.
+    """
+
+    evidence: Evidence
+    records: Loss = Loss.KEPT
+    offsets: Loss | None = None
+    duplicates: bool = False
+    writes_us: int | None = None
+    groups_us: int | None = None
+    controller_us: int | None = None
+    copies: int | None = None
+    example: str | None = None
+    spec: RunSpec | None = None
+    rule: str | None = None
+    other_rules: tuple[str, ...] = ()
+    away: Away = field(default_factory=Away)
+
+    @property
+    def loss(self) -> Loss:
+        """The worse of records and offsets."""
+        return max(self.records, self.offsets or Loss.KEPT)
+
+
+def unknown(reason: str) -> Outcome:
+    """The outcome of a run that proves nothing."""
+    return Outcome(Evidence(gaps=[reason]))

@@ -1,0 +1,71 @@
+"""Runs with random faults and the full workload. All checkers read them."""
+
+from dataclasses import replace
+
+from fencepost.checkers.decision import Evidence
+from fencepost.checkers.replication.committed_records import ACKED, COMPLETENESS, NOWHERE
+from fencepost.checkers.verdict import Violation
+from fencepost.harness.advice.layout import layout_of
+from fencepost.harness.advice.outcome import Loss, Outcome
+from fencepost.harness.advice.scenario_run import reduced
+from fencepost.harness.advice.subjects import Subject
+from fencepost.harness.outages.measurement import OFFSETS_TOPIC
+from fencepost.harness.run import RunResult, run
+from fencepost.harness.spec import RunSpec, config_of
+from fencepost.histories.event import OK
+
+_OFFSETS, _METADATA = "CommittedOffsetReadable", "ConsistentCommittedData"
+#: Without idempotence Kafka permits duplicates; the table has a column for them.
+_DUPLICATE = "duplicate"
+#: The rules that a loss breaks. The first is reported at once, so a run can end there, which makes shrinking faster.
+_LOSS_RULES = (COMPLETENESS, ACKED, _OFFSETS, _METADATA)
+#: The workload has two groups, so more partitions of __consumer_offsets would be idle.
+_OFFSETS_PARTITIONS = 3
+_BROKERS = 3
+
+
+def random_spec(subject: Subject, seed: int) -> RunSpec:
+    """The run of one seed, on the brokers that the replicas need, or on three if the cluster has so many."""
+    spec, layout = subject.spec, layout_of(subject)
+    layout = replace(layout, brokers=max(layout.brokers, min(_BROKERS, spec.shape.brokers)))
+    partitions = min(_OFFSETS_PARTITIONS, config_of(spec).kafka.offsets_topic_num_partitions)
+    return replace(reduced(spec, layout, spec.shape.clients, partitions), seed=seed)
+
+
+def check_run(spec: RunSpec) -> Outcome:
+    """Run a spec. A run that proves nothing, such as one without a fault, has checked nothing."""
+    result = run(spec)
+    violations = [violation for one in result.results for violation in one.violations
+                  if violation.rule != _DUPLICATE or config_of(spec).producer.enable_idempotence]
+    messages = {violation.rule: violation.message for violation in reversed(violations)}
+    rule = next((rule for rule in _LOSS_RULES if rule in messages), None)
+    evidence = Evidence(gaps=[] if result.crash is None else [result.crash.words()])
+    if violations or not result.evidence.reasons:
+        evidence.check("runs with random faults")
+    else:
+        evidence.leave_out("runs with random faults that prove nothing")
+    has_commits = any(event.f == "commit-offsets" and event.type == OK for event in result.events)
+    outcome = Outcome(evidence, offsets=Loss.KEPT if has_commits else None, duplicates=_has_duplicates(result))
+    if rule is None:
+        evidence.gap(*(f"a run with random faults broke the rule {name}" for name in sorted(messages)))
+        return replace(outcome, other_rules=tuple(sorted(messages)))
+    losses = [violation for violation in violations if violation.rule in (*_LOSS_RULES, NOWHERE)]
+    records, offsets = (_loss([violation for violation in losses if _is_of_offsets(violation) == wanted])
+                        for wanted in (False, True))
+    return replace(outcome, records=records, offsets=offsets or outcome.offsets, spec=result.spec, rule=rule,
+                   example=messages.get(ACKED, messages[rule]))
+
+
+def _is_of_offsets(violation: Violation) -> bool:
+    return violation.rule == _OFFSETS or (violation.key or "").startswith(OFFSETS_TOPIC)
+
+
+def _loss(violations: list[Violation]) -> Loss:
+    kinds = {NOWHERE: Loss.NO_COPY, _METADATA: Loss.METADATA}
+    return max((kinds.get(violation.rule, Loss.COPY_LEFT) for violation in violations), default=Loss.KEPT)
+
+
+def _has_duplicates(result: RunResult) -> bool:
+    reads = ([record for _, record in event.value["records"]] for event in result.events
+             if event.f == "final-read" and event.type == OK)
+    return any(len(set(records)) < len(records) for records in reads)

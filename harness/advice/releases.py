@@ -1,0 +1,58 @@
+"""The user's release of Kafka, and the settings that make the model behave like it."""
+
+import re
+from dataclasses import dataclass, replace
+
+from fencepost.harness.spec import RunSpec
+from fencepost.histories.errors import InputError
+from fencepost.model.configuration.known import RELEASE_OF_MODE
+
+ELR, _PREVOTE = "eligible.leader.replicas.enable", "fencepost.raft.prevote"
+Version = tuple[int, int]
+_FIRST_KRAFT: Version = (2, 8)
+#: The first release without ZooKeeper, and with pre-vote (KIP-996) and eligible leader replicas (KIP-966).
+_FOUR: Version = (4, 0)
+#: New clusters have eligible leader replicas by default.
+_ELR_BY_DEFAULT: Version = (4, 1)
+_LATEST_MAJOR = 4
+
+
+@dataclass(frozen=True, slots=True)
+class Release:
+    """name: as it was given, such as "3.7.1". version: major and minor. source: who said so; None: nobody did."""
+
+    name: str
+    version: Version
+    mode: str
+    source: str | None = None
+
+    @property
+    def can_have_elr(self) -> bool:
+        """Whether eligible leader replicas can be enabled without an upgrade."""
+        return self.version >= _FOUR
+
+
+def release_of(mode: str, option: str | None, in_files: str | None) -> Release:
+    """The release of --kafka-version, else that of the files, else the model's. Raises InputError."""
+    mode = "zk" if mode == "migration" else mode
+    name = (option or in_files or RELEASE_OF_MODE[mode]).strip()
+    source = "--kafka-version" if option else "your cluster's description" if in_files else None
+    match = re.fullmatch(r"[vV]?(\d{1,2})\.(\d{1,2})(?:[.-][0-9A-Za-z.-]{1,20})?", name)
+    if match is None or int(match[1]) > _LATEST_MAJOR:
+        raise InputError(f"{source} {name}: must be a release of Apache Kafka, such as 3.9 or 4.1.0")
+    version = (int(match[1]), int(match[2]))
+    if mode == "zk" and version >= _FOUR:
+        raise InputError(f"{source} {name}: Kafka 4.0 and later have no ZooKeeper mode; give 3.9 or earlier")
+    if mode == "kraft" and version < _FIRST_KRAFT:
+        raise InputError(f"{source} {name}: KRaft mode needs Kafka 2.8 or later; add --mode zk")
+    return Release(name, version, mode, source)
+
+
+def following(spec: RunSpec, release: Release) -> RunSpec:
+    """The spec with the release's defaults for what the user has not set."""
+    defaults = {}
+    if spec.mode == "kraft" and release.version >= _ELR_BY_DEFAULT:
+        defaults[ELR] = "true"
+    if spec.mode == "kraft" and release.version < _FOUR:
+        defaults[_PREVOTE] = "false"
+    return replace(spec, properties={**defaults, **spec.properties})

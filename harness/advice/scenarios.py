@@ -1,0 +1,163 @@
+"""The failures of a cluster: each kind on each role, alone, in pairs, and during maintenance of other brokers.
+
+Nodes in the same role are interchangeable, so one stands for all. The roles are the leader (which is the group
+coordinator too, see `layout`), a follower, the active controller, another member of the quorum, and each rack that
+differs from the others in what it holds.
+"""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from itertools import combinations, product
+from operator import gt
+from typing import NamedTuple
+
+from fencepost.harness.advice.layout import Layout
+from fencepost.harness.advice.rows import ROWS
+
+#: The kinds of failure by the names of their faults, mildest first.
+STOP, CRASH, ISOLATION, POWER, DISK = KINDS = ("shutdown", "kill", "isolate", "power-loss", "wiped-disk")
+LEADER = 0
+#: These cover the others: a stop or an isolation destroys no more than a crash.
+_KEY_KINDS = (CRASH, POWER, DISK)
+
+
+class Hit(NamedTuple):
+    """A fault on the node at a position."""
+
+    kind: str
+    position: int
+
+
+@dataclass(frozen=True, slots=True)
+class Scenario:
+    """One failure. Each step comes just after an acknowledgement. Nodes are repaired in the order in which they failed.
+
+    last: faults that begin at once. earlier: faults that come before, one after the other.
+    active: the position of the active controller at the start.
+    is_settled: the cluster has adjusted to the earlier faults, and page caches are written back, before the last come.
+    is_rolling: each of the earlier faults is repaired before the next.
+    """
+
+    last: tuple[Hit, ...]
+    active: int
+    earlier: tuple[Hit, ...] = ()
+    is_settled: bool = True
+    is_rolling: bool = False
+
+
+class Entry(NamedTuple):
+    """A scenario of a row. is_key: one of the few that together have the worst outcome of the row."""
+
+    row: str
+    scenario: Scenario
+    is_key: bool
+
+
+def scenarios(layout: Layout, only_key: bool = False) -> dict[str, list[Scenario]]:
+    """The scenarios of each row that applies to the cluster, in the order of `ROWS`; key scenarios come first."""
+    found: dict[str, dict[Scenario, None]] = {name: {} for name in ROWS}
+    entries = [*_alone(layout), *_in_pairs(layout), *_during_maintenance(layout), *_racks(layout), *_everywhere(layout)]
+    for entry in sorted(entries, key=lambda entry: not entry.is_key):
+        if entry.is_key or not only_key:
+            found[entry.row][entry.scenario] = None
+    return {name: list(listed) for name, listed in found.items() if listed}
+
+
+def _by_kind(kind: str, intact: str, power: str, disk: str) -> str:
+    return {POWER: power, DISK: disk}.get(kind, intact)
+
+
+def _actives(layout: Layout) -> tuple[int, ...]:
+    """Where the active controller can be: on the leader or on another broker, or on a node of its own."""
+    return layout.controllers[:2] if layout.controllers[0] < layout.brokers else layout.controllers[:1]
+
+
+def _quorum_roles(layout: Layout) -> tuple[int, ...]:
+    """The leader of the quorum or ensemble and one other member."""
+    return layout.quorum[:2]
+
+
+def _alone(layout: Layout) -> Iterator[Entry]:
+    first = layout.controllers[0]
+    for kind, active in product(KINDS, _actives(layout)):
+        row = "isolation" if kind == ISOLATION else _by_kind(kind, "broker", "power", "disk")
+        for position in (LEADER, *layout.followers[:1]):
+            yield Entry(row, Scenario((Hit(kind, position),), active),
+                        kind != STOP and active == first and position in (LEADER, first))
+        for position in dict.fromkeys((active, *_quorum_roles(layout))):
+            if active == first or position == active:
+                yield Entry("controller-disk" if kind == DISK else "controller",
+                            Scenario((Hit(kind, position),), active),
+                            kind in _KEY_KINDS and position in (first, layout.quorum[0]) and active == first)
+
+
+def _in_pairs(layout: Layout) -> Iterator[Entry]:
+    """Two nodes at once. A stop comes first, as maintenance: `_during_maintenance` has those pairs."""
+    active = layout.controllers[0]
+    roles = list(dict.fromkeys((LEADER, *layout.followers[:1], *_quorum_roles(layout))))
+    pairs = list(combinations(roles, 2))
+    if layout.dedicated:
+        # With the quorum's leader alive, the loss of another member adds nothing to the failure of a broker.
+        pairs = [pair for pair in pairs if pair[0] >= layout.brokers or pair[1] not in layout.quorum[1:]]
+    # Two followers are interchangeable, so the order of their kinds does not matter.
+    alike = [pair for pair in [layout.followers[:2]] if len(pair) == 2 and pair not in pairs]
+    for pair in (*pairs, *alike):
+        for kinds in product(KINDS[1:], repeat=2):
+            if pair in alike and KINDS.index(kinds[0]) < KINDS.index(kinds[1]):
+                continue
+            hits = sorted(map(Hit, kinds, pair), key=lambda hit: -KINDS.index(hit.kind))
+            is_key = kinds[0] == kinds[1] and kinds[0] in _KEY_KINDS and (LEADER in pair or pair == layout.quorum[:2])
+            yield Entry(_pair_row(hits[0].kind), Scenario(tuple(hits), active), is_key)
+
+
+def _pair_row(kind: str) -> str:
+    return _by_kind(kind, "two-nodes", "two-nodes-power", "two-nodes-disk")
+
+
+def _hits(positions: Iterable[int], kind: str = STOP) -> tuple[Hit, ...]:
+    return tuple(Hit(kind, position) for position in positions)
+
+
+def _during_maintenance(layout: Layout) -> Iterator[Entry]:
+    """Followers are stopped. To stop the leader gives the same state, because a follower takes over."""
+    active, followers = layout.controllers[0], layout.followers
+    for down, kind in product(range(1, len(followers) + 1), KINDS):
+        stops = _hits(followers[:down])
+        row = _by_kind(kind, "crash", "power", "disk") + ("-during-maintenance" if down == 1 else "-several-down")
+        for position in (LEADER, *followers[down:down + 1]):
+            yield Entry(row, Scenario((Hit(kind, position),), active, stops), kind in _KEY_KINDS and position == LEADER)
+        if down == 1:
+            for position in layout.dedicated[:1]:
+                yield Entry(_pair_row(kind), Scenario((Hit(kind, position),), active, stops), False)
+    for kind, member in product(KINDS, layout.dedicated[1:2]):
+        for position in (LEADER, layout.dedicated[0]):
+            yield Entry(_pair_row(kind), Scenario((Hit(kind, position),), active, _hits([member])), False)
+
+
+def _racks(layout: Layout) -> Iterator[Entry]:
+    """A rack is a key case if it has the leader, or more replicas or members of the quorum than the leader's rack."""
+    active = layout.controllers[0]
+    different: dict[tuple[int, ...], tuple[int, ...]] = {}
+    for name in dict.fromkeys(rack for rack in layout.racks if rack is not None):
+        members = tuple(position for position, rack in enumerate(layout.racks) if rack == name)
+        roles = ((LEADER,), layout.replicas, layout.offsets, layout.quorum)
+        different.setdefault(tuple(len(set(members).intersection(role)) for role in roles), members)
+    for (held, members), kind in product(different.items(), KINDS):
+        first = next(iter(different))
+        is_key = kind in _KEY_KINDS and (held == first or any(map(gt, held, first)))
+        hits = _hits(members, kind)
+        yield Entry("rack-disks" if kind == DISK else "rack", Scenario(hits, active), is_key)
+        for other in [position for position in range(layout.brokers) if position not in members][:1]:
+            yield Entry("rack-disks-maintenance" if kind == DISK else "rack-during-maintenance",
+                        Scenario(hits, active, _hits([other])), is_key)
+
+
+def _everywhere(layout: Layout) -> Iterator[Entry]:
+    active, brokers = layout.controllers[0], range(layout.brokers)
+    yield Entry("rolling-restart", Scenario((), active, _hits((*layout.dedicated, *brokers)), is_rolling=True), True)
+    for down in dict.fromkeys((tuple(brokers), (*layout.dedicated, *brokers))):
+        yield Entry("power-everywhere", Scenario(_hits(down, POWER), active), len(down) == layout.brokers)
+    for kind in (STOP, CRASH) if layout.brokers > 1 else ():
+        yield Entry("full-restart", Scenario((Hit(kind, LEADER),), active, _hits(brokers[1:], kind), False), True)
+        yield Entry("last-replica-power",
+                    Scenario((Hit(POWER, LEADER),), active, _hits(layout.followers, kind), False), True)

@@ -1,0 +1,58 @@
+"""Runs the scenarios of rows, in one process or several, and never the same one twice."""
+
+import json
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+
+from fencepost.harness.advice.layout import layout_of
+from fencepost.harness.advice.outcome import Outcome, unknown
+from fencepost.harness.advice.random_runs import check_run, random_spec
+from fencepost.harness.advice.scenario_run import Task, simulate
+from fencepost.harness.advice.scenarios import Scenario
+from fencepost.harness.advice.subjects import Subject
+from fencepost.harness.advice.table import RowResult
+from fencepost.harness.spec import RunSpec
+from fencepost.harness.watch import Watch
+from fencepost.harness.workers import Workers
+
+#: A scenario, or the seed of a run with random faults.
+Case = Scenario | int
+Cases = Mapping[str, Sequence[Case]]
+
+
+def work(task: Task | RunSpec) -> Outcome:
+    """What a worker process does."""
+    return simulate(task) if isinstance(task, Task) else check_run(task)
+
+
+class Simulator:
+    """After Ctrl-C, `interrupted` is set and every run that is not done has a gap in its evidence."""
+
+    def __init__(self, workers: "Workers[Task | RunSpec, Outcome]", watch: Watch) -> None:
+        self._workers = workers
+        self._watch = watch
+        self._done: dict[tuple[object, Case], Outcome] = {}
+        self.interrupted = False
+
+    def table(self, subject: Subject, cases: Cases, doing: str) -> dict[str, RowResult]:
+        """The rows with the outcomes of their cases, in the same order. doing: the text of the progress line."""
+        layout = layout_of(subject)
+        cluster = (json.dumps(replace(subject.spec, sources={}).to_data(), sort_keys=True), layout)
+        new = [case for case in _distinct(cases.values()) if (cluster, case) not in self._done]
+        tasks = (random_spec(subject, case) if isinstance(case, int) else Task(subject.spec, layout, case)
+                 for case in new)
+        if new and not self.interrupted:
+            try:
+                self._watch.begin(doing, "runs", len(new))
+                for number, (case, outcome) in enumerate(zip(new, self._workers.run(tasks), strict=True), 1):
+                    self._done[cluster, case] = outcome or unknown("a worker process died")
+                    self._watch.at(number)
+            except KeyboardInterrupt:
+                self.interrupted = True
+        missing = unknown("interrupted before this failure was simulated")
+        return {name: RowResult(tuple(self._done.get((cluster, case), missing) for case in listed))
+                for name, listed in cases.items()}
+
+
+def _distinct(rows: Iterable[Sequence[Case]]) -> list[Case]:
+    return list(dict.fromkeys(case for listed in rows for case in listed))

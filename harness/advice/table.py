@@ -1,0 +1,103 @@
+"""Folds the outcomes of runs into rows, and decides the verdicts of rows and of CI gates."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+
+from fencepost.checkers.decision import Evidence, decide
+from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US, Loss, Outcome
+
+
+@dataclass(frozen=True, slots=True)
+class RowResult:
+    """The runs of one row. Each property is the worst of all runs; None if no run measured it."""
+
+    outcomes: tuple[Outcome, ...]
+
+    @property
+    def evidence(self) -> Evidence:
+        """What the runs checked, with every gap."""
+        return Evidence.combined(outcome.evidence for outcome in self.outcomes)
+
+    @property
+    def runs(self) -> int:
+        """The number of runs that checked something."""
+        return sum(bool(outcome.evidence.checked) for outcome in self.outcomes)
+
+    @property
+    def losing(self) -> list[Outcome]:
+        """The runs that lost data, worst first."""
+        return sorted((outcome for outcome in self.outcomes if outcome.loss), key=lambda outcome: -outcome.loss)
+
+    @property
+    def records(self) -> Loss:
+        """What became of acknowledged records."""
+        return max((outcome.records for outcome in self.outcomes), default=Loss.KEPT)
+
+    @property
+    def offsets(self) -> Loss | None:
+        """What became of committed offsets."""
+        return max((outcome.offsets for outcome in self.outcomes if outcome.offsets is not None), default=None)
+
+    @property
+    def loss(self) -> Loss:
+        """The worse of records and offsets."""
+        return max(self.records, self.offsets or Loss.KEPT)
+
+    @property
+    def duplicates(self) -> bool:
+        """Whether a record was in the log twice."""
+        return any(outcome.duplicates for outcome in self.outcomes)
+
+    @property
+    def writes_us(self) -> int | None:
+        """The longest time without writes."""
+        return _longest(outcome.writes_us for outcome in self.outcomes)
+
+    @property
+    def groups_us(self) -> int | None:
+        """The longest time in which groups could not commit."""
+        return _longest(outcome.groups_us for outcome in self.outcomes)
+
+    @property
+    def controller_us(self) -> int | None:
+        """The longest time without an active controller."""
+        return _longest(outcome.controller_us for outcome in self.outcomes)
+
+    @property
+    def verdict(self) -> str:
+        """Whether the data survives."""
+        return decide(bool(self.loss), self.evidence)
+
+    @property
+    def writable(self) -> str:
+        """Whether writes resume without a repair."""
+        evidence = Evidence(gaps=self.evidence.gaps)
+        evidence.check("runs that tried to write", sum(outcome.writes_us is not None for outcome in self.outcomes))
+        return decide((self.writes_us or 0) >= UNTIL_REPAIRED_US, evidence)
+
+
+Table = Mapping[str, RowResult]
+
+
+def _longest(times_us: Iterable[int | None]) -> int | None:
+    return max((time_us for time_us in times_us if time_us is not None), default=None)
+
+
+def merged(tables: Sequence[Table], names: Iterable[str]) -> dict[str, RowResult]:
+    """The named rows with the runs of all tables."""
+    return {name: RowResult(tuple(outcome for table in tables if name in table for outcome in table[name].outcomes))
+            for name in names if any(name in table for table in tables)}
+
+
+def verdict_of(table: Table, must_survive: Iterable[str], must_stay_writable: Iterable[str] = ()) -> str:
+    """One verdict for these rows. Every row needs its own evidence."""
+    evidence, violated = Evidence(), False
+    for name in must_survive:
+        violated |= bool(table[name].loss)
+        evidence.check("rows")
+        evidence.gap(*table[name].evidence.reasons)
+    for name in must_stay_writable:
+        violated |= (table[name].writes_us or 0) >= UNTIL_REPAIRED_US
+        evidence.check("rows")
+        evidence.gap(*table[name].evidence.reasons)
+    return decide(violated, evidence)
