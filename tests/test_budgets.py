@@ -88,8 +88,9 @@ def test_a_contract_looks_at_the_budget_often_and_is_undecided_wherever_it_ends(
 def test_a_verdict_stands_though_the_budget_ends_before_further_options_are_tried() -> None:
     calls, analyse = transactions("w"), ANOMALY_MODELS["rw-register"].analyse
     unlimited = Looks()
-    assert analyse(calls, budget=unlimited).notes == []
+    usual = analyse(calls, budget=unlimited).notes
     report = analyse(calls, budget=Looks(unlimited.seen))
     assert report.verdict == "valid"
     assert report.notes == [
-        "whether further options would make it invalid is open: not everything was looked at within the limit of looks"]
+        "whether further options would make it invalid is open: not everything was looked at within the limit of looks",
+        *usual]

@@ -5,7 +5,15 @@ from typing import Any
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from transaction_history import SerialStore, SteppingStore, example, micro_operations, one_by_one, overlapping
+from transaction_history import (
+    SerialStore,
+    SteppingStore,
+    example,
+    level_of,
+    micro_operations,
+    one_by_one,
+    overlapping,
+)
 
 from fencepost.checkers.anomaly_report import Anomaly
 from fencepost.checkers.linearizability.budget import WorkBudget
@@ -41,7 +49,7 @@ def test_the_example_in_the_words_of_an_anomaly_shows_it(kind: str) -> None:
     assert words.startswith((f"{kind}:", f"{kind}, "))
     assert "`info`" in words
     calls = example(words, sequential=kind.endswith(("-process", "-realtime")))
-    assert kind in analyse(calls).kinds
+    assert kind in analyse(calls, consistency_models=level_of(words)).kinds
 
 
 class TestWithoutGraph:
@@ -83,7 +91,7 @@ class TestWithoutGraph:
     def test_internal_rules_out_read_atomic(self) -> None:
         calls = overlapping("0: r x [1] append x 2 r x [1]", "1: append x 1")
         assert kinds(calls) == ["internal"]
-        assert not_(calls) == {"read-atomic"}
+        assert not_(calls) == {"read-atomic", "consistent-view", "repeatable-read"}
 
     def test_dirty_update(self) -> None:
         assert not analyse(overlapping("0 fail: append x 1")).anomalies
@@ -138,7 +146,7 @@ class TestCycles:
         calls = overlapping("0: append x 1 append y 1", "1: append x 2 r y []", "2: r x [1, 2]")
         assert sorted(steps(only(calls, "G-single"))) == [("rw", "y"), ("ww", "x")]
         assert kinds(calls, "read-committed") == []
-        assert not_(calls) == {"consistent-view", "repeatable-read"}
+        assert not_(calls) == {"consistent-view", "parallel-snapshot-isolation", "repeatable-read"}
         assert kinds(calls, "repeatable-read") == ["G-single"]
 
     def test_g2_item(self) -> None:
@@ -344,8 +352,9 @@ def test_an_injected_anomaly_is_found_among_serial_transactions(kind: str, seed:
     moved = [
         call._replace(call=call.call + ended, ret=None if call.ret is None else call.ret + ended,
                       process=call.process + 10_000, index=call.index + ended) for call in injected]
-    report = analyse([*calls, *moved])
-    assert report.counts == analyse(injected).counts
+    level = level_of(LIST_APPEND.kinds[kind])
+    report = analyse([*calls, *moved], consistency_models=level)
+    assert report.counts == analyse(injected, consistency_models=level).counts
     assert kind in report.kinds
 
 

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from transaction_history import SerialStore, example, one_by_one, overlapping
+from transaction_history import SerialStore, example, level_of, one_by_one, overlapping
 
 from fencepost.checkers.anomaly_report import AnomalyReport
 from fencepost.checkers.transactions import RW_REGISTER
@@ -15,6 +15,8 @@ from fencepost.checkers.transactions.rw_register import analyse
 from fencepost.checkers.transactions.transaction import transactions
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.pairing import Call
+
+WRITE_SKEW = "0: w x 1 w y 1", "1: r x 1 r y 1 w x 2", "2: r x 1 r y 1 w y 2"
 
 
 def serializable(calls: list[Call], **assumptions: bool) -> AnomalyReport:
@@ -32,7 +34,7 @@ def test_the_example_in_the_words_of_an_anomaly_shows_it(kind: str) -> None:
     assert words.startswith((f"{kind}:", f"{kind}, "))
     assert "`info`" in words
     calls = example(words, sequential=kind.endswith(("-process", "-realtime")))
-    assert kind in analyse(calls, sequential_keys="sequential_keys" in words).kinds
+    assert kind in analyse(calls, consistency_models=level_of(words), sequential_keys="sequential_keys" in words).kinds
 
 
 class TestWithoutGraph:
@@ -76,14 +78,31 @@ class TestCycles:
         assert "G0" in serializable(calls, sequential_keys=True).kinds
 
     def test_writes_follow_reads_where_that_is_assumed(self) -> None:
-        calls = overlapping("0: r y 1 w x 1 w y 2", "1: r x 1 r y 1", "2: w y 1")
+        calls = overlapping(*WRITE_SKEW)
         assert serializable(calls).verdict == "valid"
         report = serializable(calls, wfr_keys=True)
-        assert steps(report, "G-single") == [("rw", "y"), ("wr", "x")]
+        assert steps(report, "G2-item") == [("rw", "x"), ("rw", "y")]
         assert "whose writer had read the former" in report.words()
 
+    def test_the_order_of_commits_may_come_from_a_field(self) -> None:
+        def with_positions(*positions: Any) -> AnomalyReport:
+            calls = overlapping("0: w x 1", "1: w x 2 w y 1", "2: r x 1 r y 1")
+            stamped = [call._replace(extra_ok={"ts": at}) for call, at in zip(calls, positions, strict=True)]
+            return analyse(stamped, consistency_models=["serializable"], transaction_order=("ts",))
+
+        assert with_positions(5, 7.5, None).kinds == ["G-single"]
+        assert with_positions(7, 5, 9).verdict == with_positions(5, 5, 5).verdict == "valid"
+        with pytest.raises(HistoryError, match="no completion has this field"):
+            with_positions(None, None, None)
+        with pytest.raises(HistoryError, match="ts is 'soon', not a number"):
+            with_positions(1, "soon", 3)
+
+    def test_a_cycle_through_real_time_rules_out_no_level_without_it(self) -> None:
+        calls = one_by_one("1: w y 2", "1: w y 3", "0: r y 2")
+        assert analyse(calls, implied_keys=True).impossible_models == ["strict-serializable"]
+
     def test_options_that_would_decide_are_proposed(self) -> None:
-        calls = overlapping("0: r y 1 w x 1 w y 2", "1: r x 1 r y 1")
+        calls = overlapping(*WRITE_SKEW)
         assert [note.partition(" this is")[0] for note in serializable(calls).notes if "--option" in note] == [
             "with --option wfr_keys"]
         assert not any("--option" in note for note in serializable(overlapping("0: w x 1", "1: r x 1")).notes)
@@ -94,7 +113,7 @@ class TestCycles:
         assert (broken.verdict, broken.weakest_impossible) == ("invalid", ["strict-serializable"])
         assert analyse(calls).verdict == "valid"
         assert analyse(calls, implied_keys=True, consistency_models=["serializable"]).verdict == "valid"
-        skew = overlapping("0: r y 1 w x 1 w y 2", "1: r x 1 r y 1")
+        skew = overlapping(*WRITE_SKEW)
         assert analyse(skew, implied_keys=True, consistency_models=["serializable"]).weakest_impossible == [
             "serializable"]
 
@@ -184,7 +203,7 @@ def test_an_injected_anomaly_is_found_among_serial_transactions(kind: str, seed:
     moved = [
         call._replace(call=call.call + ended, ret=None if call.ret is None else call.ret + ended,
                       process=call.process + 10_000, index=call.index + ended) for call in injected]
-    assumed = "sequential_keys" in words
-    report = analyse([*calls, *moved], sequential_keys=assumed)
-    assert report.counts == analyse(injected, sequential_keys=assumed).counts
+    options: dict[str, Any] = {"consistency_models": level_of(words), "sequential_keys": "sequential_keys" in words}
+    report = analyse([*calls, *moved], **options)
+    assert report.counts == analyse(injected, **options).counts
     assert kind in report.kinds

@@ -2,8 +2,8 @@
 
 The method is Elle's (Kingsbury and Alvaro, VLDB 2020): what was read shows in which order versions followed each other,
 that shows which transactions depend on which, and a circle of dependencies is an anomaly in Adya's sense. Each anomaly
-forbids some consistency models, and so the history is known not to satisfy them. What is reported did happen; a history
-without anomalies may still have some that no read shows.
+forbids some consistency models, and so the history is known not to satisfy them. The weak levels have checks of
+their own (`weak_levels`). What is reported did happen; `completeness` says for which levels the converse holds.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -12,10 +12,13 @@ from typing import Any
 
 from fencepost.checkers.anomaly_report import Anomaly, AnomalyModel
 from fencepost.checkers.transactions import list_append, list_order, observations, register_versions, rw_register
+from fencepost.checkers.transactions.consistency import NONMONOTONIC, PROCESS
 from fencepost.checkers.transactions.cycle_kinds import cycle_kinds, for_registers, register_write_cycles
+from fencepost.checkers.transactions.visibility_words import VISIBILITY_KINDS
 
 _OPTIONS = {
-    "consistency_models": "the models that the history should satisfy; strict-serializable unless others are named",
+    "consistency_models": "the [isolation levels](isolation-levels.md) that the history should satisfy; "
+                          "strict-serializable unless others are named",
     "anomalies": "names of further anomalies that count",
 }
 _SHARED: dict[str, Callable[[Any], Iterator[Anomaly]]] = {
@@ -43,6 +46,8 @@ LIST_APPEND = AnomalyModel(
             "internal": list_append.internal_inconsistencies,
             "future-read": list_append.future_reads,
         }),
+        # Lists show the order of commits, so they have this variant only together with a plain case or a G1c-process.
+        **{name: words for name, words in VISIBILITY_KINDS.items() if name != NONMONOTONIC + PROCESS},
         **cycle_kinds(),
     })
 
@@ -54,13 +59,15 @@ RW_REGISTER = AnomalyModel(
         "wfr_keys": "a transaction that read a version of a key and wrote another wrote the later one",
         "sequential_keys": "each process sees the versions of a key in their order",
         "linearizable_keys": "each key is linearizable: versions follow each other in real time",
-        "implied_keys": "what `consistency_models` imply of these three is assumed, and what contradicts it counts; "
-                        "the command line does so unless told `no`",
+        "transaction_order": "the field of `ok` completions that holds the database's order of commits as a number, "
+                             "such as `transaction_order=commit-ts`; the versions of each key follow it",
+        "implied_keys": "what `consistency_models` imply of the three `_keys` options is assumed, and what "
+                        "contradicts it counts; the command line does so unless told `no`",
     },
     {
         **_words({"cyclic-versions": register_versions.cyclic_versions}),
         **{name: for_registers(words) for name, words in _words(_SHARED).items()},
         **_words({"internal": rw_register.internal_inconsistencies, "future-read": rw_register.future_reads}),
-        **{name: for_registers(words) for name, words in cycle_kinds().items()},
+        **{name: for_registers(words) for name, words in (VISIBILITY_KINDS | cycle_kinds()).items()},
         **register_write_cycles(),
     })

@@ -4,7 +4,8 @@ Sources: Adya, *Weak Consistency* (1999), for the levels PL-1 to PL-3, PL-SS and
 and Gotsman (CONCUR 2015) for read atomic, causal, prefix and parallel snapshot isolation; Bailis et al. (VLDB 2014) for
 monotonic atomic view and cursor stability; Daudjee and Salem (2004, 2006) for the strong and strong session models; and
 Elle's rendering of them all. "Repeatable read" is Adya's PL-2.99. Strong models respect real time, strong session
-models the order of each process.
+models the order of each process; no other model has session order. Biswas and Enea's (OOPSLA 2019) read committed, read
+atomic and causal consistency are the strong session variants of monotonic atomic view, read atomic and causal.
 """
 
 from collections.abc import Iterable
@@ -22,7 +23,10 @@ _WEAKER = {
     "strong-session-serializable": ("serializable", "strong-session-snapshot-isolation"),
     "serializable": ("repeatable-read", "snapshot-isolation", "update-serializable", "view-serializable"),
     "strong-snapshot-isolation": ("strong-session-snapshot-isolation", "strong-read-committed"),
-    "strong-session-snapshot-isolation": ("snapshot-isolation", "strong-session-read-committed"),
+    "strong-session-snapshot-isolation": ("snapshot-isolation", "strong-session-causal"),
+    "strong-session-causal": ("causal-cerone", "strong-session-read-atomic"),
+    "strong-session-read-atomic": ("read-atomic", "strong-session-monotonic-atomic-view"),
+    "strong-session-monotonic-atomic-view": ("monotonic-atomic-view", "strong-session-read-committed"),
     "strong-read-committed": ("strong-session-read-committed", "strong-read-uncommitted"),
     "strong-session-read-committed": ("read-committed", "strong-session-read-uncommitted"),
     "strong-read-uncommitted": ("strong-session-read-uncommitted",),
@@ -61,18 +65,31 @@ SINGLE_OBJECT = (
     "linearizable", "sequential", "causal", "pram", "monotonic-reads", "monotonic-writes", "read-your-writes",
     "writes-follow-reads")
 
+PROCESS, REALTIME = "-process", "-realtime"
+NONMONOTONIC, FRACTURED, CAUSALITY = "nonmonotonic-read", "fractured-read", "causality-violation"
+#: The anomalies of reads that miss a visible write, each before those of which it is a special case.
+VISIBILITY = tuple(kind + variant for variant in ("", PROCESS) for kind in (NONMONOTONIC, FRACTURED, CAUSALITY))
+
 #: model -> the anomalies that it forbids beyond those of weaker models and those that imply them.
 _FORBIDS = {
     "read-uncommitted": ("G0", "duplicate-elements", "cyclic-versions", "garbage-read", "misordered-appends"),
     "read-committed": ("G1a", "G1b", "G1c"),
     "cursor-stability": ("lost-update",),
     "update-atomic": ("lost-update",),
-    "read-atomic": ("internal", "future-read"),
-    "consistent-view": ("G-single",),
+    "monotonic-view": (NONMONOTONIC,),
+    "monotonic-snapshot-read": (NONMONOTONIC,),
+    "monotonic-atomic-view": (NONMONOTONIC,),
+    "read-atomic": ("internal", "future-read", FRACTURED),
+    "causal-cerone": (CAUSALITY,),
+    "parallel-snapshot-isolation": ("G-single",),  # Cerone and Gotsman, *Analysing Snapshot Isolation* (PODC 2016)
+    "consistent-view": ("G-single", "internal"),
     "snapshot-isolation": ("G-nonadjacent",),
-    "repeatable-read": ("G2-item", "lost-update"),
+    "repeatable-read": ("G2-item", "lost-update", "internal"),
     "strong-session-read-uncommitted": ("G0-process",),
     "strong-session-read-committed": ("G1c-process",),
+    "strong-session-monotonic-atomic-view": (NONMONOTONIC + PROCESS,),
+    "strong-session-read-atomic": (FRACTURED + PROCESS,),
+    "strong-session-causal": (CAUSALITY + PROCESS,),
     "strong-session-snapshot-isolation": ("G-nonadjacent-process",),
     "strong-session-serializable": ("G2-item-process",),
     "strong-read-uncommitted": ("G0-realtime",),
@@ -85,6 +102,10 @@ _FORBIDS = {
 _SPECIAL_CASE_OF = {
     "G0": ("G1c",), "G-single": ("G-nonadjacent",), "G-nonadjacent": ("G2-item",), "future-read": ("G1c",),
     "incompatible-order": ("G1a",), "dirty-update": ("G1a",), "lost-update": ("G2-item",),
+    # Whatever the order of versions, a read that misses a visible write closes a cycle with one anti-dependency.
+    NONMONOTONIC: (FRACTURED, NONMONOTONIC + PROCESS), NONMONOTONIC + PROCESS: (FRACTURED + PROCESS,),
+    FRACTURED: (CAUSALITY, FRACTURED + PROCESS), FRACTURED + PROCESS: (CAUSALITY + PROCESS,),
+    CAUSALITY: ("G-single", CAUSALITY + PROCESS), CAUSALITY + PROCESS: ("G-single" + PROCESS,),
 }
 _VARIANTS = ("", "-process", "-realtime")
 
@@ -110,7 +131,6 @@ OTHER_NAMES: dict[str, tuple[str, ...]] = {
 _EXACT = ("write-skew",)
 
 CYCLES = ("G0", "G1c", "G-single", "G-nonadjacent", "G2-item")
-PROCESS, REALTIME = "-process", "-realtime"
 
 
 @cache
@@ -155,7 +175,7 @@ def canonical(model: str) -> str:
     return name
 
 
-def implied(anomaly: str) -> set[str]:
+def implied(anomaly: str) -> frozenset[str]:
     """The anomaly and those of which it is a special case."""
     return _with_descendants(_anomalies(), anomaly)
 
@@ -208,15 +228,17 @@ def weakest(consistency_models: Iterable[str]) -> list[str]:
         if model in named and named.intersection(_with_descendants(_models(), model)) == {model}]
 
 
-def _with_descendants(graph: "nx.DiGraph", node: str) -> set[str]:
+@cache
+def _with_descendants(graph: "nx.DiGraph", node: str) -> frozenset[str]:
     import networkx as nx  # here, as in `graph`
 
     found: set[str] = nx.descendants(graph, node)
-    return found | {node}
+    return frozenset({node, *found})
 
 
-def _with_ancestors(graph: "nx.DiGraph", node: str) -> set[str]:
+@cache
+def _with_ancestors(graph: "nx.DiGraph", node: str) -> frozenset[str]:
     import networkx as nx  # here, as in `graph`
 
     found: set[str] = nx.ancestors(graph, node)
-    return found | {node}
+    return frozenset({node, *found})

@@ -11,8 +11,8 @@ _WORDS = {
     process 1   append x 2, append y 2    ok
     process 2   r x [1, 2], r y [2, 1]    ok       <- on x the first came first, on y the second
 
-A cycle of ww edges alone. `info`: writes of transactions of which nobody knows take part, once a read shows them.""",
-    "G1c": """G1c, circular information flow: each transaction of a circle read or overwrote what another had written.
+A cycle of ww edges alone. `info`: writes of indeterminate transactions take part, once a read shows them.""",
+    "G1c": """G1c, circular information flow: each transaction of a cycle read or overwrote what another had written.
 
     process 0   append x 1, r y [1]       ok       <- saw the second's write ...
     process 1   append y 1, r x [1]       ok       <- ... which saw its own
@@ -23,8 +23,8 @@ A cycle of ww and wr edges, of which one at least is wr. `info`: as for G0.""",
     process 0   append x 1, append y 1    ok
     process 1   r x [1], r y []           ok       <- saw the write to x and not the one to y
 
-A cycle with one rw edge; the others are ww and wr. (Elle calls it G-single-item.) `info`: a transaction of which nobody
-knows can be the one that was missed, if a read shows any of its writes; its own reads prove nothing.""",
+A cycle with one rw edge; the others are ww and wr. (Elle calls it G-single-item.) `info`: an indeterminate
+transaction can be the one that was missed, if a read shows any of its writes; its own reads prove nothing.""",
     "G-nonadjacent": """G-nonadjacent: a cycle with several rw edges, no two of which follow each other.
 
     process 0   append x 1                ok
@@ -34,7 +34,7 @@ knows can be the one that was missed, if a read shows any of its writes; its own
 
 Snapshot isolation forbids it, as it forbids G-single, of which it is the general form. (Elle calls it
 G-nonadjacent-item.) `info`: as for G-single.""",
-    "G2-item": """G2-item, write skew and its kin: a cycle with several rw edges, two of which follow each other.
+    "G2-item": """G2-item, write skew and the like: a cycle with several rw edges, two of which follow each other.
 
     process 0   r x [], append y 1        ok       <- each of the two ...
     process 1   r y [], append x 1        ok       <- ... missed the other's write
@@ -69,6 +69,12 @@ _PROCESS_WORDS = {
     process 1   append y 1, r x []        ok       <- open all the time: missed x = [1]
 """,
 }
+#: A comment of these examples -> what it says in the realtime variant.
+_REALTIME_COMMENTS = {
+    "process 0's second append came before its first": "2 came first, though 1 was acknowledged before 2 was sent",
+    "the process read what it wrote only afterwards": "1 was read before its write was invoked",
+    "the process did not see its own write": "missed a write that was acknowledged before",
+}
 
 
 def cycle_kinds() -> dict[str, str]:
@@ -78,12 +84,12 @@ def cycle_kinds() -> dict[str, str]:
         example = _PROCESS_WORDS[base]
         kinds[base + PROCESS] = (
             f"{base}{PROCESS}: {base} in which process edges take part: one process ran this transaction before that.\n"
-            f"{example}\nThe strong session models forbid it. `info`: no process edge leads on from a transaction of "
-            "which nobody knows.")
+            f"{example}\nThe strong session models forbid it. `info`: no process edge leads on from an "
+            "indeterminate transaction.")
         kinds[base + REALTIME] = (
             f"{base}{REALTIME}: {base} in which realtime edges take part: this transaction had completed before that "
             f"was invoked.\n{_one_process_each(example)}\nThe strong models forbid it. `info`: no realtime edge leads "
-            "on from a transaction of which nobody knows.")
+            "on from an indeterminate transaction.")
     return kinds
 
 
@@ -116,17 +122,18 @@ def register_write_cycles() -> dict[str, str]:
     process 2   r x 1, r y 1              ok
     process 2   r x 2, r y 2              ok       <- on x the first came first, on y the second
 
-(With sequential_keys.) A cycle of ww edges alone. `info`: writes of which nobody knows count.""",
+(With sequential_keys.) A cycle of ww edges alone. `info`: indeterminate writes count.""",
         "G0" + PROCESS: f"G0{PROCESS}: G0 in which process edges take part.\n{example}\n(With sequential_keys.) "
-        "`info`: no process edge leads on from a transaction of which nobody knows.",
+        "`info`: no process edge leads on from an indeterminate transaction.",
         "G0" + REALTIME: f"G0{REALTIME}: G0 in which realtime edges take part.\n"
         f"{example.replace('process 0   w y', 'process 3   w y')}\n(With sequential_keys.) `info`: no realtime edge "
-        "leads on from a transaction of which nobody knows.",
+        "leads on from an indeterminate transaction.",
     }
 
 
 def _one_process_each(example: str) -> str:
-    """The example, with a process of its own for each transaction."""
-    lines = example.split("\n")
-    numbered = enumerate([line for line in lines if line])
+    """The example, with a process of its own for each transaction, and comments that say so."""
+    for of_process, of_time in _REALTIME_COMMENTS.items():
+        example = example.replace(of_process, of_time)
+    numbered = enumerate([line for line in example.split("\n") if line])
     return "\n".join(["", *[f"    process {number}{line[13:]}" for number, line in numbered], ""])

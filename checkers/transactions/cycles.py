@@ -10,7 +10,8 @@ Whether there is one is decided whatever the limit, with one exception: in a com
 G-nonadjacent may stay unfound. Nothing is lost by it that the worse one does not rule out as well.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
+from itertools import islice
 from typing import NamedTuple
 
 from fencepost.checkers.linearizability.budget import Budget
@@ -24,7 +25,6 @@ from fencepost.checkers.transactions.graph import (
     WR,
     WW,
     DependencyGraph,
-    Node,
     strong_components,
 )
 from fencepost.checkers.transactions.search import Adjacency, Effort, returning, shortest_cycle, shortest_path
@@ -32,6 +32,8 @@ from fencepost.checkers.transactions.shortening import order_between, shortened
 
 #: Edges that may be walked to shorten the cycle of one kind in one component.
 _EFFORT = 500_000
+#: The rw edges of G-single cycles among which the simplest is chosen.
+_CANDIDATES = 2_000
 #: Variant -> the orders beside data that its cycles may use.
 _VARIANTS = {"": 0, PROCESS_VARIANT: PROCESS, REALTIME_VARIANT: PROCESS | REALTIME}
 #: Variant -> the edges without which it cannot be.
@@ -59,15 +61,16 @@ def find_cycles(graph: DependencyGraph, budget: Budget) -> Iterator[Cycle]:
         edges = {
             before: {after: kinds for after, kinds in graph.edges.get(before, {}).items() if after in members}
             for before in component}
-        yield from _Component(edges, graph.transactions, budget).cycles()
+        yield from _Component(edges, graph, budget).cycles()
 
 
 class _Component:
     """One strongly connected component of the transactions' graph. `edges` is before -> after -> kinds."""
 
-    def __init__(self, edges: dict[int, dict[int, int]], transactions: Sequence[Node], budget: Budget) -> None:
+    def __init__(self, edges: dict[int, dict[int, int]], graph: DependencyGraph, budget: Budget) -> None:
         self.edges = edges
-        self._transactions = transactions
+        self._graph = graph
+        self._transactions = graph.transactions
         self._budget = budget
         self.found: set[str] = set()
         self.variant, self.order = "", 0
@@ -106,7 +109,7 @@ class _Component:
     def _single(self) -> Iterator[list[int]]:
         """An rw edge whose way back takes none; one whose way back is time alone is the simplest to tell."""
         adjacency = self._adjacency(WW | WR | self.order)
-        edges = list(returning(adjacency, self._anti_dependencies()))
+        edges = list(islice(returning(adjacency, self._anti_dependencies(), self._budget.spend), _CANDIDATES))
         simplest = next((edge for edge in edges if self._is_ordered(*reversed(edge))), None)
         best = _shortest_return(adjacency, edges if simplest is None else [simplest])
         if best:
@@ -116,7 +119,8 @@ class _Component:
         """Cycles of the graph in which each transaction is doubled: reached by an rw edge (odd) or otherwise (even)."""
         doubled: Adjacency = {}
         for before, out in self._adjacency(WW | WR | self.order).items():
-            doubled[2 * before] = doubled[2 * before + 1] = [2 * after for after in out]
+            by_rw = self._graph.is_junction(before)
+            doubled[2 * before] = doubled[2 * before + 1] = [2 * after + by_rw for after in out]
         jumps = [(2 * before, 2 * after + 1) for before, after in self._anti_dependencies()]
         for before, after in jumps:
             doubled[before] = [*doubled.get(before, ()), after]
@@ -159,15 +163,20 @@ class _Component:
             if has & RW and not has & milder]
 
     def _is_ordered(self, before: int, after: int) -> bool:
-        return order_between(self._transactions[before], self._transactions[after], self.order) != 0
+        return not self._graph.is_junction(before) and order_between(
+            self._transactions[before], self._transactions[after], self.order) != 0
 
     def _classify(self, nodes: list[int], reading: int) -> Cycle:
         """The cycle of these nodes, each edge taken for the mildest kind that it has. `reading`: WR if that may be."""
         mildness = (WW, reading, PROCESS & self.order, REALTIME & self.order, RW)
         edges = []
         for place, before in enumerate(nodes):
-            has = self.edges[before][nodes[(place + 1) % len(nodes)]]
-            edges.append(next(kind for kind in mildness if has & kind))
+            after = nodes[(place + 1) % len(nodes)]
+            if self._graph.is_junction(before):
+                self._graph.bypass(nodes[place - 1], before, after)
+            else:
+                edges.append(next(kind for kind in mildness if self.edges[before][after] & kind))
+        nodes = [node for node in nodes if not self._graph.is_junction(node)]
         jumps = [place for place, kind in enumerate(edges) if kind == RW]
         if len(jumps) > 1:
             meet = any(edges[(place + 1) % len(edges)] == RW for place in jumps)

@@ -11,6 +11,9 @@ An edge from T1 to T2 says that T1 comes before T2 in every order that explains 
 Process and realtime edges are the fewest whose paths give the whole order. `info`: a transaction of which nobody knows
 comes after what had completed before it was invoked, and before nothing: it may still take effect. Its writes take part
 like any other's, for nothing can come after them unless somebody saw them.
+
+If many transactions read a version and many others overwrote it, their rw edges go through a *junction*: a node that is
+no transaction, with an rw edge from each reader and a ww edge to each writer. That keeps the graph linear in size.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -22,6 +25,8 @@ from fencepost.histories.event import OK
 WW, WR, RW, PROCESS, REALTIME = 1, 2, 4, 8, 16
 #: What each kind of edge is called.
 EDGE_NAMES = {WW: "ww", WR: "wr", RW: "rw", PROCESS: "process", REALTIME: "realtime"}
+#: A junction is used where it saves more than this many edges.
+JUNCTION_SAVES = 16
 
 
 class Node(Protocol):
@@ -80,6 +85,7 @@ class DependencyGraph:
         self.transactions = transactions
         self.edges: dict[int, dict[int, int]] = {}
         self.evidence: dict[tuple[int, int, int], Evidence] = {}
+        self._junctions = 0
 
     def link(self, before: int, after: int, kind: int, evidence: Evidence | None = None) -> None:
         """Add an edge, or a kind to it. A transaction is never linked to itself."""
@@ -90,6 +96,45 @@ class DependencyGraph:
                 out[after] = kinds | kind
                 if evidence is not None:
                     self.evidence[before, after, kind] = evidence
+
+    def link_overwriters(self, readers: Iterable[int], writers: Mapping[int, Evidence]) -> None:
+        """Add an rw edge from each reader of a version to each other transaction that overwrote it."""
+        distinct = dict.fromkeys(readers)
+        both = [node for node in distinct if node in writers]
+        self._link_disjoint([node for node in distinct if node not in writers], list(writers), writers)
+        if both:
+            self._link_disjoint(both, [node for node in writers if node not in distinct], writers)
+            self._link_each_other(both, writers)
+
+    def _link_each_other(self, nodes: list[int], evidence: Mapping[int, Evidence]) -> None:
+        """In halves, because one junction would lead from each of them back to itself."""
+        if len(nodes) > 1:
+            halves = nodes[:len(nodes) // 2], nodes[len(nodes) // 2:]
+            for half, other in (halves, halves[::-1]):
+                self._link_disjoint(half, other, evidence)
+                self._link_each_other(half, evidence)
+
+    def _link_disjoint(self, readers: list[int], writers: list[int], evidence: Mapping[int, Evidence]) -> None:
+        if len(readers) * len(writers) - len(readers) - len(writers) <= JUNCTION_SAVES:
+            for reader in readers:
+                for writer in writers:
+                    self.link(reader, writer, RW, evidence[writer])
+            return
+        self._spend(1)
+        junction = len(self.transactions) + self._junctions
+        self._junctions += 1
+        for reader in readers:
+            self.link(reader, junction, RW)
+        for writer in writers:
+            self.link(junction, writer, WW, evidence[writer])
+
+    def is_junction(self, node: int) -> bool:
+        """Whether the node stands for rw edges, and not for a transaction."""
+        return node >= len(self.transactions)
+
+    def bypass(self, reader: int, junction: int, writer: int) -> None:
+        """Record the evidence of one rw edge that goes through a junction."""
+        self.evidence.setdefault((reader, writer, RW), self.evidence[junction, writer, WW])
 
     def link_processes(self) -> None:
         """Add the process edges."""

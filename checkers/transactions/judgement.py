@@ -1,17 +1,33 @@
 """From findings to a report: which anomalies the requested levels forbid, and which levels are ruled out."""
 
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, fields, replace
+from typing import Any
 
 from fencepost.checkers.anomaly_report import AnomalyReport, report
 from fencepost.checkers.transactions.analysis import Findings
+from fencepost.checkers.transactions.completeness import not_looked_for
 from fencepost.checkers.transactions.consistency import forbidden, impossible, weakest
 
 #: The level that histories are checked against unless another is requested.
 DEFAULT_MODELS = ("strict-serializable",)
 
 
-def conclude(findings: Findings, models: Sequence[str], also: Sequence[str]) -> AnomalyReport:
+@dataclass(slots=True)
+class IsolationReport(AnomalyReport):
+    """A report on transactions.
+
+    incomplete: level -> what its check does not look for, for each requested level whose check is incomplete.
+    """
+
+    incomplete: dict[str, str] = field(default_factory=dict)
+
+    def to_json(self) -> dict[str, Any]:
+        """The whole report as plain data."""
+        return {**AnomalyReport.to_json(self), "incomplete": dict(self.incomplete)}
+
+
+def conclude(findings: Findings, models: Sequence[str], also: Sequence[str], *, lists: bool) -> IsolationReport:
     """The report: anomalies that none of the models (nor `also`, which names anomalies) forbids are allowed."""
     unchecked = [model for model in models if not forbidden([model])] + [
         anomaly for anomaly in also if not forbidden((), [anomaly])]
@@ -23,7 +39,11 @@ def conclude(findings: Findings, models: Sequence[str], also: Sequence[str]) -> 
     found = [
         anomaly if anomaly.kind in findings.forbidden else replace(anomaly, allowed=permits)
         for anomaly in findings.anomalies]
-    result = report(found, notes=findings.notes, evidence=findings.evidence)
+    incomplete = not_looked_for(models, also, lists=lists)
+    limits = [] if findings.violated else [
+        f"the check of {level} is incomplete; not looked for: {missing}" for level, missing in incomplete.items()]
+    plain = report(found, notes=[*findings.notes, *limits], evidence=findings.evidence)
+    result = IsolationReport(**{part.name: getattr(plain, part.name) for part in fields(plain)}, incomplete=incomplete)
     result.impossible_models = impossible(sorted(result.counts))
     result.weakest_impossible = weakest(result.impossible_models)
     return result

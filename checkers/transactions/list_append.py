@@ -8,14 +8,16 @@ longest read. Source: Kingsbury and Alvaro, *Elle* (VLDB 2020), and elle.list-ap
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
-from fencepost.checkers.anomaly_report import Anomaly, AnomalyReport
+from fencepost.checkers.anomaly_report import Anomaly
 from fencepost.checkers.linearizability.budget import Budget, Unlimited
 from fencepost.checkers.linearizability.counterexample import plain_value
+from fencepost.checkers.linearizability.pace import paced
 from fencepost.checkers.transactions.analysis import Findings, metered
-from fencepost.checkers.transactions.consistency import forbidden
-from fencepost.checkers.transactions.graph import RW, WR, WW, DependencyGraph, Evidence
-from fencepost.checkers.transactions.judgement import DEFAULT_MODELS, conclude
+from fencepost.checkers.transactions.consistency import PROCESS, VISIBILITY, forbidden
+from fencepost.checkers.transactions.graph import WR, WW, DependencyGraph, Evidence
+from fencepost.checkers.transactions.judgement import DEFAULT_MODELS, IsolationReport, conclude
 from fencepost.checkers.transactions.list_order import (
+    Elements,
     ListOrder,
     dirty_updates,
     duplicate_elements,
@@ -30,6 +32,7 @@ from fencepost.checkers.transactions.observations import (
     lost_updates,
 )
 from fencepost.checkers.transactions.transaction import READ, MicroOperation, Transaction, shown, transactions
+from fencepost.checkers.transactions.weak_levels import check_weak_levels
 from fencepost.histories.event import OK
 from fencepost.histories.pairing import Call
 
@@ -37,7 +40,7 @@ from fencepost.histories.pairing import Call
 def analyse(
     calls: Iterable[Call], *, consistency_models: Sequence[str] = DEFAULT_MODELS, anomalies: Sequence[str] = (),
     budget: Budget | None = None,
-) -> AnomalyReport:
+) -> IsolationReport:
     """The anomalies of a history of transactions on lists.
 
     consistency_models: what the history should satisfy; anomalies that none of them forbids are allowed.
@@ -52,26 +55,40 @@ def analyse(
         history = Observations(transactions(metered(calls, findings.budget), "append"), tuple)
         if findings.admit(history):
             order = ListOrder(history)
-            findings.search(_graph(order, findings.budget), (
+            graph = _graph(order, findings.budget)
+            findings.search(graph, (
                 duplicate_elements(order), incompatible_orders(order), dirty_updates(order), garbage_reads(order),
                 misordered_appends(order), aborted_reads(history), intermediate_reads(history),
                 internal_inconsistencies(history), future_reads(history), lost_updates(history)), wording)
-    return conclude(findings, consistency_models, anomalies)
+            _check_visibility(history, graph, findings)
+    return conclude(findings, consistency_models, anomalies, lists=True)
+
+
+def _check_visibility(history: Observations, graph: DependencyGraph, findings: Findings) -> None:
+    """In lists, a read that misses a visible append closes a G-single cycle: there is none in a graph without cycles,
+    and none is left to find where G-single is forbidden."""
+    kinds = [
+        kind for kind in VISIBILITY if kind in findings.forbidden
+        and "G-single" + (PROCESS if kind.endswith(PROCESS) else "") not in findings.forbidden]
+    if kinds and findings.anomalies:
+        overwritten: dict[int, list[int]] = {}
+        for before, after, kind in graph.evidence:
+            if kind == WW and not graph.is_junction(before):
+                overwritten.setdefault(after, []).append(before)
+        check_weak_levels(history, findings, kinds, overwritten)
 
 
 def _graph(order: ListOrder, budget: Budget) -> DependencyGraph:
     """The graph with the ww, wr and rw edges."""
     possible = order.history.possible
     graph = DependencyGraph(possible, budget.spend)
-    readers: dict[Any, dict[Any, list[int]]] = {}
-    for node, transaction in enumerate(metered(possible, budget)):
-        for f, key, value in transaction.operations:
-            if f == READ:
-                readers.setdefault(key, {}).setdefault(value[-1:], []).append(node)
+    readers: dict[tuple[Any, Elements], list[int]] = {}
+    overwriters: dict[tuple[Any, Elements], dict[int, Evidence]] = {}
     for node, transaction in enumerate(metered(possible, budget)):
         for f, key, value in transaction.operations:
             writers = order.history.writers.get(key, {})
             if f == READ:
+                readers.setdefault((key, value[-1:]), []).append(node)
                 writer = writers.get(value[-1]) if value else None
                 if writer is not None:
                     graph.link(writer, node, WR, Evidence(key, value[-1]))
@@ -79,8 +96,10 @@ def _graph(order: ListOrder, budget: Budget) -> DependencyGraph:
             preceding = order.preceding(key, value)
             if preceding and preceding[0] in writers:
                 graph.link(writers[preceding[0]], node, WW, Evidence(key, preceding[0], value))
-            for reader in readers.get(key, {}).get(preceding, ()):
-                graph.link(reader, node, RW, Evidence(key, preceding, value))
+            overwriters.setdefault((key, preceding), {}).setdefault(node, Evidence(key, preceding, value))
+    for version, nodes in paced(readers.items(), budget.spend):
+        if version in overwriters:
+            graph.link_overwriters(nodes, overwriters[version])
     return graph
 
 

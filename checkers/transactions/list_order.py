@@ -90,7 +90,7 @@ def dirty_updates(order: ListOrder) -> Iterator[Anomaly]:
         process 1   append x 2                ok       <- 2 was appended to a list that held 1
         process 2   r x [1, 2]                ok
 
-    `info`: appends of transactions of which nobody knows may lie between the two; they are neither of the two.
+    `info`: appends of indeterminate transactions may lie between the two; they are neither of the two.
     """
     for key, (elements, reader) in order.longest.items():
         failed: Transaction | None = None

@@ -109,7 +109,7 @@ def aborted_reads(history: Observations) -> Iterator[Anomaly]:
         process 0   append x 1                fail
         process 1   r x [1]                   ok       <- 1 was never committed
 
-    `info`: reading what a transaction of which nobody knows wrote proves that it committed, and is no anomaly.
+    `info`: reading what an indeterminate transaction wrote proves that it committed, and is no anomaly.
     """
     if not history.failed_writers:
         return
@@ -130,7 +130,7 @@ def intermediate_reads(history: Observations) -> Iterator[Anomaly]:
         process 0   append x 1, append x 2    ok
         process 1   r x [1]                   ok       <- 1 was never committed without 2
 
-    A transaction may read its own intermediate versions. `info`: the writer may be one of which nobody knows; the
+    A transaction may read its own intermediate versions. `info`: the writer may be indeterminate; the
     reader is `ok`.
     """
     for place, (_, key, value) in history.reads():
@@ -151,8 +151,8 @@ def lost_updates(history: Observations) -> Iterator[Anomaly]:
         process 1   r x [0], append x 1       ok
         process 2   r x [0], append x 2       ok       <- one of the two updates ignored the other
 
-    It is found without knowing in which order the two wrote. `info`: all of them are `ok`, for of others nobody knows
-    whether they committed.
+    It is found without knowing in which order the two wrote. `info`: all of them are `ok`, because the others may
+    have aborted.
     """
     updates: dict[Any, dict[Any, list[Transaction]]] = {}
     for transaction in history.possible:

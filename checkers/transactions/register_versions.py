@@ -5,13 +5,15 @@ written. The rest is assumption, each to be asked for where the database promise
 
 - `wfr-keys`: a transaction that read a version and wrote another wrote the later one (writes follow reads);
 - `sequential-keys`: each process sees the versions of one key in their order (sequential consistency per key);
-- `linearizable-keys`: so does real time: what a transaction touched before another began is no later version.
+- `linearizable-keys`: so does real time: what a transaction touched before another began is no later version;
+- `transaction-order`: writers with a `position` wrote in that order. Equal positions say nothing.
 
 `info`: what a transaction of which nobody knows wrote has its place after what was seen before it began; what it read
 proves nothing.
 """
 
 from collections.abc import Iterator, Mapping
+from itertools import pairwise, product
 from typing import Any, NamedTuple
 
 from fencepost.checkers.anomaly_report import Anomaly
@@ -27,7 +29,7 @@ Ordered = tuple[Any, Any, Any]
 
 _BECAUSE = {
     "initial-state": "", "wfr-keys": "whose writer had read the former", "sequential-keys": "later to a process",
-    "linearizable-keys": "later in real time"}
+    "linearizable-keys": "later in real time", "transaction-order": "later in the transaction order"}
 
 
 class Touch(NamedTuple):
@@ -80,6 +82,7 @@ class VersionOrders:
         self.cyclic: list[Anomaly] = []
         self._sources: dict[Any, list[str]] = {}
         self._assume("initial-state", self._initial_states())
+        self._assume("transaction-order", self._order_of_positions())
         if assumptions.get("wfr-keys"):
             self._assume("wfr-keys", self._writes_after_reads())
         if assumptions.get("sequential-keys"):
@@ -120,6 +123,17 @@ class VersionOrders:
                 for there, version in ((touch.reads, touch.first_read), (touch.writes, touch.last_written)):
                     if there:
                         yield key, None, version
+
+    def _order_of_positions(self) -> Iterator[Ordered]:
+        by_key: dict[Any, dict[float, list[Any]]] = {}
+        for transaction, touched in zip(self.history.possible, self.touched, strict=True):
+            if transaction.position is not None and transaction.type == OK:
+                for key, touch in touched.items():
+                    if touch.writes:
+                        by_key.setdefault(key, {}).setdefault(transaction.position, []).append(touch.last_written)
+        for key, versions in by_key.items():
+            for earlier, later in pairwise(sorted(versions)):
+                yield from product([key], versions[earlier], versions[later])
 
     def _writes_after_reads(self) -> Iterator[Ordered]:
         for touched in self.touched:
@@ -168,7 +182,7 @@ def cyclic_versions(orders: VersionOrders) -> Iterator[Anomaly]:
         process 3   r x 1                     ok
         process 3   r x 2                     ok       <- process 2 saw them the other way round
 
-    (With sequential_keys.) Either the history is not what was assumed, or it is broken. `info`: what a transaction of
-    which nobody knows wrote counts as a version.
+    (With sequential_keys.) Either the history is not what was assumed, or it is broken. `info`: what an indeterminate
+    transaction wrote counts as a version.
     """
     yield from orders.cyclic

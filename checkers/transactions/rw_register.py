@@ -12,13 +12,14 @@ strictly serializable. Source: Kingsbury and Alvaro, *Elle* (VLDB 2020), and ell
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
-from fencepost.checkers.anomaly_report import Anomaly, AnomalyReport
+from fencepost.checkers.anomaly_report import Anomaly
 from fencepost.checkers.linearizability.budget import Budget, Exhausted, Unlimited
 from fencepost.checkers.linearizability.counterexample import plain_value
+from fencepost.checkers.linearizability.pace import paced
 from fencepost.checkers.transactions.analysis import Findings, metered
-from fencepost.checkers.transactions.consistency import canonical, forbidden, implying
-from fencepost.checkers.transactions.graph import RW, WR, WW, DependencyGraph, Evidence
-from fencepost.checkers.transactions.judgement import DEFAULT_MODELS, conclude
+from fencepost.checkers.transactions.consistency import canonical, forbidden, implying, weakest
+from fencepost.checkers.transactions.graph import WR, WW, DependencyGraph, Evidence
+from fencepost.checkers.transactions.judgement import DEFAULT_MODELS, IsolationReport, conclude
 from fencepost.checkers.transactions.observations import (
     Observations,
     aborted_reads,
@@ -27,6 +28,7 @@ from fencepost.checkers.transactions.observations import (
 )
 from fencepost.checkers.transactions.register_versions import VersionOrders, cyclic_versions
 from fencepost.checkers.transactions.transaction import READ, shown, transactions
+from fencepost.checkers.transactions.weak_levels import check_weak_levels
 from fencepost.histories.event import OK
 from fencepost.histories.pairing import Call
 
@@ -43,8 +45,8 @@ _PROMISES = {
 def analyse(
     calls: Iterable[Call], *, consistency_models: Sequence[str] = DEFAULT_MODELS, anomalies: Sequence[str] = (),
     wfr_keys: bool = False, sequential_keys: bool = False, linearizable_keys: bool = False, implied_keys: bool = False,
-    budget: Budget | None = None,
-) -> AnomalyReport:
+    budget: Budget | None = None, transaction_order: Sequence[str] = (),
+) -> IsolationReport:
     """The anomalies of a history of transactions on registers.
 
     consistency_models: what the history should satisfy; anomalies that none of them forbids are allowed.
@@ -53,6 +55,7 @@ def analyse(
         used to order its versions. An assumption that it does not promise gives false alarms.
     implied_keys: assume what the models asked for imply of each key; what contradicts it counts against them.
     budget: how much work it may cost; None for any.
+    transaction_order: the name of a field of completions that holds the database's own order of commits, as a number.
     The verdict is `unknown` if the history is no evidence (see `evidence`), a value was written to one key twice, or
     the budget ran out before all that was asked for was looked at. Raises HistoryError for a micro-operation that is
     neither a write nor a read, and InputError for an unknown model or anomaly.
@@ -64,17 +67,20 @@ def analyse(
         canonical(one) in implying(model) for one in consistency_models)]
     contradicted = None
     with findings.within_budget():
-        history = Observations(transactions(metered(calls, findings.budget), "w"), _seen)
+        field = transaction_order if isinstance(transaction_order, str) else ",".join(transaction_order)
+        history = Observations(transactions(metered(calls, findings.budget), "w", field), _seen)
         if findings.admit(history):
             contradicted = _search_with_implied(history, asked, implied, findings)
+            check_weak_levels(history, findings, findings.forbidden)
             if not findings.violated:
                 findings.notes += _proposals(history, [*asked, *implied], findings)
     if contradicted is None:
-        return conclude(findings, consistency_models, anomalies)
+        return conclude(findings, consistency_models, anomalies, lists=False)
     model = _IMPLIED_BY[contradicted]
     findings.notes.append(f"if it were {model}, {_PROMISES[contradicted]}: the anomalies follow from that")
-    report = conclude(findings, consistency_models, anomalies)
-    report.impossible_models, report.weakest_impossible = implying(model), [model]
+    report = conclude(findings, consistency_models, anomalies, lists=False)
+    report.impossible_models = [level for level in report.impossible_models if level in implying(model)]
+    report.weakest_impossible = weakest(report.impossible_models)
     return report
 
 
@@ -143,12 +149,10 @@ def _graph(orders: VersionOrders, budget: Budget) -> DependencyGraph:
                 readers.setdefault(key, {}).setdefault(touch.first_read, []).append(node)
             if touch.writes:
                 writers.setdefault(key, {})[touch.last_written] = node
-    for key, by_value in readers.items():
-        for value, nodes in by_value.items():
-            writer = writers.get(key, {}).get(value)
-            if writer is not None and value is not None:
-                for node in nodes:
-                    graph.link(writer, node, WR, Evidence(key, value))
+    for node, (_, key, value) in paced(orders.history.reads(), budget.spend):
+        writer = writers.get(key, {}).get(value)
+        if writer is not None:
+            graph.link(writer, node, WR, Evidence(key, value))
     for key, later in metered(orders.later.items(), budget):
         _link_versions(graph, key, later, writers.get(key, {}), readers.get(key, {}))
     return graph
@@ -166,15 +170,16 @@ def _link_versions(
     follows_written = {
         following for version in later if version is not None and version in writers for following in later[version]}
     for version, following_versions in later.items():
+        overwriters: dict[int, Evidence] = {}
         for following, because in following_versions.items():
             node = writers.get(following)
             if node is None or (version is None and following in follows_written):
                 continue
-            evidence = Evidence(key, version, following, because)
+            overwriters[node] = evidence = Evidence(key, version, following, because)
             if version is not None and version in writers:
                 graph.link(writers[version], node, WW, evidence)
-            for reader in readers.get(version, ()):
-                graph.link(reader, node, RW, evidence)
+        if version in readers:
+            graph.link_overwriters(readers[version], overwriters)
 
 
 def wording(kind: int, evidence: Evidence, before: str, after: str) -> str:

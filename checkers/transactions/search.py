@@ -6,6 +6,8 @@ one.
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from fencepost.checkers.linearizability.pace import Spend, paced, unhurried
+
 #: A directed graph: node -> the nodes that its edges lead to.
 Adjacency = dict[int, list[int]]
 
@@ -64,7 +66,9 @@ def shortest_cycle(adjacency: Adjacency, component: Sequence[int], effort: Effor
     return best[:-1]
 
 
-def returning(adjacency: Adjacency, edges: Iterable[tuple[int, int]]) -> Iterator[tuple[int, int]]:
+def returning(
+    adjacency: Adjacency, edges: Iterable[tuple[int, int]], spend: Spend = unhurried
+) -> Iterator[tuple[int, int]]:
     """Those of the edges from whose end a path of the graph leads back to their beginning (or is it)."""
     wanted = sorted(edges)
     if not wanted:
@@ -83,7 +87,7 @@ def returning(adjacency: Adjacency, edges: Iterable[tuple[int, int]]) -> Iterato
         reached = dict.fromkeys(upwards, 0)
         for target, mask in bit.items():
             reached[group[target]] |= mask
-        for node in upwards:
+        for node in paced(upwards, spend):
             for successor in condensed[node]:
                 reached[node] |= reached[successor]
         for before, after in wanted:

@@ -11,6 +11,7 @@ reads prove nothing, even where its completion says what they returned: if it ab
 """
 
 from collections.abc import Iterable
+from math import inf
 from typing import Any, NamedTuple
 
 from fencepost.checkers.anomaly_report import completed_value
@@ -39,6 +40,7 @@ class Transaction(NamedTuple):
     call, ret: its interval; `ret` None if nobody knows whether it took effect.
     operations: its micro-operations in their order; reads only of an `ok` one.
     mismatch: how an `ok` completion differs from the invocation, in words; empty if it does not.
+    position: its place in the database's own order of commits, if the history has it.
     """
 
     number: int
@@ -48,6 +50,7 @@ class Transaction(NamedTuple):
     ret: int | None
     operations: list[MicroOperation]
     mismatch: str = ""
+    position: float | None = None
 
     def words(self) -> str:
         """The transaction in words."""
@@ -70,21 +73,31 @@ def shown(value: Any, limit: int = 12) -> str:
     return f"[{', '.join(elements)}]"
 
 
-def transactions(calls: Iterable[Call], write: str) -> list[Transaction]:
+def transactions(calls: Iterable[Call], write: str, order_field: str = "") -> list[Transaction]:
     """The transactions whose writes are called `write` ("append" for lists, "w" for registers), as they were invoked.
 
-    Raises HistoryError for a value that is no list of such micro-operations.
+    order_field: the field of completions that holds `Transaction.position`, if there is one.
+    Raises HistoryError for a value that is no list of such micro-operations, a position that is no number, or an
+    `order_field` that no completion has.
     """
-    return [_transaction(call, write) for call in calls]
+    found = [_transaction(call, write, order_field) for call in calls]
+    if order_field and found and all(transaction.position is None for transaction in found):
+        raise HistoryError(
+            f"--option transaction_order={order_field}: no completion has this field; name the one that holds the "
+            "commit timestamp")
+    return found
 
 
-def _transaction(call: Call, write: str) -> Transaction:
+def _transaction(call: Call, write: str, order_field: str) -> Transaction:
+    position = call.extra_ok.get(order_field) if order_field else None
+    if position is not None and (type(position) not in (int, float) or not -inf < position < inf):
+        raise HistoryError(f"line {call.line}, operation {call.index}: {order_field} is {position!r}, not a number")
     value = call.result if call.type == OK else completed_value(call)
     if call.type != OK and not value and isinstance(call.argument, list | tuple):
         value = call.argument
     operations = _micro_operations(call, value, write, with_reads=call.type == OK)
     mismatch = _mismatch(call, operations, write) if call.type == OK else ""
-    return Transaction(call.index, call.process, call.type, call.call, call.ret, operations, mismatch)
+    return Transaction(call.index, call.process, call.type, call.call, call.ret, operations, mismatch, position)
 
 
 def _mismatch(call: Call, completed: list[MicroOperation], write: str) -> str:

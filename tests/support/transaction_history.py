@@ -60,6 +60,11 @@ def example(words: str, *, sequential: bool) -> list[Call]:
     return (one_by_one if sequential else overlapping)(*written)
 
 
+def level_of(words: str) -> list[str]:
+    """The level under which the example in the words of an anomaly is to be checked."""
+    return re.findall(r"^`([\w-]+)` forbids it", words, re.M) or ["strict-serializable"]
+
+
 class SerialStore:
     """Transactions of overlapping clients that take effect one at a time, between invocation and completion."""
 
