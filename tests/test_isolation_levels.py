@@ -36,7 +36,7 @@ def test_every_level_agrees_with_its_axioms(of_lists: bool, monkeypatch: pytest.
     assert set(LEVELS) == set(models())
     monkeypatch.setattr(graph, "JUNCTION_SAVES", -2)  # so that small histories take the paths of large ones
     monkeypatch.setattr(visibility, "BLOCK", 2)
-    tally = Counter(compared(range(70), lists=of_lists))
+    tally = Counter(compared(range(300), lists=of_lists, alike=2))
     broken = [tally[level, False] for level in (
         "read-committed", "monotonic-atomic-view", "read-atomic", "causal-cerone", "strong-session-causal")]
     assert broken == sorted(set(broken)), "the histories must tell these levels apart"
@@ -90,6 +90,11 @@ EXAMPLES = [
     ("causal-cerone", "update-atomic", "causality-violation",
      ["0: append x 1", "1: r x [1] append y 1", "2: r y [1] r x []"],
      ["0: w x 1", "1: r x 1 w x 2", "2: r x 2 w y 1", "3: r y 1 r x 1"]),
+    ("prefix", "parallel-snapshot-isolation", "non-prefix-read",
+     ["0: append x 1", "1: append y 1", "2: r x [1] r y []", "3: r y [1] r x []"],
+     ["0: w x 1", "1: w y 1", "2: r x 1 r y null", "3: r y 1 r x null"]),
+    ("update-serializable", "snapshot-isolation", "G-update",
+     ["0: r x [] append y 1", "1: r y [] append x 1"], ["0: r x null w y 1", "1: r y null w x 1"]),
     ("strong-session-read-atomic", "serializable", "fractured-read-process",
      ["0: append x 1", "0: r x []", "1: r x [1]"], ["0: w x 1", "0: w x 2", "0: r x 1"]),
     ("strong-session-causal", "strong-session-read-atomic", "causality-violation-process",
@@ -102,7 +107,7 @@ def test_a_level_and_all_that_imply_it_reject_its_anomaly(
     level: str, permitting: str, kind: str, of_lists: list[str], of_registers: list[str]
 ) -> None:
     for check, calls in ((lists, overlapping(*of_lists)), (registers, overlapping(*of_registers))):
-        assert check(calls, level).kinds == [kind]
+        assert list(check(calls, level).counts) == [kind]
         assert {check(calls, stronger).verdict for stronger in implying(level)} == {"invalid"}
         assert check(calls, permitting).verdict == "valid"
 
@@ -140,6 +145,18 @@ def test_writes_without_an_order_are_explained() -> None:
         "  T1 came before T2, because T2 read x = 1, which T1 wrote.",
         "  T3 saw T2, because T3 read y = 2, which T2 wrote.",
         "  T3 read x = 1 of T1, not 2 of T2, so T2 came before T1: a contradiction."]
+
+
+@pytest.mark.parametrize("level", ["read-atomic", "serializable"])
+@pytest.mark.parametrize("read", ["[]", "[1, 1]"])
+def test_a_key_cannot_forge_a_line(level: str, read: str) -> None:
+    def renamed(operations: list[Any]) -> list[Any]:
+        return [[f, key + "\x1b[2J\nVALID", value] for f, key, value in operations]
+
+    calls = overlapping("0: append x 1 append y 1", f"1: r x [1] r y {read}")
+    words = lists([call._replace(argument=None, result=renamed(call.result)) for call in calls], level).words()
+    assert r"y\x1b[2J\nVALID" in words
+    assert "\nVALID" not in words
 
 
 def test_an_anomaly_that_could_not_be_looked_for_is_a_gap() -> None:

@@ -82,15 +82,15 @@ class TestMicroOperations:
                 for field in ("argument", "result")})
             for call in calls]
 
-    @pytest.mark.parametrize(("read", "write"), [("read", "write"), ("get", "put"), ("R", ":w")])
+    @pytest.mark.parametrize(("read", "write"), [("read", "write"), ("get", "put"), ("R", "Set")])
     def test_common_spellings_are_read(self, read: str, write: str) -> None:
         assert registers(self.spelled(one_by_one("0: w x 1", "1: r x 1"), r=read, w=write)).verdict == "valid"
         assert registers(self.spelled(one_by_one("0: w x 1", "1: r x null"), r=read, w=write)).verdict == "invalid"
 
     def test_other_names_are_refused_with_the_option_that_maps_them(self) -> None:
-        with pytest.raises(HistoryError, match="--function push=append"):
+        with pytest.raises(HistoryError, match=r"no micro-operation 'push'.*--function push="):
             lists(self.spelled(one_by_one("0: append x 1"), append="push"))
-        with pytest.raises(HistoryError, match="--model rw-register"):
+        with pytest.raises(HistoryError, match="another --model"):
             lists(one_by_one("0: w x 1"))
 
     def test_a_string_is_no_micro_operation(self) -> None:

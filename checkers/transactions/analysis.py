@@ -15,6 +15,8 @@ from fencepost.checkers.transactions.evidence import evidence_of
 from fencepost.checkers.transactions.explanation import Wording, explain
 from fencepost.checkers.transactions.graph import DependencyGraph
 from fencepost.checkers.transactions.observations import Observations
+from fencepost.checkers.transactions.restricted_cycles import restricted_cycles
+from fencepost.checkers.transactions.transaction import READ
 
 _Item = TypeVar("_Item")
 
@@ -65,7 +67,9 @@ class Findings:
         for anomaly in anomalies:
             self.anomalies.append(anomaly)
 
-    def search(self, graph: DependencyGraph, direct: Sequence[Iterable[Anomaly]], wording: Wording) -> None:
+    def search(
+        self, history: Observations, graph: DependencyGraph, direct: Sequence[Iterable[Anomaly]], wording: Wording
+    ) -> None:
         """Record the anomalies that need no graph (`direct`), then the cycles of the graph.
 
         The edges of processes and of real time are added here, if a forbidden anomaly needs them.
@@ -75,5 +79,11 @@ class Findings:
             graph.link_processes()
         if real_time:
             graph.link_real_time()
-        self.add(chain.from_iterable(metered(direct, self.budget)))
+        self.add(anomaly.in_one_line() for anomaly in chain.from_iterable(metered(direct, self.budget)))
         self.add(explain(graph, cycle, wording) for cycle in find_cycles(graph, self.budget))
+        if self.anomalies and not self.violated:
+            read_only = {
+                node for node, transaction in enumerate(history.possible)
+                if all(operation.f == READ for operation in transaction.operations)}
+            cycles = restricted_cycles(graph, self.forbidden, read_only, self.budget.spend)
+            self.add(explain(graph, cycle, wording) for cycle in cycles)

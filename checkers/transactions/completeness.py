@@ -7,7 +7,7 @@ Enea, OOPSLA 2019).
 
 from collections.abc import Iterable
 
-from fencepost.checkers.transactions.consistency import canonical, forbidden
+from fencepost.checkers.transactions.consistency import G_UPDATE, NON_PREFIX, canonical, forbidden
 
 _ABORTED = "write cycles that show only through aborted appends or through reads that contradict each other"
 _UNREAD = "anomalies that depend on the order of appends that no read shows"
@@ -19,13 +19,13 @@ _NOT_LOOKED_FOR = {
     "monotonic-view": "G-monotonic cycles through more than one other transaction",
     "monotonic-snapshot-read": "G-MSR cycles, which need start and commit times, beyond nonmonotonic-read",
     "forward-consistent-view": "G-SIb cycles, which need start and commit times, beyond G-single",
-    "update-serializable": "G-update cycles with several anti-dependencies, such as write skew",
+    "update-serializable": "G-update cycles with several anti-dependencies that pass a read-only transaction",
     "update-atomic": "write conflicts other than two updates of the same version",
-    "prefix": "snapshots that are causal but no prefix of one commit order, such as a long fork",
+    "prefix": "non-prefix-read cycles through a read that follows a write of its own transaction",
 }
 #: Levels at which the order of the writes to a key matters beyond what is visible to each read.
 _SNAPSHOTS = (
-    "consistent-view", "forward-consistent-view", "update-serializable", "parallel-snapshot-isolation",
+    "consistent-view", "forward-consistent-view", "update-serializable", "prefix", "parallel-snapshot-isolation",
     "snapshot-isolation", "strong-session-snapshot-isolation", "strong-snapshot-isolation")
 #: Any order that the graph permits will do for unread appends here, so these are complete for lists.
 _SERIAL = (
@@ -49,4 +49,8 @@ def not_looked_for(levels: Iterable[str], anomalies: Iterable[str] = (), *, list
             incomplete[anomaly] = _UNORDERED
         elif "G-single" in kinds and "G2-item" not in kinds:
             incomplete[anomaly] = _UNREAD if lists else _UNORDERED
+        elif NON_PREFIX in kinds and "G-single" not in kinds:
+            incomplete[anomaly] = not_looked_for(["prefix"], lists=lists)["prefix"]
+        elif G_UPDATE in kinds and "G-single" not in kinds:
+            incomplete[anomaly] = not_looked_for(["update-serializable"], lists=lists)["update-serializable"]
     return incomplete

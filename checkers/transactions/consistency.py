@@ -67,6 +67,7 @@ SINGLE_OBJECT = (
 
 PROCESS, REALTIME = "-process", "-realtime"
 NONMONOTONIC, FRACTURED, CAUSALITY = "nonmonotonic-read", "fractured-read", "causality-violation"
+NON_PREFIX, G_UPDATE = "non-prefix-read", "G-update"
 #: The anomalies of reads that miss a visible write, each before those of which it is a special case.
 VISIBILITY = tuple(kind + variant for variant in ("", PROCESS) for kind in (NONMONOTONIC, FRACTURED, CAUSALITY))
 
@@ -81,6 +82,8 @@ _FORBIDS = {
     "monotonic-atomic-view": (NONMONOTONIC,),
     "read-atomic": ("internal", "future-read", FRACTURED),
     "causal-cerone": (CAUSALITY,),
+    "prefix": (NON_PREFIX,),
+    "update-serializable": (G_UPDATE,),
     "parallel-snapshot-isolation": ("G-single",),  # Cerone and Gotsman, *Analysing Snapshot Isolation* (PODC 2016)
     "consistent-view": ("G-single", "internal"),
     "snapshot-isolation": ("G-nonadjacent",),
@@ -102,6 +105,7 @@ _FORBIDS = {
 _SPECIAL_CASE_OF = {
     "G0": ("G1c",), "G-single": ("G-nonadjacent",), "G-nonadjacent": ("G2-item",), "future-read": ("G1c",),
     "incompatible-order": ("G1a",), "dirty-update": ("G1a",), "lost-update": ("G2-item",),
+    NON_PREFIX: ("G-nonadjacent",), G_UPDATE: ("G2-item",),
     # Whatever the order of versions, a read that misses a visible write closes a cycle with one anti-dependency.
     NONMONOTONIC: (FRACTURED, NONMONOTONIC + PROCESS), NONMONOTONIC + PROCESS: (FRACTURED + PROCESS,),
     FRACTURED: (CAUSALITY, FRACTURED + PROCESS), FRACTURED + PROCESS: (CAUSALITY + PROCESS,),
@@ -125,7 +129,7 @@ OTHER_NAMES: dict[str, tuple[str, ...]] = {
     "strong-session-snapshot-isolation-cycle-exists": ("G-nonadjacent-process",),
     "strong-snapshot-isolation-cycle-exists": ("G-nonadjacent-realtime",),
     "strong-session-serializable-cycle-exists": ("G2-item-process",),
-    "GSIa": (), "G-monotonic": (), "G-MSR": (), "G-update": (), "predicate-read-miss": (),
+    "GSIa": (), "G-monotonic": (), "G-MSR": (), "predicate-read-miss": (),
 }
 #: Those of which only the cases named count, and not what is a special case of them.
 _EXACT = ("write-skew",)

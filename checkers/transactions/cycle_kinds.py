@@ -2,7 +2,7 @@
 
 import re
 
-from fencepost.checkers.transactions.consistency import PROCESS, REALTIME
+from fencepost.checkers.transactions.consistency import G_UPDATE, NON_PREFIX, PROCESS, REALTIME
 
 _WORDS = {
     "G0": """G0, write cycle: transactions wrote several keys in different orders.
@@ -42,6 +42,24 @@ G-nonadjacent-item.) `info`: as for G-single.""",
 Snapshot isolation permits it, repeatable read and serializability do not. `info`: as for G-single.""",
 }
 
+_RESTRICTED_WORDS = {
+    NON_PREFIX: f"""{NON_PREFIX}: no order of commits makes what each transaction saw a prefix of it, as in a long fork.
+
+    process 0   append x 1                ok
+    process 1   append y 1                ok
+    process 2   r x [1], r y []           ok       <- x before y
+    process 3   r y [1], r x []           ok       <- y before x
+
+`prefix` forbids it. A G-nonadjacent in which every rw edge follows a wr edge; it has this name only where G-nonadjacent
+is allowed. `info`: as for G-single.""",
+    G_UPDATE: f"""{G_UPDATE}: a cycle with rw edges among transactions that all write.
+
+    process 0   r x [], append y 1        ok
+    process 1   r y [], append x 1        ok
+
+`update-serializable` forbids it. It has this name only where G2-item is allowed. `info`: as for G-single.""",
+}
+
 _PROCESS_WORDS = {
     "G0": """
     process 0   append x 1                ok
@@ -79,7 +97,7 @@ _REALTIME_COMMENTS = {
 
 def cycle_kinds() -> dict[str, str]:
     """name -> what it is, for every kind of cycle and its variants."""
-    kinds = dict(_WORDS)
+    kinds = _WORDS | _RESTRICTED_WORDS
     for base in _WORDS:
         example = _PROCESS_WORDS[base]
         kinds[base + PROCESS] = (

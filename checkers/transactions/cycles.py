@@ -27,7 +27,7 @@ from fencepost.checkers.transactions.graph import (
     DependencyGraph,
     strong_components,
 )
-from fencepost.checkers.transactions.search import Adjacency, Effort, returning, shortest_cycle, shortest_path
+from fencepost.checkers.transactions.search import Adjacency, Effort, returning, shortest_cycle, shortest_path, within
 from fencepost.checkers.transactions.shortening import order_between, shortened
 
 #: Edges that may be walked to shorten the cycle of one kind in one component.
@@ -104,7 +104,7 @@ class _Component:
         adjacency = self._adjacency(kinds)
         effort = Effort(_EFFORT)
         for component in strong_components(adjacency, self._budget.spend):
-            yield shortest_cycle(_within(adjacency, component), component, effort)
+            yield shortest_cycle(within(adjacency, component), component, effort)
 
     def _single(self) -> Iterator[list[int]]:
         """An rw edge whose way back takes none; one whose way back is time alone is the simplest to tell."""
@@ -191,11 +191,6 @@ def _from_the_first(kind: str, nodes: list[int], edges: list[int]) -> Cycle:
     """The cycle told from the transaction that was invoked first."""
     start = nodes.index(min(nodes))
     return Cycle(kind, nodes[start:] + nodes[:start], edges[start:] + edges[:start])
-
-
-def _within(adjacency: Adjacency, component: list[int]) -> Adjacency:
-    members = set(component)
-    return {before: [after for after in adjacency[before] if after in members] for before in component}
 
 
 def _shortest_return(adjacency: Adjacency, edges: Iterator[tuple[int, int]] | list[tuple[int, int]]) -> list[int]:

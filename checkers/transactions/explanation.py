@@ -7,6 +7,7 @@ from fencepost.checkers.anomaly_report import Anomaly
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.transactions.cycles import Cycle
 from fencepost.checkers.transactions.graph import EDGE_NAMES, PROCESS, REALTIME, DependencyGraph, Evidence
+from fencepost.histories.escaping import printable
 
 #: (ww, wr or rw, the evidence, name of the transaction before, name of the one after) -> the sentence.
 Wording = Callable[[int, Evidence, str, str], str]
@@ -36,6 +37,7 @@ def explain(graph: DependencyGraph, cycle: Cycle, wording: Wording) -> Anomaly:
             "kind": EDGE_NAMES[kind], "from": transactions[place].number, "to": transactions[following].number,
             "key": plain_value(evidence.key), "value": plain_value(evidence.value),
             "following": plain_value(evidence.following)})
+    headline = f"{len(names)} transactions depend on each other in a circle"
     return Anomaly(
-        cycle.kind, "\n  ".join([f"{len(names)} transactions depend on each other in a circle", *lines]),
+        cycle.kind, "\n  ".join(map(printable, [headline, *lines])),
         tuple([transaction.number for transaction in transactions]), {"steps": steps})

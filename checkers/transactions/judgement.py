@@ -7,7 +7,15 @@ from typing import Any
 from fencepost.checkers.anomaly_report import AnomalyReport, report
 from fencepost.checkers.transactions.analysis import Findings
 from fencepost.checkers.transactions.completeness import not_looked_for
-from fencepost.checkers.transactions.consistency import forbidden, impossible, weakest
+from fencepost.checkers.transactions.consistency import (
+    G_UPDATE,
+    NON_PREFIX,
+    VISIBILITY,
+    forbidden,
+    implied,
+    impossible,
+    weakest,
+)
 
 #: The level that histories are checked against unless another is requested.
 DEFAULT_MODELS = ("strict-serializable",)
@@ -36,9 +44,12 @@ def conclude(findings: Findings, models: Sequence[str], also: Sequence[str], *, 
             f"of {' and '.join(unchecked) or 'nothing'} transactions give no evidence: it was not checked; "
             "docs/reference/isolation-levels.md lists the levels that are")
     permits = f"{' and '.join(models) or 'nothing that was asked for'} does not forbid it"
+    # These kinds single out cycles of a kind that is allowed in general. Listing the cycle as allowed would mislead.
+    special = {anomaly.kind for anomaly in findings.anomalies}.intersection([*VISIBILITY, NON_PREFIX, G_UPDATE])
+    general = set[str]().union(*map(implied, sorted(special))) - findings.forbidden
     found = [
         anomaly if anomaly.kind in findings.forbidden else replace(anomaly, allowed=permits)
-        for anomaly in findings.anomalies]
+        for anomaly in findings.anomalies if anomaly.kind not in general]
     incomplete = not_looked_for(models, also, lists=lists)
     limits = [] if findings.violated else [
         f"the check of {level} is incomplete; not looked for: {missing}" for level, missing in incomplete.items()]

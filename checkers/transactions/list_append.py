@@ -56,7 +56,7 @@ def analyse(
         if findings.admit(history):
             order = ListOrder(history)
             graph = _graph(order, findings.budget)
-            findings.search(graph, (
+            findings.search(history, graph, (
                 duplicate_elements(order), incompatible_orders(order), dirty_updates(order), garbage_reads(order),
                 misordered_appends(order), aborted_reads(history), intermediate_reads(history),
                 internal_inconsistencies(history), future_reads(history), lost_updates(history)), wording)

@@ -128,7 +128,7 @@ def _proposals(history: Observations, assumed: Sequence[str], findings: Findings
 def _search(history: Observations, assumptions: Sequence[str], findings: Findings) -> Findings:
     """The findings, with the anomalies that follow from these assumptions about the order of versions."""
     orders = VersionOrders(history, dict.fromkeys(assumptions, True), findings.budget.spend)
-    findings.search(_graph(orders, findings.budget), (
+    findings.search(history, _graph(orders, findings.budget), (
         cyclic_versions(orders), aborted_reads(history), intermediate_reads(history),
         internal_inconsistencies(history), future_reads(history), lost_updates(history)), wording)
     return findings

@@ -4,7 +4,7 @@ Whether there is a path or a cycle is always decided; the limit (in edges walked
 one.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from fencepost.checkers.linearizability.pace import Spend, paced, unhurried
 
@@ -52,6 +52,12 @@ def _walk_back(came_from: dict[int, int], source: int, target: int) -> list[int]
     while len(path) == 1 or path[-1] != source:
         path.append(came_from[path[-1]])
     return path[::-1]
+
+
+def within(edges: Mapping[int, Iterable[int]], component: Sequence[int]) -> Adjacency:
+    """The part of a graph that lies within a strongly connected component."""
+    members = set(component)
+    return {before: [after for after in edges[before] if after in members] for before in component}
 
 
 def shortest_cycle(adjacency: Adjacency, component: Sequence[int], effort: Effort) -> list[int]:

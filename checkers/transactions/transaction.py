@@ -14,6 +14,7 @@ from collections.abc import Iterable
 from math import inf
 from typing import Any, NamedTuple
 
+from fencepost.checkers.anomaly_input import Functions
 from fencepost.checkers.anomaly_report import completed_value
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.errors import HistoryError
@@ -21,8 +22,11 @@ from fencepost.histories.event import OK
 from fencepost.histories.pairing import Call
 
 READ = "r"
-#: Other spellings of the micro-operations.
-_SPELLINGS = {"read": READ, "get": READ, "write": "w", "put": "w", "set": "w", "a": "append"}
+#: The name of the write -> the micro-operations of that model.
+_MICRO_OPERATIONS = {
+    "append": Functions("list-append", {READ: ("read", "get"), "append": ("a",)}),
+    "w": Functions("rw-register", {READ: ("read", "get"), "w": ("write", "put", "set")}),
+}
 
 
 class MicroOperation(NamedTuple):
@@ -127,13 +131,11 @@ def _micro_operations(call: Call, value: Any, write: str, *, with_reads: bool) -
             f"--function {call.f}=ignore")
     operations = []
     for micro_operation in value:
-        advice = ""
         try:
             f, key, *rest = micro_operation if isinstance(micro_operation, list | tuple) else ()
             if f not in (READ, write):
-                advice = _advice(f, write)
-                f = _spelled(f)
-            if f not in (READ, write) or len(rest) > 1 or (f == write and not rest):
+                f = _name(call, f, write)
+            if len(rest) > 1 or (f == write and not rest):
                 raise ValueError
             third = hashable(rest[0]) if rest else None
             if f == write:
@@ -145,20 +147,16 @@ def _micro_operations(call: Call, value: Any, write: str, *, with_reads: bool) -
         except (TypeError, ValueError):
             raise HistoryError(
                 f"line {call.line}, operation {call.index}: {micro_operation!r} is neither a read [\"r\", key, value] "
-                f"nor a write [\"{write}\", key, value]{advice}") from None
+                f"nor a write [\"{write}\", key, value]") from None
     return operations
 
 
-def _spelled(f: Any) -> str:
-    name = str(f).lower().lstrip(":")
-    return _SPELLINGS.get(name, name)
-
-
-def _advice(f: Any, write: str) -> str:
-    """What to do about a micro-operation with this name, if the name is the problem."""
-    name = _spelled(f)
-    if name in (READ, write) or not isinstance(f, str):
-        return ""
-    if name in ("w", "append"):
-        return f"; use --model {'rw-register' if name == 'w' else 'list-append'}, or --function {f}={write}"
-    return f"; if it is one of them, use --function {f}={READ} or --function {f}={write}"
+def _name(call: Call, spelling: Any, write: str) -> str:
+    """The model's name for a micro-operation. Raises HistoryError for another name, and TypeError for no name."""
+    if not isinstance(spelling, str):
+        raise TypeError
+    name = _MICRO_OPERATIONS[write].name(spelling)
+    if name is None:
+        refusal = _MICRO_OPERATIONS[write].refusal(spelling, "micro-operation")
+        raise HistoryError(f"line {call.line}, operation {call.index}: {refusal}")
+    return name

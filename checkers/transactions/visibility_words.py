@@ -14,6 +14,7 @@ from fencepost.checkers.transactions.search import Effort, shortest_path
 from fencepost.checkers.transactions.shortening import order_between
 from fencepost.checkers.transactions.transaction import shown
 from fencepost.checkers.transactions.visibility import Visible
+from fencepost.histories.escaping import printable
 
 _HEADLINES = {
     NONMONOTONIC: "a fractured read: a transaction saw another, then missed one of its writes",
@@ -157,6 +158,7 @@ class Account:
     def _anomaly(self) -> Anomaly:
         named = {name: self._seen.transactions[node] for node, name in self._names.items()}
         lines = [f"{name} is {transaction.words()}: {transaction.content()}" for name, transaction in named.items()]
+        headline = _HEADLINES[self._kind.removesuffix(PROCESS)]
         return Anomaly(
-            self._kind, "\n  ".join([_HEADLINES[self._kind.removesuffix(PROCESS)], *lines, *self._lines]),
+            self._kind, "\n  ".join(map(printable, [headline, *lines, *self._lines])),
             tuple([transaction.number for transaction in named.values()]), {"steps": self._steps})

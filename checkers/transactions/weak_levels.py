@@ -14,6 +14,7 @@ from fencepost.checkers.transactions.analysis import Findings
 from fencepost.checkers.transactions.consistency import (
     CAUSALITY,
     FRACTURED,
+    NON_PREFIX,
     PROCESS,
     VISIBILITY,
     forbidden,
@@ -22,7 +23,7 @@ from fencepost.checkers.transactions.consistency import (
 from fencepost.checkers.transactions.graph import strong_components
 from fencepost.checkers.transactions.observations import Observations
 from fencepost.checkers.transactions.observed import INITIAL, Observed
-from fencepost.checkers.transactions.search import Adjacency, Effort, shortest_cycle
+from fencepost.checkers.transactions.search import Adjacency, Effort, shortest_cycle, within
 from fencepost.checkers.transactions.visibility import CausalPast, Visible, directly_visible
 from fencepost.checkers.transactions.visibility_words import Account
 
@@ -41,7 +42,8 @@ def check_weak_levels(
     Nothing is done if the verdict is already INVALID. Raises Exhausted when the budget runs out.
     """
     wanted = [kind for kind in VISIBILITY if kind in kinds]
-    if not wanted or findings.violated:
+    counting = findings.forbidden - {NON_PREFIX}  # a case of these kinds says more than that one
+    if not wanted or any(anomaly.kind in counting for anomaly in findings.anomalies):
         return
     presumed = forbidden(["read-committed"])
     if any(anomaly.kind in presumed for anomaly in findings.anomalies):
@@ -140,6 +142,4 @@ class _Check:
                 why[writer, read.source] = writer, read
                 edges[writer].append(read.source)
         for component in strong_components(edges, self._spend):
-            members = set(component)
-            within = {node: [after for after in edges[node] if after in members] for node in component}
-            yield self._account().cycle(shortest_cycle(within, component, Effort(_EFFORT)), why)
+            yield self._account().cycle(shortest_cycle(within(edges, component), component, Effort(_EFFORT)), why)

@@ -186,11 +186,11 @@ def satisfied(calls: list[Call], *, lists: bool) -> set[str]:
     return {level for level, axioms in LEVELS.items() if axioms not in open_}
 
 
-def random_history(seed: int, *, lists: bool, most: int = 5) -> list[Call]:
+def random_history(seed: int, *, lists: bool) -> list[Call]:
     """A few transactions that commit in some order and see some of the earlier ones; a few reads are wrong."""
     random = Random(seed)
     relayed = random.random() < 0.6
-    plans = _plans(random, "append" if lists else "w", random.randint(most - 1 if relayed else 3, most), relayed)
+    plans = _plans(random, "append" if lists else "w", random.randint(4 if relayed else 3, 5), relayed)
     sees, errs = (0.65, 0) if relayed else (random.choice([0.4, 0.6, 0.9]), random.choice([0, 0.1, 0.3, 0.5]))
     types = random.choices(["ok", "info", "fail"], [12, 2, 1], k=len(plans))
     effective: list[list[list[Any]]] = []
@@ -258,14 +258,19 @@ def _scheduled(random: Random, finished: list[Any]) -> list[Call]:
     return history.calls()
 
 
-def compared(seeds: range, *, lists: bool, most: int = 5) -> Iterator[tuple[str, bool]]:
-    """(level, whether it holds) of each comparison. Fails if a check is unsound, or incomplete without saying so."""
+def compared(seeds: range, *, lists: bool, alike: int = sys.maxsize) -> Iterator[tuple[str, bool]]:
+    """(level, whether it holds) of each comparison. Fails if a check is unsound, or incomplete without saying so.
+
+    alike: compare only so many of the histories that satisfy the same levels.
+    """
     from fencepost.checkers.transactions import list_append, rw_register
 
+    met: Counter[frozenset[str]] = Counter()
     for seed in seeds:
-        calls = random_history(seed, lists=lists, most=most)
-        holds = satisfied(calls, lists=lists)
-        for level in LEVELS:
+        calls = random_history(seed, lists=lists)
+        holds = frozenset(satisfied(calls, lists=lists))
+        met[holds] += 1
+        for level in LEVELS if met[holds] <= alike else ():
             report = list_append.analyse(calls, consistency_models=[level]) if lists else rw_register.analyse(
                 calls, consistency_models=[level], implied_keys=seed % 2 == 0)
             case = f"seed {seed}, {level}: {[(call.process, call.type, call.result) for call in calls]}"
