@@ -230,9 +230,7 @@ def test_edges_and_work_grow_about_linearly(shape: str, monkeypatch: pytest.Monk
     assert totals[1] < 17 * totals[0]
 
 
-def test_the_budget_ends_the_check_of_causality() -> None:
-    calls = replicated(0)
-    for limit in range(0, 400, 7):
-        report = registers(calls, "causal-cerone", budget=WorkBudget(limit))
-        if report.verdict != "unknown":
-            assert report.verdict == ("valid" if is_causal(calls) else "invalid")
+def test_a_budget_that_ends_before_causality_is_checked_gives_unknown() -> None:
+    calls = overlapping(*EXAMPLES[2][4])
+    verdicts = {registers(calls, "causal-cerone", budget=WorkBudget(limit)).verdict for limit in range(60)}
+    assert verdicts == {"unknown", "invalid"}

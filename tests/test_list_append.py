@@ -296,7 +296,7 @@ class TestReport:
         report = analyse(
             overlapping("0: append x 1", "1: r x [1]"), consistency_models=["linearizable"], anomalies=["GSIa"])
         assert report.verdict == "unknown"
-        assert "of linearizable and GSIa transactions give no evidence" in report.words()
+        assert "linearizable and GSIa cannot be checked on transactions" in report.words()
 
     def test_what_a_model_permits_is_reported_as_allowed(self) -> None:
         calls = overlapping("0: append x 1 r y []", "1: append y 1 r x []")

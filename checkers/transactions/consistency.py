@@ -43,9 +43,9 @@ _WEAKER = {
     "forward-consistent-view": ("consistent-view",),
     "consistent-view": ("cursor-stability", "monotonic-view"),
     "cursor-stability": ("read-committed",),
-    "monotonic-view": ("read-committed",),
+    "monotonic-view": ("monotonic-atomic-view",),
     "monotonic-atomic-view": ("read-committed",),
-    "monotonic-snapshot-read": ("read-committed",),
+    "monotonic-snapshot-read": ("monotonic-view",),
     "read-committed": ("read-uncommitted",),
 }
 
@@ -77,8 +77,6 @@ _FORBIDS = {
     "read-committed": ("G1a", "G1b", "G1c"),
     "cursor-stability": ("lost-update",),
     "update-atomic": ("lost-update",),
-    "monotonic-view": (NONMONOTONIC,),
-    "monotonic-snapshot-read": (NONMONOTONIC,),
     "monotonic-atomic-view": (NONMONOTONIC,),
     "read-atomic": ("internal", "future-read", FRACTURED),
     "causal-cerone": (CAUSALITY,),

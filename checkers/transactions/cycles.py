@@ -1,6 +1,6 @@
 """Cycles of dependencies, by the anomaly that each is.
 
-Transactions that depend on each other in a circle have no serial order. How bad that is depends on the edges it takes:
+Transactions that depend on each other in a cycle have no serial order. How bad that is depends on the edges it takes:
 G0 of ww edges alone, G1c of ww and wr, G-single of these and one rw, G-nonadjacent of several rw no two of which meet,
 G2-item of rw that do. With process edges in it the cycle is a variant `-process`, with realtime edges `-realtime`.
 

@@ -32,12 +32,12 @@ def explain(graph: DependencyGraph, cycle: Cycle, wording: Wording) -> Anomaly:
         else:
             why = wording(kind, evidence, before, after)
         end = "." if following else ": a contradiction."
-        lines.append(f"{before} came before {after}, for {why}{end}")
+        lines.append(f"{before} came before {after}, because {why}{end}")
         steps.append({
             "kind": EDGE_NAMES[kind], "from": transactions[place].number, "to": transactions[following].number,
             "key": plain_value(evidence.key), "value": plain_value(evidence.value),
             "following": plain_value(evidence.following)})
-    headline = f"{len(names)} transactions depend on each other in a circle"
+    headline = f"{len(names)} transactions depend on each other in a cycle"
     return Anomaly(
         cycle.kind, "\n  ".join(map(printable, [headline, *lines])),
         tuple([transaction.number for transaction in transactions]), {"steps": steps})

@@ -41,8 +41,8 @@ def conclude(findings: Findings, models: Sequence[str], also: Sequence[str], *, 
         anomaly for anomaly in also if not forbidden((), [anomaly])]
     if unchecked or not findings.forbidden:
         findings.evidence.gap(
-            f"of {' and '.join(unchecked) or 'nothing'} transactions give no evidence: it was not checked; "
-            "docs/reference/isolation-levels.md lists the levels that are")
+            f"{' and '.join(unchecked) or 'an empty list of levels'} cannot be checked on transactions: name an "
+            "isolation level, such as consistency_models=strong-session-causal, serializable or strict-serializable")
     permits = f"{' and '.join(models) or 'nothing that was asked for'} does not forbid it"
     # These kinds single out cycles of a kind that is allowed in general. Listing the cycle as allowed would mislead.
     special = {anomaly.kind for anomaly in findings.anomalies}.intersection([*VISIBILITY, NON_PREFIX, G_UPDATE])
