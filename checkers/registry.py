@@ -20,6 +20,7 @@ from fencepost.checkers.metadata import (
     single_controller,
 )
 from fencepost.checkers.offsets import owners
+from fencepost.checkers.outside import gaps
 from fencepost.checkers.quorum import check_quorum, elections, pre_vote, snapshots
 from fencepost.checkers.quorum import log as quorum_log
 from fencepost.checkers.replication import commitment
@@ -44,7 +45,7 @@ ENSEMBLE = "zookeeper"
 #: The builders of the checkers of such histories.
 ENSEMBLE_BUILDERS: tuple[Callable[[dict[str, Any]], list[Checker]], ...] = (
     client_losses.build, client_writes.build, client_reads.build, client_locks.build, client_service.build,
-    evidence.build, requested_faults.build)
+    evidence.build, requested_faults.build, gaps.build)
 #: The target of histories of a real Kafka cluster, which tells nothing of what its replicas and controllers decide.
 REAL_KAFKA = "kafka"
 #: The builders of the checkers of such histories.

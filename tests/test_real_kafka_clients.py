@@ -2,9 +2,17 @@
 
 import threading
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
-from kafka.errors import CommitFailedError, IllegalGenerationError, NotCoordinatorError
+from kafka.errors import (
+    CommitFailedError,
+    CorruptRecordError,
+    IllegalGenerationError,
+    NotCoordinatorError,
+    TopicAuthorizationFailedError,
+    UnsupportedCodecError,
+)
 
 from fencepost.harness.explain import Explainer
 from fencepost.harness.real.kafka.answers import Refused
@@ -62,7 +70,8 @@ def test_a_produce_is_ok_refused_or_in_doubt_and_doubt_retires_the_process(appli
     application._producing = Answering(  # type: ignore[assignment]
         {"base_offset": 7}, Refused("TOPIC_AUTHORIZATION_FAILED"), Refused("NOT_LEADER_OR_FOLLOWER"),
         Refused("TIMED_OUT", never_sent=True))
-    assert [application.do(_PRODUCE) for _ in range(4)] == [True, False, False, False]
+    assert [application.do(_PRODUCE) for _ in range(4)] == [
+        None, "TOPIC_AUTHORIZATION_FAILED", "NOT_LEADER_OR_FOLLOWER", "TIMED_OUT"]
     assert [written for written in _written(application) if written[0] != "invoke"] == [
         ("ok", 1, None), ("fail", 1, "TOPIC_AUTHORIZATION_FAILED"), ("info", 1, "NOT_LEADER_OR_FOLLOWER"),
         ("fail", 4, "NEVER_SENT")]
@@ -97,6 +106,30 @@ def test_a_commit_has_succeeded_once_its_own_answer_says_so(
     assert _written(application)[-1] == written
 
 
+@pytest.mark.parametrize(("topics", "type_"), [(("orders",), "fail"), (("orders", "clicks"), "info")])
+def test_a_commit_that_is_denied_for_one_topic_may_have_committed_the_others(
+    application: Application, topics: tuple[str, ...], type_: str
+) -> None:
+    consuming = application._consuming
+    consuming._member = Member(TopicAuthorizationFailedError())
+    consuming.positions = lambda _: {"offsets": {f"{topic}-0": 5 for topic in topics}}  # type: ignore[method-assign,assignment,return-value]
+    consuming.close = lambda: None  # type: ignore[method-assign]
+    application.do({"at_us": 0, "f": "commit-offsets", "group": "g", "instance": None})
+    assert _written(application)[-1] == (type_, 1, "TOPIC_AUTHORIZATION_FAILED")
+
+
+@pytest.mark.parametrize(("failure", "raised"), [
+    (UnsupportedCodecError, UnsupportedCodecError), (CorruptRecordError, Refused)])
+def test_a_consumer_that_cannot_decode_a_batch_is_not_polled_again(
+    application: Application, failure: type, raised: type
+) -> None:
+    consuming, member = application._consuming, Mock(**{"poll.side_effect": failure})
+    consuming._member, consuming._identity = member, ("g", None)
+    with pytest.raises(raised):
+        consuming.poll({"group": "g", "instance": None})
+    assert (consuming._member, member.close.call_count) == (None, 1)
+
+
 def test_a_write_that_is_tried_again_and_finds_its_work_done_is_in_doubt(application: Application) -> None:
     application._administering = Answering(Refused("TIMED_OUT"), Refused("TOPIC_ALREADY_EXISTS"))  # type: ignore[assignment]
     application.do({"at_us": 0, "f": "create-topic", "key": "orders", "partitions": 1, "retry": True})
@@ -118,7 +151,7 @@ def test_who_creates_a_topic_waits_for_brokers_however_long_they_are_away(
 
 def test_who_insists_asks_until_it_is_answered(application: Application) -> None:
     application._producing = Answering(Refused("TIMED_OUT"), {"base_offset": 0})  # type: ignore[assignment]
-    application.work_through([{**_PRODUCE, "insist": True}], until_us=60_000_000)
+    application.work_through([{**_PRODUCE, "insist": True}])
     assert [type_ for type_, _, _ in _written(application)] == ["invoke", "info", "invoke", "ok"]
 
 
@@ -171,4 +204,11 @@ def test_what_brokers_say_of_leaders_is_drawn_and_told_once() -> None:
 def test_figures_tell_what_became_of_the_writes() -> None:
     events = [Event(index, 0, type_, "produce", 0) for index, type_ in enumerate(("invoke", "ok", "invoke", "info"))]
     assert figures({"release": "4.1.0"}, events) == {
-        "release": ["Kafka 4.1.0"], "written": ["1 of 2 records acknowledged; of 1 nobody knows"]}
+        "release": ["Kafka 4.1.0"], "written": ["1 of 2 records acknowledged; 1 indeterminate"]}
+
+
+@pytest.mark.parametrize(("rate", "said"), [(20, ""), (100, "only 10.0 writes and reads a second, of --rate 100")])
+def test_a_run_far_below_its_rate_says_so(rate: int, said: str) -> None:
+    events = [Event(index, index * 100_000, "invoke", "produce", 0) for index in range(40)]
+    header = {"release": "", "load": {"rate": rate, "begin_us": 1_000_000, "end_us": 3_000_000}}
+    assert "".join(figures(header, events).get("rate", ())).partition(":")[0] == said

@@ -82,17 +82,20 @@ def trial(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, dict[str, Any
             out, err = process.communicate(timeout=_LIMIT_S)
         finally:
             process.kill()
-    assert process.returncode == 0, (out[-2000:], err)
+    assert process.returncode == 2, (out[-2000:], err)
     assert _traces(folder) == before
     assert sorted(path.name for path in folder.iterdir()) == ["schedule.json", "store", "temporary", "zoo.cfg"]
     return folder, json.loads(out)
 
 
-def test_a_sound_ensemble_is_valid(trial: tuple[Path, dict[str, Any]]) -> None:
+def test_a_sound_ensemble_keeps_every_rule_and_faults_that_did_not_happen_make_the_run_unknown(
+    trial: tuple[Path, dict[str, Any]]
+) -> None:
     _, told = trial
-    assert told["verdict"] == "valid"
+    assert told["verdict"] == "unknown"
     assert {checker["checker"]: checker["verdict"] for checker in told["checkers"]} == dict.fromkeys(
-        ("znode-losses", "znode-writes", "session-order", "znode-locks", "service-after-heal", "evidence"), "valid")
+        ("znode-losses", "znode-writes", "session-order", "znode-locks", "service-after-heal", "evidence"), "valid"
+    ) | {"asked-faults": "unknown"}
     assert told["coverage"]["faults"] == {
         "expire-session": 1, "isolate": 1, "kill": 1, "power-loss": 1}
     assert told["coverage"]["operations"]["close ok"] >= 1

@@ -6,9 +6,11 @@ Histories that hold the cluster's own observations are judged by other rules, wh
 
 from typing import Any
 
+from fencepost.checkers.outside import gaps
 from fencepost.checkers.outside.kept_writes import KeptWrites
 from fencepost.checkers.outside.leaders import ToldEpochs, ToldLeaders
 from fencepost.checkers.outside.logs import ReadLogs
+from fencepost.checkers.outside.refusals import Refusals
 from fencepost.checkers.outside.services import Services
 from fencepost.checkers.outside.stale_requests import StaleRequests
 from fencepost.checkers.verdict import Checker
@@ -17,5 +19,5 @@ from fencepost.checkers.verdict import Checker
 def build(header: dict[str, Any]) -> list[Checker]:
     """The checkers for a history with this header."""
     return [
-        ReadLogs(header), KeptWrites(header), ToldLeaders(header), ToldEpochs(header), Services(header),
-        StaleRequests(header)]
+        *gaps.build(header), Refusals(header), ReadLogs(header), KeptWrites(header), ToldLeaders(header),
+        ToldEpochs(header), Services(header), StaleRequests(header)]

@@ -2,8 +2,9 @@
 
 *NoAckedRecordLost.* A record that was acknowledged is in the final read of its partition. One that the read does not
 show is gone if the read goes on beyond its offset, or shows a record whose produce began after the acknowledgement:
-that one lies behind it in every log that has both. Otherwise the read stopped short, which proves nothing. Example:
-"p1-7" is acknowledged at offset 57 of orders-0; the final read shows "p2-9" there.
+that one lies behind it in every log that has both. Example: "p1-7" is acknowledged at offset 57 of orders-0; the
+final read shows "p2-9" there. The verdict is `unknown` if the read ends before such a record, because a new leader's
+high watermark may trail, and if it begins behind one, because retention or DeleteRecords may have removed it.
 
 Records sent with acks=1 count only where the user configured the producers so. The setting that permits a loss (acks=1,
 unclean.leader.election.enable=true, min.insync.replicas=1) is named with it.
@@ -15,12 +16,18 @@ and the final read has it at offset 8.
 *int-poll-skip*, *int-nonmonotonic-poll*. One poll returns a partition's records in the order of their offsets, and all
 that are known to lie between them.
 
-*duplicate.* A record that an idempotent producer sent lies at one offset only.
+*duplicate.* A record lies at one offset only. Producers that are not idempotent send each record once.
+
+*RefusedRecordAbsent.* Nobody reads a record whose produce failed for certain (an aborted read). Example: "p1-7" is
+refused with NOT_ENOUGH_REPLICAS, and the final read has it.
+
+The verdict is also `unknown` if a partition has records that no client of the run sent, or offsets without a record.
 
 A partition of a topic that somebody asked to delete is not judged; one that has lost records is judged by that alone.
 An administrator who asked for an unclean election has asked for its losses, which are listed as excused.
 """
 
+from itertools import pairwise
 from typing import Any
 
 from fencepost.checkers.clients.log_operations import (
@@ -36,10 +43,11 @@ from fencepost.checkers.linearizability.models import Log
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.checkers.log_anomalies import analyse
 from fencepost.checkers.outside.settings import permitting
-from fencepost.checkers.verdict import UNKNOWN, Findings, Result, seconds
+from fencepost.checkers.verdict import Findings, Result, seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 
 ACKED, LINEARIZABLE = "NoAckedRecordLost", "PartitionLogLinearizable"
+REFUSED = "RefusedRecordAbsent"
 _POLLING, DUPLICATE = ("int-poll-skip", "int-nonmonotonic-poll"), "duplicate"
 _ACKS = {"all": (-1,), "-1": (-1,), "1": (-1, 1), "0": (-1, 0)}
 _LOG = Log()
@@ -74,6 +82,10 @@ class ReadLogs(Findings):
         #: partition -> what brokers said of who leads it, one an epoch
         self._leaders: dict[str, list[Event]] = {}
         self._last: Event | None = None
+        #: How many acknowledged records were looked for in a final read.
+        self._sought = 0
+        #: Why something could not be checked -> partition -> how many records that concerns.
+        self._unchecked: dict[str, dict[str, int]] = {}
 
     def feed(self, event: Event) -> None:
         """Take the next event."""
@@ -109,7 +121,6 @@ class ReadLogs(Findings):
 
     def finish(self) -> Result:
         """Judge every partition; `unknown` where records are owed that nobody could look for."""
-        unread = []
         for invocation in self._open.values():
             if invocation.f == "delete-topic":
                 self._deleted[invocation.key or ""] = None
@@ -117,14 +128,38 @@ class ReadLogs(Findings):
             if key.rpartition("-")[0] in self._deleted:
                 continue
             owed = {record: produce for record, produce in partition.produces.items() if self._is_owed(produce)}
+            self._check_origins(key, partition)
             if partition.final is None:
-                unread += [key] if owed else []
+                self._cannot_check("acknowledged records were not read back in the end", key, len(owed))
             elif not self._lost(key, owed, *partition.final):
-                self._judge(key, partition, partition.final[1])
-        if unread:
-            self.notes.append(f"nobody could read {', '.join(unread)} in the end, so it is not known whether the "
-                              "acknowledged records are there")
-        return self.result(UNKNOWN) if unread and not self.counts else super().finish()
+                self._judge(key, partition, *partition.final)
+        for why, counts in self._unchecked.items():
+            self.gap(f"{why}: {', '.join(f'{number:,} of {key}' for key, number in counts.items())}")
+        if not (self._sought or self.gaps) and any(partition.produces for partition in self._partitions.values()):
+            self.gap("no record was acknowledged before a final read, so no loss could have been seen")
+        return super().finish()
+
+    def _cannot_check(self, why: str, key: str, records: int) -> None:
+        if records:
+            self._unchecked.setdefault(why, {})[key] = records
+
+    def _check_origins(self, key: str, partition: _Partition) -> None:
+        """Each record that was read was sent by a client of the run, and was not refused."""
+        first_read: dict[str, tuple[int, Event]] = {}
+        for _, completion, records in partition.reads:
+            for offset, record in records:
+                first_read.setdefault(record, (offset, completion))
+        foreign = 0
+        for record, (offset, read) in first_read.items():
+            produce = partition.produces.get(record)
+            if produce is None:
+                foreign += 1
+            elif (answer := produce.completion) is not None and answer.type == FAIL:
+                self.violate(
+                    REFUSED, f"{record} was refused with {answer.error} at {seconds(answer.time_us)}, so it must not "
+                    f"be in the log. At {seconds(read.time_us)} it was read at offset {offset} of {key}", read,
+                    (produce.invocation.index, answer.index), key=key)
+        self._cannot_check("records were read that no client of this run sent there", key, foreign)
 
     # --- losses -----------------------------------------------------------------------------------------------------
 
@@ -139,15 +174,27 @@ class ReadLogs(Findings):
         begun = [produce.invocation.index for record, produce in self._partitions[key].produces.items()
                  if record in present]
         newest = max(begun, default=-1)
-        gone = []
+        gone, before, behind = [], 0, 0
         for record, produce in owed.items():
             answer = produce.completion
             assert answer is not None
             offset = _offset(produce, record)
-            if record in present or answer.index > reading.index or (offset or 0) < final.value["log_start_offset"]:
+            if record not in present and answer.index > reading.index:
                 continue
-            if (offset is not None and offset <= end) or answer.index < newest:
+            self._sought += 1
+            if record in present:
+                continue
+            if (offset or 0) < final.value["log_start_offset"]:
+                before += 1
+            elif (offset is not None and offset <= end) or answer.index < newest:
                 gone.append((record, offset, answer))
+            else:
+                behind += 1
+        self._cannot_check(
+            "acknowledged records are missing below the log start offset (lost, or removed by retention or "
+            "DeleteRecords)", key, before)
+        if not gone:
+            self._cannot_check("acknowledged records are missing behind the end of the final read", key, behind)
         if gone:
             self._report(key, gone, shown, final)
         return bool(gone)
@@ -185,34 +232,52 @@ class ReadLogs(Findings):
 
     # --- one log ----------------------------------------------------------------------------------------------------
 
-    def _judge(self, key: str, partition: _Partition, final: Event) -> None:
-        """Whether one log explains everything; not if somebody else writes to it, or its beginning was deleted."""
+    def _judge(self, key: str, partition: _Partition, reading: Event, final: Event) -> None:
+        """Whether one log explains everything, from its start offset on."""
         assert self._last is not None
-        records, produces = final.value["records"], partition.produces
-        strangers = sum(record not in produces for _, record in records)
-        if strangers:
-            self.notes.append(f"{strangers} records of {key} are somebody else's, so its order is not judged")
-        elif records and records[0][0] == 0 and records[-1][0] == len(records) - 1:
-            self._judge_order(key, partition, records, self._last)
+        records, start = final.value["records"], final.value["log_start_offset"]
+        offsets = [start - 1, *(offset for offset, _ in records)]
+        jumps = sum(after != before + 1 for before, after in pairwise(offsets))
+        self._cannot_check("records of a final read do not follow the offset before them", key, jumps)
+        polled = {offset for _, completion, read in partition.reads if completion.index < reading.index
+                  for offset, _ in read if offset > max(offsets)}
+        self._cannot_check("records that were read before are missing behind the end of the final read", key,
+                           len(polled))
+        if not jumps and all(record in partition.produces for _, record in records):
+            self._judge_order(key, partition, records, start, self._last)
         self._judge_polls(key, partition)
 
-    def _judge_order(self, key: str, partition: _Partition, records: list[Any], end: Event) -> None:
-        shown: dict[Operation, list[int]] = {}
+    def _judge_order(self, key: str, partition: _Partition, records: list[Any], start: int, end: Event) -> None:
+        # The model's log begins at offset 0, so records that were there from the beginning stand for the removed ones.
+        shown: dict[Operation, list[int]] = {
+            Operation(-2, -1, "append", f"(removed record {offset})", offset, None): []
+            for offset in range(min(start, len(partition.produces)))}
+        if len(shown) < start:
+            self._cannot_check("more records lie below the log start offset than were sent", key, start)
+            return
+        lying = {(offset, record) for offset, record in records}
         for offset, record in records:
             produce = partition.produces[record]
-            answer = produce.acknowledged
+            answer = produce.completion
+            if answer is not None and (answer.type != OK or _offset(produce, record) is None):
+                answer = None
             told = offset if answer is None else told_offset(answer, record)
             events = [event.index for event in (produce.invocation, answer) if event is not None]
-            shown[append_of(produce, record, offset, answer if answer is not None and told == offset else end)] = events
-            if answer is not None and told != offset:
-                shown[append_of(produce, record, told, answer)] = events
+            until = produce.acknowledged if told == offset else None
+            shown[append_of(produce, record, offset, until or end)] = events
+            if answer is not None and told != offset and (told, record) not in lying:
+                self.violate(
+                    LINEARIZABLE, f"{record} was acknowledged at offset {told} of {key} at {seconds(answer.time_us)}, "
+                    f"but the final read has it at offset {offset}", end, events, key=key)
         for invocation, completion, read in partition.reads:
             for offset, record in read if completion.f == "poll" else ():
-                if offset < len(records):
+                if start <= offset < start + len(records):
                     shown[Operation(invocation.time_us, completion.time_us, "read", offset, record,
                                     completion.process)] = [invocation.index, completion.index]
         operations = list(shown)
-        for _, death in linearizable(operations, _LOG).deaths:
+        analysis = linearizable(operations, _LOG)
+        self._cannot_check("the order of records could not be decided", key, len(records) if analysis.undecided else 0)
+        for _, death in analysis.deaths:
             words, members = misplaced(key, death, operations, end.time_us)
             self.violate(LINEARIZABLE, words, end, [
                 index for member in members for index in shown.get(member, ())], key=key)
@@ -222,8 +287,7 @@ class ReadLogs(Findings):
         calls = [poll_call(invocation, completion, {key: records}) for invocation, completion, records
                  in partition.reads if records]
         for anomaly in analyse(calls, final_polls=False).anomalies:
-            produce = partition.produces.get(str(anomaly.data.get("value")))
-            once = anomaly.kind == DUPLICATE and produce is not None and produce.invocation.value["idempotent"]
+            once = anomaly.kind == DUPLICATE and str(anomaly.data.get("value")) in partition.produces
             if anomaly.allowed is None and (once or anomaly.kind in _POLLING):
                 shown = [completions[index] for index in anomaly.operations]
                 self.violate(anomaly.kind, anomaly.message, shown[-1], [event.index for event in shown], key=key)

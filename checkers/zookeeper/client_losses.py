@@ -3,6 +3,7 @@
 *NoAckedUpdateLost.* After the faults everybody finds each znode as the last acknowledged update left it, or changed
 since. Example: a client is told that its write made version 7; a server that never had it becomes the leader, and from
 then on all see version 6. Reads count that come after a write of the same session, for these cannot be old.
+The verdict is `unknown` if an updated znode has no such read.
 """
 
 from typing import Any
@@ -49,6 +50,12 @@ class ClientLosses(Findings):
                     LOST, f"version {_version(told)} of {key}, which process {told.process} was told at "
                     f"{seconds(told.time_us)} to have written, is gone: after the faults everybody finds version "
                     f"{_version(found)}", found, (told.index,), key=key)
+        unread = [key for key in self._told if key not in self._found]
+        if unread:
+            more = f" and {len(unread) - 1} more" if len(unread) > 1 else ""
+            self.gap(f"acknowledged updates were not read back after the faults: {unread[0]}{more}")
+        elif self._is_healed and not self._told:
+            self.gap("no update was acknowledged, so no loss could have been seen")
         return super().finish()
 
 

@@ -6,15 +6,18 @@ the next one gives it version 4. So does one that reads `/b` without a change th
 
 *OneValue.* Whoever sees a znode at one version sees the same value, made at the same zxid. Example: after an election
 two servers have different transactions in the same place.
+
+*OnlyWrittenValues.* Each version but the first has the value of an update that was not refused, and no update makes two
+versions. Example: a compare-and-set is refused with BadVersion, and a read returns its value.
 """
 
 from bisect import bisect_right
 from typing import Any
 
 from fencepost.checkers.verdict import Checker, Findings, Result, seconds
-from fencepost.histories.event import OK, Event
+from fencepost.histories.event import FAIL, INVOKE, OK, Event
 
-SESSION_ORDER, ONE_VALUE = "SessionOrder", "OneValue"
+SESSION_ORDER, ONE_VALUE, WRITTEN = "SessionOrder", "OneValue", "OnlyWrittenValues"
 
 
 class ClientReads(Findings):
@@ -28,9 +31,17 @@ class ClientReads(Findings):
         self._told: list[Event] = []
         #: znode -> version -> who told of it first
         self._versions: dict[str, dict[int, Event]] = {}
+        #: (znode, value) -> how many updates may have written it; process -> that of its open update
+        self._updates: dict[tuple[str | None, Any], int] = {}
+        self._open: dict[int | None, tuple[str | None, Any]] = {}
 
     def feed(self, event: Event) -> None:
         """Take the next event."""
+        if event.f in ("write", "cas") and event.type == INVOKE:
+            update = self._open[event.process] = event.key, event.value
+            self._updates[update] = self._updates.get(update, 0) + 1
+        elif event.f in ("write", "cas") and event.type == FAIL and event.process in self._open:
+            self._updates[self._open.pop(event.process)] -= 1
         if event.type != OK or event.key is None or event.epochs is None:
             return
         self._told.append(event)
@@ -55,7 +66,22 @@ class ClientReads(Findings):
                 self._compare(event, seen, known[str(event.key)])
             if seen is None or _zxid(event) > _zxid(seen):
                 highest[session] = event
+        for key, versions in known.items():
+            for version in versions:
+                if version:
+                    self._claim_update(self._versions[key][version], version)
         return super().finish()
+
+    def _claim_update(self, event: Event, version: int) -> None:
+        """Each version uses up one update that wrote its value."""
+        update = event.key, event.value
+        if self._updates.get(update):
+            self._updates[update] -= 1
+            return
+        why = "each update that wrote it was refused or made another version" if update in self._updates else (
+            "no client wrote it")
+        self.violate(WRITTEN, f"process {event.process} saw the value {event.value} in version {version} of "
+                     f"{event.key}, but {why}", event, key=event.key)
 
     def _compare(self, event: Event, seen: Event, versions: list[int]) -> None:
         """The version after the one that was told now must not be older than what the session had seen."""

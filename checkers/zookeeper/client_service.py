@@ -6,6 +6,7 @@ Example: the servers never agree on a leader again, or one of them does not star
 
 from typing import Any
 
+from fencepost.checkers.outside.gaps import is_recovery_checked
 from fencepost.checkers.verdict import Checker, Findings, seconds
 from fencepost.histories.event import OK, Event
 
@@ -38,7 +39,7 @@ class ClientService(Findings):
         elif event.f == "write":
             if self._heal is not None and event.type == OK and event.process is not None:
                 self._served[event.process % clients] = None
-        elif self._heal is not None:
+        elif self._heal is not None and is_recovery_checked(self.header):
             down = "".join(f"; ZooKeeper server {node} has ended by itself at {seconds(down_us)}"
                            for node, down_us in self._down_us.items())
             for client in range(clients):

@@ -3,10 +3,14 @@
 import shlex
 import sys
 from collections.abc import Sequence
+from contextlib import ExitStack
+from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
-from fencepost.histories.errors import EXIT_CODES, InputError, StoreError
+from fencepost.harness.cli.real_command import COMMAND_PLACEHOLDER, COMMANDS
+from fencepost.histories.errors import EXIT_CODES, FencepostError, InputError, StoreError
+from fencepost.histories.event import FAULT
 
 if TYPE_CHECKING:
     from fencepost.harness.real.cluster import RealCluster
@@ -33,6 +37,10 @@ class Target(Protocol):
     place: str
     setup: dict[str, Any]
     recovery_us: int
+
+    @property
+    def secrets(self) -> Sequence[str]:
+        """Values of the user's files that must not get into stored logs or messages."""
 
     def site(self) -> "Site":
         """Where its hosts are; left in the end."""
@@ -65,18 +73,23 @@ def run_and_tell(target: Target, options: dict[str, Any]) -> int:
     """Try it, store it and print the verdict; gives the exit code. From here on this process is in its own namespaces.
 
     options: those of `real_command.trial_options`. Raises InputError when it cannot be tried.
+    Ctrl-C, SIGTERM and SIGHUP end it early: the cluster is cleaned up, and the history so far is checked.
     """
     from fencepost.harness.campaign import check_store
     from fencepost.harness.cli import output
     from fencepost.harness.cli.progress import Progress
     from fencepost.harness.real import trial
+    from fencepost.harness.real.interruption import deferred, interruptible
     from fencepost.harness.real.spec import TrialSpec
     from fencepost.harness.real.wall_clock import WallClock
 
     check_store(options["store"])
     asked = _asked(options)
-    with target.site() as site:
+    left: list[str] = []
+    with interruptible(), target.site() as site, ExitStack() as at_the_end:
         cluster = target.cluster(site, WallClock())
+        # Also after a crash the user must learn what has stayed on the cluster.
+        at_the_end.callback(lambda: output.tell_unstored(dict.fromkeys((*cluster.warnings, *left))))
         kinds = _kinds(cluster, options["faults"], target.kinds_mode)
         faults = asked.faults if asked.faults is not None else [
             fault.to_data() for fault in target.draw(asked.seed, asked.duration_us, kinds)]
@@ -86,12 +99,43 @@ def run_and_tell(target: Target, options: dict[str, Any]) -> int:
             _print_what(target, cluster)
         with Progress() as watch:
             clients = target.clients(cluster, spec)
-            trial.play(cluster, clients, spec, target.recovery_us, watch)
+            watch.begin("starting the servers")
+            _start(cluster, clients, target.secrets)
+            with deferred() as interrupted:
+                try:
+                    trial.play(cluster, clients, spec, target.recovery_us, watch, interrupted)
+                finally:
+                    watch.begin("cleaning up")
+                    left += cluster.clean_up()
+            cluster.gaps += _kinds_missed(cluster, [kind for kind in kinds if kind in options["faults"].split(",")])
             result = trial.judge(cluster, spec, target.header(cluster), watch)
-        data = _stored(target, cluster, result, options["store"])
-    output.print_json(data) if options["as_json"] else output.print_run(result, data, options["verbose"])
-    output.tell_unstored([data["unstored"]] if data["unstored"] else [])
+        data = {**_stored(target, cluster, result, options["store"]), "left_behind": left}
+        output.print_json(data) if options["as_json"] else output.print_run(result, data, options["verbose"])
+    output.tell_unstored([*filter(None, [data["unstored"]]), *(["interrupted"] if interrupted.is_set() else [])])
     return EXIT_CODES[data["verdict"]]
+
+
+def _start(cluster: "RealCluster", clients: "Clients", secrets: Sequence[str]) -> None:
+    """Start the servers and prepare the clients. A server that refuses to start may quote its settings."""
+    from fencepost.harness.real.redaction import RedactedError
+
+    try:
+        cluster.start()
+        clients.prepare()
+    except FencepostError as error:
+        raise RedactedError(error, secrets) from None
+    for host in cluster.site.hosts.values():
+        host.disk.settle()
+
+
+def _kinds_missed(cluster: "RealCluster", named: Sequence[str]) -> list[str]:
+    """Gaps for the kinds of --faults that were tried and never injected, or if no fault was even tried."""
+    tried = [event for event in cluster.recorder.events if event.type == FAULT and event.f in named]
+    if named and not tried:
+        return ["none of the faults that --faults names was due; give a longer --duration"]
+    injected = {event.f for event in tried if event.error is None}
+    missed = {event.f: event.error for event in tried if event.f not in injected}
+    return [f"--faults names {kind}, but none was injected: {why}" for kind, why in missed.items()]
 
 
 def _stored(target: Target, cluster: "RealCluster", result: "TrialResult", store: Path) -> dict[str, Any]:
@@ -105,11 +149,19 @@ def _stored(target: Target, cluster: "RealCluster", result: "TrialResult", store
     try:
         data["run_directory"] = str(runs.store_run(result, store))
         data["replay"] = f"{result.spec.replay_command} {shlex.quote(data['run_directory'])}"
-        keep_logs(cluster, Path(data["run_directory"]))
+        keep_logs(cluster, Path(data["run_directory"]), target.secrets)
         data["unstored"] = report_failure(result, data)
     except StoreError as error:
-        data["unstored"], data["replay"] = str(error), shlex.join(["fencepost", *sys.argv[1:]])
+        data["unstored"], data["replay"] = str(error), shlex.join(["fencepost", *_without_commands(sys.argv[1:])])
     return data
+
+
+def _without_commands(arguments: Sequence[str]) -> list[str]:
+    """The arguments with `COMMAND_PLACEHOLDER` for each of the user's commands."""
+    flags = [f"--{name}" for name in COMMANDS]
+    words = [word for argument in arguments
+             for word in (argument.split("=", 1) if argument.partition("=")[0] in flags else [argument])]
+    return [COMMAND_PLACEHOLDER if before in flags else word for before, word in pairwise(["", *words])]
 
 
 def given_schedule(path: Path) -> tuple[Any, str]:

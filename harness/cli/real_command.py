@@ -13,6 +13,10 @@ from fencepost.harness.cli.options import path_type
 from fencepost.harness.cli.values import TIME, FileOrName, Name, Whole
 from fencepost.histories.errors import InputError
 
+#: The options that hold the user's commands. These may hold tokens, so stored runs have the placeholder instead.
+COMMANDS = ("kill", "stop", "start", "pause", "resume")
+COMMAND_PLACEHOLDER = "YOUR_COMMAND"
+
 _TRIAL_OPTIONS = (
     click.option("--duration", type=TIME, help="Time in which faults strike; starting and recovering come on top.  "
                  "[default: as long as the schedule, or 30s]"),
@@ -96,7 +100,7 @@ def own_setup(given: dict[str, Any]) -> dict[str, Any]:
     """Those of the command's own options that say something else than their defaults, as plain data."""
     command = click.get_current_context().command
     defaults = {option.name: option.default for option in command.params}
-    return {name: _plain(value) for name, value in given.items()
+    return {name: COMMAND_PLACEHOLDER if name in COMMANDS else _plain(value) for name, value in given.items()
             if value is not False and value not in (None, (), defaults[name])}
 
 

@@ -10,7 +10,7 @@ import click
 from click.core import ParameterSource
 
 from fencepost.harness.cli.options import path_type
-from fencepost.harness.cli.real_command import own_setup, real, trial_options
+from fencepost.harness.cli.real_command import COMMANDS, own_setup, real, trial_options
 from fencepost.harness.cli.values import Choice, Whole
 from fencepost.histories.errors import InputError
 
@@ -25,8 +25,7 @@ _RELEASES = {"kraft": "4.1.0", "zk": "3.9.1"}
 #: Options for one's own cluster, and for one that runs already.
 _OF_OWN = ("mode", "controllers", "brokers", "combined", "zookeepers", "kafka_version", "kafka_home",
            "server_properties")
-_COMMANDS = ("kill", "stop", "start", "pause", "resume")
-_OF_EXISTING = ("bootstrap_server", "command_config", *_COMMANDS)
+_OF_EXISTING = ("bootstrap_server", "command_config", *COMMANDS)
 
 
 def _command(name: str, does: str) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
@@ -82,6 +81,7 @@ def kafka(**options: Any) -> int:
             raise InputError(f"--{name.replace('_', '-')}: use it with --bootstrap-server")
     from fencepost.harness.cli.one_trial import run_and_tell
     from fencepost.harness.real.distributions import kafka_class_path
+    from fencepost.harness.real.kafka.codecs import require_codec
 
     setup = {name: options.pop(name) for name in (
         "mode", "controllers", "brokers", "combined", "zookeepers", "clients", "rate", "kafka_version", "kafka_home",
@@ -90,6 +90,8 @@ def kafka(**options: Any) -> int:
         raise InputError("--kafka-version: cannot be used with --kafka-home; the distribution has its own")
     mode, cluster = _given_cluster(setup, options["schedule"])
     producer = _producer_settings(setup["producer_properties"], mode)
+    own = {name: item.value for name, item in cluster.given.items.items()}
+    require_codec(own.get("compression.type"), "--server-properties")
     unpacked = setup["kafka_home"] or os.environ.get("KAFKA_HOME")
     class_path = kafka_class_path(
         setup["kafka_home"], setup["kafka_version"] or (None if unpacked else _RELEASES[mode]))
@@ -97,7 +99,6 @@ def kafka(**options: Any) -> int:
 
     if mode == "zk" and not release_of(class_path).startswith(("2.", "3.")):
         raise InputError(f"--mode zk: Kafka {release_of(class_path)} cannot run on ZooKeeper; the last that can is 3.9")
-    own = {name: item.value for name, item in cluster.given.items.items()}
     return run_and_tell(KafkaTarget(
         mode, _shape(setup, cluster), class_path, own, {}, producer, setup["rate"], own_setup(setup)), options)
 
@@ -115,7 +116,7 @@ def _try_existing(options: dict[str, Any]) -> int:
             raise InputError(f"--{name.replace('_', '-')}: cannot be used with --bootstrap-server; that cluster runs")
         options.pop(name)
     setup = {name: options.pop(name) for name in (*_OF_EXISTING, "clients", "rate", "producer_properties")}
-    commands = Commands({name: setup[name] for name in _COMMANDS if setup[name] is not None})
+    commands = Commands({name: setup[name] for name in COMMANDS if setup[name] is not None})
     config = setup["command_config"]
     security = {} if config is None else read_command_config(config)
     return run_and_tell(ExistingTarget(
@@ -125,6 +126,8 @@ def _try_existing(options: dict[str, Any]) -> int:
 
 def _addresses(text: str) -> list[str]:
     addresses = [part.strip() for part in text.split(",") if part.strip()]
+    if "@" in text:
+        raise InputError("--bootstrap-server: must be HOST:PORT; a user and a password belong in --command-config")
     for address in addresses or [text]:
         host, _, port = address.rpartition(":")
         if not host or not port.isdecimal() or not 0 < int(port) < 65_536:
@@ -166,6 +169,7 @@ def _shape(setup: dict[str, Any], cluster: "GivenCluster") -> "Shape":
 
 def _producer_settings(path: Path | None, mode: str) -> dict[str, str]:
     """The same of producers."""
+    from fencepost.harness.real.kafka.codecs import require_codec
     from fencepost.model.configuration.client import read_client_file
     from fencepost.model.configuration.known import RELEASE_OF_MODE
     from fencepost.model.configuration.properties_file import read_properties_file
@@ -173,4 +177,6 @@ def _producer_settings(path: Path | None, mode: str) -> dict[str, str]:
     if path is None:
         return {}
     items = read_client_file(read_properties_file(path), "producer", RELEASE_OF_MODE[mode]).items
+    if "compression.type" in items:
+        require_codec(items["compression.type"].value, items["compression.type"].origin)
     return {name: item.value for name, item in items.items()}

@@ -15,6 +15,7 @@ from pathlib import Path
 from statistics import median_low
 from typing import Any
 
+from fencepost.checkers.outside.gaps import is_recovery_checked
 from fencepost.harness.conform.facts import CONTROLLER, ENSEMBLE, Roles, holder_at, roles_in
 from fencepost.harness.real.kafka.target import CLIENTS, known
 from fencepost.harness.real.zookeeper.ensemble import CONFIGURATION
@@ -71,7 +72,7 @@ def read_real_run(run_directory: Path) -> RealRun:
         raise InputError(f"{run_directory}: a run on a cluster that was there already; its settings are not known, so "
                          "the model cannot play it")
     heal = next((event for event in history.events if event.type == FAULT and event.f == "heal"), None)
-    if heal is None or not history.finished:
+    if heal is None or not history.finished or not is_recovery_checked(header):
         raise InputError(f"{run_directory}: its history ends too early; run it again")
     faults = check_faults(stored.get("faults"), str(where))
     struck, roles, away = _struck(history.events, len(faults)), roles_in(history.events), absences(history.events)
@@ -99,10 +100,10 @@ def _shape(header: dict[str, Any]) -> Shape:
 
 
 def _struck(events: Iterable[Event], faults: int) -> list[Event]:
-    """The first event of each fault that was not skipped."""
+    """The first event of each fault that was tried. A request that failed is sent in the model, too."""
     first: dict[int, Event] = {}
     for event in events:
-        if event.type == FAULT and event.error is None and isinstance(event.value, dict):
+        if event.type == FAULT and isinstance(event.value, dict) and (event.error is None or "target" in event.value):
             number = event.value.get("fault")
             if isinstance(number, int) and number < faults:
                 first.setdefault(number, event)

@@ -29,6 +29,9 @@ class RealCluster:
 
     controllers, brokers, zookeepers, client_ids: node ids, to be set by the subclass.
     clock, recorder: of the run; their time is real.
+    gaps: what did not go as planned, a sentence each; the verdict then cannot be VALID.
+    recovery_checked: false once clients may go unserved for a reason that is not the servers'.
+    warnings: lines for the user that are not stored.
     """
 
     controllers: Sequence[int] = ()
@@ -49,6 +52,9 @@ class RealCluster:
         self.site = site
         self.clock = clock
         self.recorder = recorder
+        self.gaps: list[str] = []
+        self.recovery_checked = True
+        self.warnings: list[str] = []
         self._links = None if site.wires is None else Links(site.wires)
         #: Those that run as far as the history tells -> how often they were started.
         self._running: dict[int, int] = {}
@@ -57,6 +63,11 @@ class RealCluster:
     def host(self, node_id: int) -> Host:
         """A node's host; made when it is first asked for."""
         return self.site.hosts.get(node_id) or self.site.add_host(node_id)
+
+    def give_up(self, *reasons: str) -> None:
+        """Record gaps after which it proves nothing that clients are not served."""
+        self.gaps += reasons
+        self.recovery_checked = self.recovery_checked and not reasons
 
     # --- what a subclass says -----------------------------------------------------------------------------------------
 
@@ -81,6 +92,13 @@ class RealCluster:
 
     def look_back(self) -> None:
         """Write down what can be read once the trial is over."""
+
+    def restore(self) -> None:
+        """The nemesis has stopped, for whatever reason: undo what must not outlast the run."""
+
+    def clean_up(self) -> list[str]:
+        """The clients have stopped, too: remove what they have made; what stays, a line each."""
+        return []
 
     def roles(self) -> dict[str, list[int]]:
         """See `Cluster`."""

@@ -15,6 +15,7 @@ from fencepost.histories.errors import InputError
 
 #: The last line of Kafka's releases that can use ZooKeeper, and the ZooKeeper that is tried if nobody names another.
 KAFKA_WITH_ZOOKEEPER, ZOOKEEPER = "3.9.1", "3.9.4"
+_FETCH_S = 1_800
 #: For servers that shall start soon and need little; Java leaves no file behind.
 _JVM = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Djava.net.preferIPv4Stack=true")
 #: What ZooKeeper needs of Debian's jars, which lie in one folder with those of all other programs.
@@ -125,11 +126,16 @@ def locked(file: Path) -> Iterator[None]:
 
 def _fetch(name: str, version: str, folder: Path) -> None:
     pom = Path(__file__).with_name(f"{name}-artifacts.xml")
-    command = ["mvn", "-q", "-B", "-f", str(pom), f"-D{name}.version={version}", "-DincludeScope=runtime",
-               f"-DoutputDirectory={folder}", "dependency:copy-dependencies"]
+    # Without --strict-checksums Maven 3 only warns of a file that is not what was published.
+    command = ["mvn", "-q", "-B", "--strict-checksums", "-f", str(pom), f"-D{name}.version={version}",
+               "-DincludeScope=runtime", f"-DoutputDirectory={folder}", "dependency:copy-dependencies"]
     # Java would leave a folder among the temporary ones.
     options = f"{os.environ.get('MAVEN_OPTS', '')} -XX:-UsePerfData".strip()
-    done = subprocess.run(command, capture_output=True, text=True, env={**os.environ, "MAVEN_OPTS": options})
+    try:
+        done = subprocess.run(
+            command, capture_output=True, text=True, env={**os.environ, "MAVEN_OPTS": options}, timeout=_FETCH_S)
+    except subprocess.TimeoutExpired:
+        raise InputError(f"{name} {version} was not fetched within {_FETCH_S // 60} minutes; try again") from None
     if done.returncode:
         why = next((line for line in done.stdout.splitlines() if "ERROR" in line), "no reason given")
         raise InputError(f"{name} {version} cannot be fetched from Maven Central: {why}")

@@ -18,6 +18,8 @@ from fencepost.harness.real.network import Endpoint
 from fencepost.histories.errors import FencepostError
 
 _LAST_LINES = 20
+#: How long a server may take to start.
+START_S = 180
 
 
 class ServerError(FencepostError):
@@ -131,7 +133,7 @@ class Host:
         return thread
 
 
-def await_all(hosts: Sequence[Host], serves: Callable[[Host], bool], limit_s: float = 180) -> None:
+def await_all(hosts: Sequence[Host], serves: Callable[[Host], bool], limit_s: float = START_S) -> None:
     """Wait until every server serves. Raises ServerError if one ends, or takes longer."""
     deadline_s = time.monotonic() + limit_s
     for host in hosts:

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from fencepost.harness.real import linux
+from fencepost.harness.real.interruption import ending_signals
 
 _PREFIX = "fencepost-real-"
 
@@ -48,7 +49,7 @@ def enter() -> Path:
     """
     sweep()
     folder, _lock = make_folder()
-    signals = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
+    signals = ending_signals()
     sys.stdout.flush()
     sys.stderr.flush()
     _separate()

@@ -134,6 +134,7 @@ def _new_namespace() -> int:
 
 def ip(*commands: str) -> None:
     """Run commands of iproute2 in the calling thread's namespace."""
-    done = subprocess.run([str(_program()), "-batch", "-"], input="\n".join(commands), capture_output=True, text=True)
+    done = subprocess.run(
+        [str(_program()), "-batch", "-"], input="\n".join(commands), capture_output=True, text=True, timeout=60)
     if done.returncode:
         raise OSError(f"the network cannot be made: {' '.join(done.stderr.split())}")

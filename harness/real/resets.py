@@ -30,4 +30,4 @@ def why_not() -> str | None:
 
 
 def _kill(address: str) -> None:
-    subprocess.run(["ss", "--kill", "--numeric", "--tcp", "dst", address], capture_output=True)
+    subprocess.run(["ss", "--kill", "--numeric", "--tcp", "dst", address], capture_output=True, timeout=60)

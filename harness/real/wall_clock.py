@@ -7,14 +7,16 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.histories.event import Event
+from fencepost.histories.event import FAULT, Event
 from fencepost.histories.recorder import Recorder
+from fencepost.histories.vocabulary import MARKS
 
 
 class WallClock:
     """Runs callbacks one after the other, in a thread of its own, from `begin` on. Monotonic.
 
-    stopped: nothing is run any more. failure: what the first callback that failed has raised; nothing is run after it.
+    callbacks: how many have begun. stopped: nothing is run any more.
+    failure: what the first callback that failed has raised; nothing is run after it.
     """
 
     def __init__(self) -> None:
@@ -23,6 +25,7 @@ class WallClock:
         self._due: list[tuple[int, int, Callable[..., None], tuple[Any, ...]]] = []
         self._numbers = itertools.count()
         self._changed = threading.Condition()
+        self.callbacks = 0
         self.stopped = False
         self.failure: BaseException | None = None
         self._thread = threading.Thread(target=self._run, name="nemesis", daemon=True)
@@ -49,13 +52,14 @@ class WallClock:
             heapq.heappush(self._due, (self.now_us + delay_us, next(self._numbers), callback, arguments))
             self._changed.notify()
 
-    def stop(self) -> None:
-        """Run nothing any more; returns when the callback at work has ended."""
+    def stop(self, limit_s: float = 180) -> bool:
+        """Run nothing any more, and wait for the callback at work; whether it has ended within the limit."""
         with self._changed:
             self.stopped = True
             self._changed.notify()
         if self._start_ns is not None:
-            self._thread.join()
+            self._thread.join(limit_s)
+        return not self._thread.is_alive()
 
     def _run(self) -> None:
         while (due := self._next()) is not None:
@@ -72,6 +76,7 @@ class WallClock:
                 wait_us = self._due[0][0] - self.elapsed_us if self._due else None
                 if wait_us is not None and wait_us <= 0:
                     self._callback_us = self.elapsed_us
+                    self.callbacks += 1
                     return heapq.heappop(self._due)[2:]
                 self._changed.wait(None if wait_us is None else wait_us / 1_000_000)
         return None
@@ -80,13 +85,28 @@ class WallClock:
 class WallRecorder(Recorder):
     """Each event has the time at which it is written, whatever time its writer gives: order and times agree."""
 
-    __slots__ = ("_clock", "_lock")
+    __slots__ = ("_clock", "_fault", "_lock")
 
     def __init__(self, clock: WallClock) -> None:
         super().__init__()
         self._clock = clock
         self._lock = threading.Lock()
+        #: The last fault: in which callback it was written, and its event's index.
+        self._fault = (-1, 0)
+
+    @property
+    def fault_under_way(self) -> int | None:
+        """The index of the fault that the clock's present callback injects; None if it does something else."""
+        callback, index = self._fault
+        return index if callback == self._clock.callbacks else None
+
+    def amend_fault(self, index: int, error: str | None) -> None:
+        """Say why a fault did not happen, or (None) that it did: its event is written before that is known."""
+        with self._lock:
+            self.events[index] = self.events[index]._replace(error=error)
 
     def _add(self, event: Event) -> None:
         with self._lock:
+            if event.type == FAULT and event.f not in MARKS:
+                self._fault = self._clock.callbacks, len(self.events)
             super()._add(event._replace(index=len(self.events), time_us=self._clock.elapsed_us))

@@ -163,7 +163,12 @@ def mistyped(name: str, scope: str) -> str | None:
 def shown(item: Property) -> str:
     """`name=value` for a message; the name alone where the value is a secret, or may be: also where nobody knows the
     name."""
-    return f"{item.name}={item.value}" if _is_open(_without_listener(item.name)) else item.name
+    return f"{item.name}={item.value}" if is_public(item.name) else item.name
+
+
+def is_public(name: str) -> bool:
+    """Whether the value of a property may be printed and stored; the name may have a listener's prefix."""
+    return _is_open(_without_listener(name))
 
 
 def _is_open(name: str) -> bool:

@@ -1,98 +1,217 @@
-"""`fencepost real kafka --bootstrap-server`: a node that runs already is judged, and nothing of the run stays on it."""
+"""`fencepost real kafka --bootstrap-server` against one real node: logins, rights, codecs, signals, and what stays."""
 
+import gc
 import json
 import os
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
+from typing import Any
 
 import pytest
-from kafka import KafkaAdminClient
-from real_kafka import free_ports, node
+from kafka import KafkaAdminClient, TopicPartition
+from kafka.admin import (
+    ACL,
+    ACLFilter,
+    ACLOperation,
+    ACLPermissionType,
+    ACLResourcePatternType,
+    ResourcePattern,
+    ResourcePatternFilter,
+    ResourceType,
+)
+from secured_node import KEY_PASSWORD, MODULE, PASSWORD, VERSION, SecuredNode, secured_node
+from sequences import jars_or_skip
 
-from fencepost.harness.real.distributions import kafka_artifacts
+from fencepost.harness.real.kafka.access import LoginRefused, connect
+from fencepost.harness.real.kafka.administering import Administering
+from fencepost.harness.real.kafka.answers import Refused
+from fencepost.harness.real.kafka.command_config import security_arguments
+from fencepost.harness.real.kafka.connector import Connector
 from fencepost.histories.errors import InputError
+from fencepost.model.configuration.modelled import ClientConfig
+from fencepost.model.configuration.properties_file import parse_properties
 
-_VERSION = "4.1.0"
-_PASSWORDS = ("org.apache.kafka.common.security.plain.PlainLoginModule required username=\"admin\" password=\"sesame\" "
-              "user_admin=\"sesame\";")
-#: One node, whom one has to tell a password, and who keeps ACLs.
-_PROPERTIES = {
-    "process.roles": "broker,controller", "node.id": "1", "controller.listener.names": "CONTROLLER",
-    "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,CLIENTS:SASL_PLAINTEXT",
-    "inter.broker.listener.name": "CLIENTS", "sasl.mechanism.inter.broker.protocol": "PLAIN",
-    "sasl.enabled.mechanisms": "PLAIN", "listener.name.clients.plain.sasl.jaas.config": _PASSWORDS,
-    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-    "super.users": "User:admin;User:ANONYMOUS", "offsets.topic.replication.factor": "1",
-    "offsets.topic.num.partitions": "3", "group.initial.rebalance.delay.ms": "0"}
+pytestmark = pytest.mark.conformance
 
-
-def _missing() -> str | None:
-    try:
-        kafka_artifacts(_VERSION)
-    except InputError as error:
-        return f"no real Kafka can be tried: {error}"
-    return None
-
-
-_reason = _missing()
-pytestmark = pytest.mark.skipif(_reason is not None, reason=_reason or "")
+#: Longer than anything takes on a machine that is busy with something else.
+_PATIENCE_S = 400
+_FOREIGN = "payroll-of-others"
+_TOPIC_RIGHTS = ("CREATE", "WRITE", "READ", "DESCRIBE_CONFIGS", "DELETE")
+#: user -> the rights on topics and on groups. Those of `prefixed` are the least that the manual names.
+_RIGHTS = {
+    "prefixed": (_TOPIC_RIGHTS, ("READ", "DELETE")), "keeper": (_TOPIC_RIGHTS[:-1], ("READ",)),
+    "groupless": (("ALL",), ())}
 
 
 @pytest.fixture(scope="module")
-def address() -> Iterator[str]:
-    """Where the node listens."""
-    clients, controllers = free_ports(2)
-    listeners = f"CLIENTS://127.0.0.1:{clients},CONTROLLER://127.0.0.1:{controllers}"
-    where = {"listeners": listeners, "controller.quorum.voters": f"1@127.0.0.1:{controllers}"}
-    with node(_VERSION, {**_PROPERTIES, **where}, clients):
-        yield f"127.0.0.1:{clients}"
+def kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SecuredNode]:
+    jars_or_skip(VERSION)
+    with secured_node(tmp_path_factory.mktemp("stores")) as running:
+        yield running
 
 
-def _start(folder: Path, address: str, duration: str) -> subprocess.Popen[str]:
-    (folder / "client.properties").write_text(
-        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config="
-        "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"admin\" password=\"sesame\";\n")
-    command = [sys.executable, "-m", "fencepost", "real", "kafka", "--bootstrap-server", address, "--command-config",
-               "client.properties", "--clients", "3", "--duration", duration, "--json"]
-    return subprocess.Popen(command, cwd=folder, text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env={
-        **os.environ, "PYTHONPATH": os.pathsep.join(sys.path)})
+@pytest.fixture(scope="module")
+def admin(kafka: SecuredNode) -> Iterator[KafkaAdminClient]:
+    with closing(KafkaAdminClient(bootstrap_servers=kafka.plain, bootstrap_timeout_ms=_PATIENCE_S * 1_000)) as client:
+        client.create_topics({_FOREIGN: {"num_partitions": 1, "replication_factor": 1}})
+        assert not client.create_acls([
+            ACL(f"User:{user}", "*", ACLOperation[right], ACLPermissionType.ALLOW,
+                ResourcePattern(kind, "fencepost-", ACLResourcePatternType.PREFIXED))
+            for user, rights in _RIGHTS.items()
+            for kind, own in zip((ResourceType.TOPIC, ResourceType.GROUP), rights, strict=True) for right in own
+        ])["failed"]
+        yield client
 
 
-def _names(address: str) -> list[str]:
-    """The topics and groups that there are, but for Kafka's own, and whether there are ACLs."""
-    client = KafkaAdminClient(
-        bootstrap_servers=address, security_protocol="SASL_PLAINTEXT", sasl_mechanism="PLAIN",
-        sasl_plain_username="admin", sasl_plain_password="sesame")
-    try:
-        topics = [topic for topic in client.list_topics() if not topic.startswith("__")]
-        return topics + [group["group_id"] for group in client.list_groups()]
-    finally:
-        client.close()
+def _login(user: str, password: str = PASSWORD, mechanism: str = "PLAIN") -> str:
+    return (f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\n"
+            f"sasl.jaas.config={MODULE} username='{user}' password='{password}';\n")
 
 
-@pytest.mark.conformance
-def test_a_node_that_runs_already_is_valid_and_as_it_was(address: str, tmp_path: Path) -> None:
-    with _start(tmp_path, address, "6s") as process:
-        out, err = process.communicate()
-    assert process.returncode == 0, (out[-2000:], err)
-    told = json.loads(out)
-    assert told["verdict"] == "valid"
-    assert {"create-acl ok", "produce ok", "commit-offsets ok", "final-read ok"} < set(told["coverage"]["operations"])
-    assert "sesame" not in (tmp_path / told["run_directory"] / "spec.json").read_text()
-    assert _names(address) == []
+@contextmanager
+def _started(folder: Path, kafka: SecuredNode, user: str, *arguments: str) -> Iterator[subprocess.Popen[str]]:
+    (folder / "client.properties").write_text(_login(user))
+    command = [sys.executable, "-m", "fencepost", "real", "kafka", "--bootstrap-server", kafka.sasl, "--command-config",
+               "client.properties", "--clients", "3", "--rate", "30", "--json", *arguments]
+    with subprocess.Popen(command, cwd=folder, text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env={
+            **os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
 
 
-@pytest.mark.conformance
-def test_nothing_stays_after_an_interruption(address: str, tmp_path: Path) -> None:
-    with _start(tmp_path, address, "10m") as process:
-        assert process.stderr is not None
-        while "striking" not in process.stderr.readline():
-            assert process.poll() is None
-        assert _names(address) != []
-        process.send_signal(signal.SIGINT)
-        _, err = process.communicate()
-    assert (process.returncode, err.splitlines()[-1]) == (2, "fencepost: interrupted")
-    assert _names(address) == []
+def _ended(process: subprocess.Popen[str], code: int) -> tuple[dict[str, Any], str]:
+    out, err = process.communicate(timeout=_PATIENCE_S)
+    assert process.returncode == code, (err, out and json.loads(out)["evidence"], out and json.loads(out)["violations"])
+    return json.loads(out or "{}"), err
+
+
+def _run(folder: Path, kafka: SecuredNode, user: str, code: int, *arguments: str) -> tuple[dict[str, Any], str]:
+    with _started(folder, kafka, user, "--duration", "6s", *arguments) as process:
+        return _ended(process, code)
+
+
+def _names(admin: KafkaAdminClient) -> list[str]:
+    """The topics, groups and ACLs of runs."""
+    acls, _ = admin.describe_acls(ACLFilter(
+        None, None, ACLOperation.ANY, ACLPermissionType.ANY,
+        ResourcePatternFilter(ResourceType.ANY, None, ACLResourcePatternType.LITERAL)))
+    names = [*admin.list_topics(), *(group["group_id"] for group in admin.list_groups()),
+             *(acl.resource_pattern.resource_name for acl in acls)]
+    return sorted(name for name in names if name.startswith("fencepost-"))
+
+
+def _until(condition: Callable[[], Any], process: subprocess.Popen[str]) -> None:
+    deadline_s = time.monotonic() + _PATIENCE_S
+    while not condition():
+        assert process.poll() is None
+        assert time.monotonic() < deadline_s
+        time.sleep(0.1)
+
+
+@pytest.mark.parametrize(("user", "codec"), [("admin", "lz4"), ("prefixed", "snappy")])
+def test_a_node_that_runs_already_is_valid_and_as_it_was(
+    kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path, user: str, codec: str
+) -> None:
+    (tmp_path / "producer.properties").write_text(f"compression.type={codec}\n")
+    told, _ = _run(tmp_path, kafka, user, 0, "--producer-properties", "producer.properties")
+    assert (told["mode"], told["left_behind"], _names(admin)) == ("kraft", [], [])
+    assert {"produce ok", "commit-offsets ok", "final-read ok"} < set(told["coverage"]["operations"])
+    assert ("create-acl ok" in told["coverage"]["operations"]) == (user == "admin")
+    stored = "".join(file.read_text() for file in (tmp_path / told["run_directory"]).iterdir() if file.is_file())
+    assert PASSWORD not in stored
+    assert _FOREIGN not in stored
+
+
+@pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGTERM])
+def test_nothing_stays_after_an_interruption(
+    kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path, how: signal.Signals
+) -> None:
+    (tmp_path / "schedule.json").write_text('[{"kind": "pause", "at": "6s", "duration": "9m", "target": "node 1"}]')
+    with _started(tmp_path, kafka, "admin", "--schedule", "schedule.json", "--pause", "touch paused-{node}",
+                  "--resume", "rm paused-{node}") as process:
+        _until(lambda: (tmp_path / "paused-1").exists() and _names(admin), process)
+        process.send_signal(how)
+        told, err = _ended(process, 2)
+    assert (told["verdict"], err.splitlines()[-1]) == ("unknown", "fencepost: interrupted")
+    assert (_names(admin), (tmp_path / "paused-1").exists()) == ([], False)
+
+
+def test_a_log_that_loses_its_head_is_not_valid(kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path) -> None:
+    def truncated() -> bool:
+        for topic in admin.describe_topics():
+            if topic["name"].endswith("-orders") and topic["partitions"][0]["leader_id"] == 1:
+                (answer,) = admin.delete_records({TopicPartition(topic["name"], 0): -1}).values()
+                return bool(answer["low_watermark"] >= 3)
+        return False
+
+    with _started(tmp_path, kafka, "admin", "--duration", "15s") as process:
+        _until(truncated, process)
+        told, _ = _ended(process, 2)
+    assert "missing below the log start offset" in " ".join(told["evidence"]["gaps"])
+
+
+def test_a_missing_right_is_named(kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path) -> None:
+    assert "lacks the right Create on topics" in _run(tmp_path, kafka, "nobody", 254)[1]
+    told, _ = _run(tmp_path, kafka, "groupless", 2)
+    assert "GROUP_AUTHORIZATION_FAILED: the user lacks the right Read on the group" in str(told["evidence"]["gaps"])
+    assert _names(admin) == []
+
+
+def test_the_verdict_stands_where_the_user_may_not_delete(
+    kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path
+) -> None:
+    _, err = _run(tmp_path, kafka, "keeper", 0)
+    left = _names(admin)
+    admin.delete_topics([topic for topic in admin.list_topics() if topic in left])
+    admin.delete_groups([group["group_id"] for group in admin.list_groups()])
+    assert "not removed from the cluster (TOPIC_AUTHORIZATION_FAILED)" in err
+    assert left
+    assert all(name in err for name in left)
+
+
+# --- single connections -----------------------------------------------------------------------------------------------
+
+
+def _connector(address: str, properties: str = "") -> Connector:
+    clients = ClientConfig(default_api_timeout_us=8_000_000)
+    return Connector([address], security_arguments(parse_properties(properties, "file")), clients, clients, {})
+
+
+@pytest.mark.usefixtures("admin")
+def test_a_refused_login_is_named(kafka: SecuredNode) -> None:
+    for properties in (_login("admin", "wrong"), _login("admin", mechanism="SCRAM-SHA-256")):
+        with pytest.raises(LoginRefused, match="the login was refused"):
+            connect(_connector(kafka.sasl, properties))
+    with pytest.raises(InputError, match="takes no SASL login"):
+        connect(_connector(kafka.plain, _login("admin")))
+    with pytest.raises(InputError, match="it may want a login"):
+        connect(_connector(kafka.sasl))
+
+
+@pytest.mark.usefixtures("admin")
+@pytest.mark.filterwarnings("ignore::ResourceWarning")
+@pytest.mark.parametrize("keystore", ["store.p12", f"store.jks\nssl.key.password={KEY_PASSWORD}"], ids=["p12", "jks"])
+def test_javas_stores_are_read_and_the_version_of_tls_is_obeyed(kafka: SecuredNode, keystore: str) -> None:
+    properties = (f"security.protocol=SSL\nssl.truststore.location={kafka.stores}/trust.jks\n"
+                  f"ssl.keystore.password={PASSWORD}\nssl.keystore.location={kafka.stores}/{keystore}\n")
+    with closing(connect(_connector(kafka.tls, properties))) as client:
+        assert _FOREIGN in client.list_topics()
+    with pytest.raises(InputError, match="the TLS handshake failed"):
+        connect(_connector(kafka.tls, f"{properties}ssl.enabled.protocols=TLSv1.3\n"))
+    gc.collect()  # kafka-python does not close the socket of a failed handshake
+
+
+@pytest.mark.usefixtures("admin")
+def test_a_setting_can_be_deleted_again_and_an_error_of_describing_is_an_error(kafka: SecuredNode) -> None:
+    with closing(Administering(_connector(kafka.plain))) as administering:
+        for value in ("2", None):
+            administering.run({"f": "alter-config", "key": _FOREIGN, "name": "min.insync.replicas", "value": value})
+        with pytest.raises(Refused, match="UNKNOWN_TOPIC_OR_PARTITION"):
+            administering.run({"f": "describe-config", "key": "no-such-topic"})

@@ -16,9 +16,10 @@ from kafka.admin import (
     ResourceType,
 )
 from kafka.errors import for_code
+from kafka.protocol.admin import DescribeConfigsRequest
 
 from fencepost.harness.real.kafka.answers import FAILURES, Refused, demand, name_of
-from fencepost.harness.real.kafka.connector import Connector
+from fencepost.harness.real.kafka.connector import Connector, send
 from fencepost.harness.real.kafka.consuming import place_of
 from fencepost.model import errors
 
@@ -30,9 +31,13 @@ _OUTDATED = (
 
 
 class Administering:
-    """Operations by the names of `fencepost.histories.vocabulary`; their fields are those of its invocation values."""
+    """Operations by the names of `fencepost.histories.vocabulary`; their fields are those of its invocation values.
 
-    def __init__(self, connector: Connector) -> None:
+    prefix: of the run's own topics. The names of others are not written down.
+    """
+
+    def __init__(self, connector: Connector, prefix: str = "") -> None:
+        self._prefix = prefix
         self._connector = connector
         self._client: KafkaAdminClient | None = None
         self.operations: dict[str, Callable[[dict[str, Any]], dict[str, Any]]] = {
@@ -83,7 +88,7 @@ class Administering:
 
     def _describe_topics(self, _operation: dict[str, Any]) -> dict[str, Any]:
         return {"topics": {topic["name"]: str(topic.get("topic_id")) for topic in self.client.describe_topics()
-                           if not topic.get("is_internal")}}
+                           if not topic.get("is_internal") and topic["name"].startswith(self._prefix)}}
 
     def _elect_leader(self, operation: dict[str, Any]) -> dict[str, Any]:
         place = place_of(operation["key"])
@@ -104,17 +109,16 @@ class Administering:
     # --- settings and ACLs ------------------------------------------------------------------------------------------
 
     def _alter_config(self, operation: dict[str, Any]) -> dict[str, Any]:
-        resource = ConfigResource(
-            ConfigResourceType.TOPIC, operation["key"], {operation["name"]: operation["value"]})
+        # Kafka refuses to SET a null value.
+        change = ("DELETE" if operation["value"] is None else "SET", operation["value"])
+        resource = ConfigResource(ConfigResourceType.TOPIC, operation["key"], {operation["name"]: change})
         answer = self.client.alter_configs([resource], raise_on_unknown=False)["topic"][operation["key"]]
         code = re.match(r"\[Error (-?\d+)\]", answer)  # the library gives errors as texts here
         demand([for_code(int(code[1]))] if code else [])
         return {}
 
     def _describe_config(self, operation: dict[str, Any]) -> dict[str, Any]:
-        resource = ConfigResource(ConfigResourceType.TOPIC, operation["key"])
-        answer = self.client.describe_configs([resource], config_filter="all")
-        return {"entries": {name: entry["value"] for name, entry in answer["topic"][operation["key"]].items()}}
+        return {"entries": topic_settings(self.client, operation["key"])}
 
     def _create_acl(self, operation: dict[str, Any]) -> dict[str, Any]:
         demand(self.client.create_acls([ACL(*_entry(operation))])["failed"])
@@ -130,6 +134,14 @@ class Administering:
         places = [place_of(f"{topic}-{index}") for topic, index in operation["partitions"]]
         answer = self.client.list_group_offsets({operation["group"]: places})[operation["group"]]
         return {"offsets": {f"{place.topic}-{place.partition}": found.offset for place, found in answer.items()}}
+
+
+def topic_settings(client: KafkaAdminClient, topic: str) -> dict[str, Any]:
+    """All settings of a topic. Raises the broker's error, which the library's `describe_configs` ignores."""
+    (result,) = send(client, DescribeConfigsRequest(resources=[(ConfigResourceType.TOPIC, topic, None)])).results
+    if result.error_code:
+        raise for_code(result.error_code)()
+    return {entry.name: entry.value for entry in result.configs}
 
 
 def _identified(topic: dict[str, Any]) -> dict[str, Any]:

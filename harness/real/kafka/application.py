@@ -12,6 +12,7 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
+from fencepost.checkers.outside.refusals import is_refusal
 from fencepost.harness.real.kafka.administering import Administering
 from fencepost.harness.real.kafka.answers import Refused
 from fencepost.harness.real.kafka.connector import Connector
@@ -41,58 +42,66 @@ _BACKOFF_S = 0.1
 class Application:
     """One client. index: its number, and its first process id; `clients` is added for each that retires.
 
-    stopping: once it is set, no further operation begins.
+    stopping: once it is set, no further operation begins. prefix: of the topics that it may write down.
     """
 
     def __init__(
         self, index: int, clients: int, connector: Connector, clock: WallClock, recorder: WallRecorder,
-        stopping: threading.Event,
+        stopping: threading.Event, prefix: str = "",
     ) -> None:
         self.process = index
-        self.done = 0
         self._clients = clients
         self._connector = connector
         self._clock = clock
         self._recorder = recorder
         self._stopping = stopping
-        self._producing = Producing(connector)
+        self._producing = Producing(connector, stopping)
         self._consuming = Consuming(connector)
-        self._administering = Administering(connector)
+        self._administering = Administering(connector, prefix)
         self._produced = 0
 
-    def work_through(self, operations: Sequence[dict[str, Any]], until_us: int) -> None:
-        """Do them all, in the order of their times; until `until_us` those that insist are done until they succeed."""
+    def work_through(self, operations: Sequence[dict[str, Any]]) -> None:
+        """Do them all, in the order of their times."""
         for operation in operations:
             if self._stopping.wait(max(0, operation["at_us"] - self._clock.now_us) / 1_000_000):
                 break
             if self._clock.now_us > operation.get("latest_us", sys.maxsize):
                 continue  # what nobody had time for is not caught up with
-            while not self.do(operation) and operation.get("insist") and self._clock.now_us < until_us:
-                if self._stopping.wait(_BACKOFF_S):
-                    break
+            self.do(operation)
 
     def close(self) -> None:
         """Close every connection."""
         for part in (self._producing, self._consuming, self._administering):
             part.close()
 
-    def do(self, operation: dict[str, Any]) -> bool:
-        """One operation, from its invocation to its completion; whether it succeeded."""
+    def do(self, operation: dict[str, Any]) -> str | None:
+        """One operation; its error, or None if it succeeded.
+
+        One that insists is repeated until it succeeds, is refused for good, or the client is stopped.
+        """
+        while (error := self._attempt(operation)) is not None and operation.get("insist"):
+            if is_refusal(error) or (operation["f"] == "alter-config" and _is_decided(error)):
+                break
+            if self._stopping.wait(_BACKOFF_S):
+                break
+        return error
+
+    def _attempt(self, operation: dict[str, Any]) -> str | None:
+        """From an invocation to its completion."""
         f, asked = operation["f"], self._asked(operation)
         if asked is None:
-            return True  # it makes no sense now, such as to commit nothing
+            return None  # it makes no sense now, such as to commit nothing
         key, value = asked
         self._write(INVOKE, f, key, value)
-        self.done += 1
         try:
             answer, epochs = self._answer(operation, value)
         except Refused as refused:
             self._refuse(operation, key, value, refused)
-            return False
+            return refused.error
         self._write(OK, f, key, {**value, **answer}, epochs=epochs or None)
         if operation.get("busy_us"):
             self._stopping.wait(operation["busy_us"] / 1_000_000)
-        return True
+        return None
 
     def _write(
         self, type_: str, f: str, key: str | None, value: dict[str, Any], error: str | None = None,
@@ -148,9 +157,8 @@ class Application:
             try:
                 return self._administering.run(operation)
             except Refused as refused:
-                decided = is_definite(ADMINISTRATION, refused.error) or refused.error in BY_STATE
                 is_late = time.monotonic() > until_s and refused.error != errors.INVALID_REPLICATION_FACTOR
-                if decided or not again or is_late or self._stopping.is_set():
+                if _is_decided(refused.error) or not again or is_late or self._stopping.is_set():
                     raise Refused(refused.error, in_doubt=in_doubt, never_sent=refused.never_sent) from None
                 in_doubt = in_doubt or not refused.never_sent
             time.sleep(_BACKOFF_S)
@@ -161,7 +169,8 @@ class Application:
             type_ = FAIL
         else:
             type_ = outcome(request, refused.error, refused.in_doubt)
-        error = errors.NEVER_SENT if refused.never_sent and f not in READS else refused.error
+        is_unsent = refused.never_sent and f not in READS and not is_refusal(refused.error)
+        error = errors.NEVER_SENT if is_unsent else refused.error
         self._write(type_, f, key, value, error)
         if type_ == INFO:
             self.process += self._clients
@@ -169,3 +178,8 @@ class Application:
                 self._producing.forget(operation)
             elif f in ("commit-offsets", "subscribe"):
                 self._consuming.close()
+
+
+def _is_decided(error: str) -> bool:
+    """Whether an administration request would get the same answer again."""
+    return is_definite(ADMINISTRATION, error) or error in BY_STATE or is_refusal(error)

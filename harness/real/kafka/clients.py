@@ -1,10 +1,12 @@
 """The clients of a real cluster, each an application of its own: see `harness.real.trial.Clients`."""
 
 import threading
-import time
 from collections.abc import Callable, Sequence
+from contextlib import closing
 from dataclasses import dataclass
+from typing import Any
 
+from fencepost.harness.real.deadlines import stop_clients
 from fencepost.harness.real.kafka.application import Application
 from fencepost.harness.real.kafka.connector import Connector
 from fencepost.harness.real.kafka.workload import left_to_operators, load, prepared, renamed, with_load
@@ -47,6 +49,12 @@ class Work:
         final_us = heal_us + _QUIET_US
         return Phases(min(WARM_UP_US, heal_us // 2), heal_us, final_us, final_us)
 
+    @property
+    def load_header(self) -> dict[str, Any]:
+        """What a history's header says of the load: operations a second, and from when until when."""
+        times = self.times
+        return {"load": {"rate": self.per_second, "begin_us": times.faults_us, "end_us": times.heal_us}}
+
     def operations(self) -> list[Operations]:
         """Of each client, drawn from the seed."""
         times, config, clients = self.times, self.config, self.shape.clients
@@ -68,55 +76,53 @@ class Work:
 class KafkaClients:
     """All clients of a trial.
 
-    start_threads: for each client what starts a thread where it lives. recovery_us: for how long after the faults a
-    client asks on for what a healthy cluster does. afterwards: called once they have ended.
+    start_threads: for each client what starts a thread where it lives. afterwards: called once they have ended.
     """
 
     def __init__(
         self, work: Work, connector: Connector, clock: WallClock, recorder: WallRecorder,
-        start_threads: Sequence[StartThread], recovery_us: int, afterwards: Callable[[], None] | None = None,
+        start_threads: Sequence[StartThread], afterwards: Callable[[], None] | None = None,
     ) -> None:
         clients = len(start_threads)
         self._operations = work.operations()
         self._afterwards = afterwards
-        self._until_us = work.trial.duration_us + recovery_us
         self._start_threads = start_threads
         self._stopping = threading.Event()
         self._applications = [
-            Application(index, clients, connector, clock, recorder, self._stopping) for index in range(clients)]
+            Application(index, clients, connector, clock, recorder, self._stopping, work.prefix)
+            for index in range(clients)]
         self._threads: list[threading.Thread] = []
-        self._failures: list[BaseException] = []
+        self._failures: dict[int, Exception] = {}
 
     def prepare(self) -> None:
         """Nothing: the first operations create the topics."""
 
     def start(self) -> None:
         """See `trial.Clients`."""
-        for start, application, operations in zip(
-                self._start_threads, self._applications, self._operations, strict=True):
-            self._threads.append(start(self._live, application, operations))
+        for number, start in enumerate(self._start_threads):
+            self._threads.append(start(self._live, number))
 
-    def finish(self, limit_s: float) -> None:
+    def begin_recovery(self) -> None:
+        """Nothing: their operations have times."""
+
+    @property
+    def have_ended(self) -> bool:
         """See `trial.Clients`."""
-        deadline_s = time.monotonic() + limit_s
-        for thread in self._threads:
-            thread.join(max(0, deadline_s - time.monotonic()))
-        self.stop()
-        for failure in self._failures:
-            raise failure
+        return not any(thread.is_alive() for thread in self._threads)
+
+    def stop(self, limit_s: float) -> list[str]:
+        """See `trial.Clients`."""
+        self._stopping.set()
+        return stop_clients(self._threads, self._failures.get, limit_s)
+
+    def afterwards(self) -> None:
+        """See `trial.Clients`."""
         if self._afterwards is not None:
             self._afterwards()
 
-    def stop(self) -> None:
-        """Begin nothing any more; returns when what is under way has ended."""
-        self._stopping.set()
-        for thread in self._threads:
-            thread.join()
-
-    def _live(self, application: Application, operations: Operations) -> None:
+    def _live(self, number: int) -> None:
         try:
-            application.work_through(operations, self._until_us)
-        except BaseException as failure:
-            self._failures.append(failure)
-        finally:
-            application.close()
+            with closing(self._applications[number]) as application:
+                application.work_through(self._operations[number])
+        except Exception as failure:
+            self._failures[number] = failure

@@ -11,7 +11,7 @@ from typing import ClassVar
 
 from fencepost.harness.real.cluster import RealCluster
 from fencepost.harness.real.distributions import java_command
-from fencepost.harness.real.host import await_all
+from fencepost.harness.real.host import START_S, await_all
 from fencepost.harness.real.kafka.connector import Connector
 from fencepost.harness.real.kafka.metadata_log import MetadataLog
 from fencepost.harness.real.kafka.observed import ObservedCluster, Operators
@@ -19,7 +19,7 @@ from fencepost.harness.real.kafka.observer import Observer
 from fencepost.harness.real.site import Site
 from fencepost.harness.real.wall_clock import WallClock, WallRecorder
 from fencepost.harness.workload import TOPICS
-from fencepost.histories.errors import InputError
+from fencepost.histories.errors import FencepostError, InputError
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.shape import Shape
 
@@ -71,7 +71,9 @@ class KafkaCluster(ObservedCluster):
         **RealCluster.CANNOT,
         **dict.fromkeys(("expire-session", "delete-controller"), RealCluster.NOT_THERE),
         "power-loss": "Kafka may lose what was not synced, and real brokers do not tell what that was",
-        **dict.fromkeys(("add-broker", "remove-broker"), "brokers are neither added nor removed here"),
+        **dict.fromkeys(
+            ("add-broker", "remove-broker", "unregister-broker"), "brokers are neither added nor removed here"),
+        **dict.fromkeys(("add-controller", "remove-controller", "move-controller"), "the voters do not change here"),
     }
 
     on_zookeeper = False
@@ -167,9 +169,12 @@ class KafkaCluster(ObservedCluster):
             **self._settings, "process.roles": "controller", "node.id": "1",
             "controller.quorum.voters": "1@127.0.0.1:1", "listeners": "CONTROLLER://127.0.0.1:1",
             "controller.listener.names": "CONTROLLER", "log.dirs": str(folder)})
-        done = subprocess.run(
-            java_command(self._class_path, "kafka.tools.StorageTool", "format", "-t", _CLUSTER_ID, "-c", str(settings)),
-            capture_output=True, text=True)
+        command = java_command(
+            self._class_path, "kafka.tools.StorageTool", "format", "-t", _CLUSTER_ID, "-c", str(settings))
+        try:
+            done = subprocess.run(command, capture_output=True, text=True, timeout=START_S)
+        except subprocess.TimeoutExpired:
+            raise FencepostError(f"Kafka has not formatted its storage after {START_S} s") from None
         if done.returncode:
             said = [line for line in (done.stdout + done.stderr).splitlines() if line.strip()]
             raise InputError(f"Kafka refuses these settings: {said[-1] if said else 'it does not say why'}")

@@ -1,33 +1,41 @@
 """The file that Kafka's own tools take with --command-config, for a client library in Python.
 
 What decides how to connect is translated: `security.protocol`, `sasl.*` and `ssl.*`. A password never gets into a
-message. What has no counterpart here is refused in one line, for a connection that is less safe than the user asked for
-would be worse than none. Other properties of clients have no effect.
-
-A truststore may be PEM, or whatever `keytool` can list (JKS, PKCS12). A keystore must be PEM.
+message. A security setting that would take effect in Java and cannot here is refused in one line, because a connection
+that is less safe than the user asked for would be worse than none. Other properties of clients have no effect.
 """
 
 import os
 import re
-import ssl
-import subprocess
-import tempfile
-from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from fencepost.harness.real.kafka.jaas import login_options
+from fencepost.harness.real.kafka.tls import Given, tls_context
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.properties_file import Property, read_properties_file
 
 _PROTOCOLS = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 _PASSWORD_MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 _IDENTIFICATION = "ssl.endpoint.identification.algorithm"
-#: Taken into account, or of no consequence where they stand beside what is.
-_KNOWN = frozenset((
-    "ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.type", "ssl.truststore.certificates",
-    "ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.type", "ssl.keystore.key",
-    "ssl.keystore.certificate.chain", "ssl.key.password", _IDENTIFICATION,
-    "ssl.protocol", "ssl.enabled.protocols", "sasl.mechanism", "sasl.jaas.config"))
+_HONOURED = frozenset((
+    "security.protocol", "ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.certificates",
+    "ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.key", "ssl.keystore.certificate.chain",
+    "ssl.key.password", "ssl.protocol", "ssl.enabled.protocols", "sasl.mechanism", "sasl.jaas.config"))
+#: Honoured with these values only, in upper case.
+_VALUES = {
+    _IDENTIFICATION: ("HTTPS",),
+    **dict.fromkeys(("ssl.truststore.type", "ssl.keystore.type"), ("JKS", "JCEKS", "PKCS12", "PEM")),
+    **dict.fromkeys(("ssl.keymanager.algorithm", "ssl.trustmanager.algorithm"), ("SUNX509", "NEWSUNX509", "PKIX"))}
+#: Of brokers, or of mechanisms that are refused themselves: Java's client ignores them, too.
+_WITHOUT_EFFECT = (
+    "sasl.kerberos.", "sasl.oauthbearer.", "sasl.login.refresh.", "sasl.login.retry.", "sasl.login.connect.",
+    "sasl.login.read.", "sasl.enabled.mechanisms", "sasl.mechanism.", "ssl.client.auth", "ssl.principal.",
+    "security.inter.broker.protocol")
+#: A value that a config provider supplies (KIP-297): ${provider:[path:]key}.
+_VARIABLE = re.compile(r"\$\{([^}:]*):(?:([^}]*?):)?([^}]*)\}")
+_PROVIDERS = "org.apache.kafka.common.config.provider."
 
 
 def read_command_config(path: Path) -> dict[str, Any]:
@@ -37,27 +45,38 @@ def read_command_config(path: Path) -> dict[str, Any]:
 
 def security_arguments(properties: list[Property]) -> dict[str, Any]:
     """The same of properties that were read."""
-    last = {item.name: item for item in properties}
-    given = {name: item for name, item in last.items() if item.value}
+    last = {item.name: replace(item, value=item.value.strip()) for item in properties}
+    given = {name: _resolved(item, last) for name, item in last.items()
+             if item.value and name.startswith(("security.", "ssl.", "sasl."))}
     protocol = given["security.protocol"].value.upper() if "security.protocol" in given else "PLAINTEXT"
     if protocol not in _PROTOCOLS:
         raise InputError(f"{given['security.protocol'].origin}: security.protocol must be one of "
                          f"{', '.join(_PROTOCOLS)}")
-    for name, item in given.items():
-        if name.startswith(("ssl.", "sasl.")) and name not in _KNOWN:
-            raise InputError(f"{item.origin}: {name} has no counterpart in the Python client; take it out if the "
-                             "cluster can do without")
     arguments: dict[str, Any] = {"security_protocol": protocol}
     if "SASL" in protocol:
         arguments |= _login(given)
+    for name, item in given.items():
+        # Java reads ssl.* only for a protocol with SSL, and sasl.* only for one with SASL.
+        if name.startswith("security.") or name.partition(".")[0].upper() in protocol.split("_"):
+            _check_honoured(item)
     if "SSL" in protocol:
-        arguments["ssl_context"] = context = _context(given)
+        arguments["ssl_context"] = context = tls_context(given)
         # Empty, it switches the check off; left out, it does not.
         context.check_hostname = _IDENTIFICATION not in last or _IDENTIFICATION in given
     return arguments
 
 
-def _login(given: Mapping[str, Property]) -> dict[str, Any]:
+def _check_honoured(item: Property) -> None:
+    if item.name in _VALUES:
+        if item.value.upper() not in _VALUES[item.name]:
+            empty = ", or empty" if item.name == _IDENTIFICATION else ""
+            raise InputError(f"{item.origin}: {item.name} must be {' or '.join(_VALUES[item.name])}{empty}")
+    elif item.name not in _HONOURED and not item.name.startswith(_WITHOUT_EFFECT):
+        raise InputError(f"{item.origin}: {item.name} has no counterpart in the Python client; take it out if the "
+                         "cluster can do without")
+
+
+def _login(given: Given) -> dict[str, Any]:
     mechanism = given["sasl.mechanism"].value.upper() if "sasl.mechanism" in given else "GSSAPI"
     if mechanism not in _PASSWORD_MECHANISMS:
         where = given["sasl.mechanism"].origin if "sasl.mechanism" in given else "sasl.mechanism is not set"
@@ -67,92 +86,45 @@ def _login(given: Mapping[str, Property]) -> dict[str, Any]:
     if jaas is None:
         raise InputError(f"{given['sasl.mechanism'].origin}: sasl.mechanism={mechanism} needs sasl.jaas.config with "
                          "a username and a password")
-    options = {name: quoted.replace('\\"', '"').replace("\\\\", "\\") if quoted else bare
-               for name, quoted, bare in re.findall(r'(\w+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^\s;"]+))', jaas.value)}
-    if not {"username", "password"}.issubset(options):
+    options = login_options(jaas)
+    if not (options.get("username") and options.get("password")):
         raise InputError(f"{jaas.origin}: sasl.jaas.config must have a username and a password, as in "
                          '...PlainLoginModule required username="alice" password="...";')
-    return {"sasl_mechanism": mechanism, "sasl_plain_username": options["username"],
-            "sasl_plain_password": options["password"]}
+    if options.get("tokenauth", "").lower() == "true":
+        raise InputError(f"{jaas.origin}: a delegation token (tokenauth) cannot be used from here; use a SCRAM user")
+    user = options["username"]
+    if mechanism != "PLAIN":
+        user = user.replace("=", "=3D").replace(",", "=2C")  # RFC 5802, section 5.1; the library leaves it out
+    return {"sasl_mechanism": mechanism, "sasl_plain_username": user, "sasl_plain_password": options["password"]}
 
 
-# --- TLS --------------------------------------------------------------------------------------------------------------
+def _resolved(item: Property, properties: Given) -> Property:
+    """The property with the values of Kafka's own config providers. As in Java, other variables stay as they are."""
+    listed = properties.get("config.providers")
+    providers = [name.strip() for name in listed.value.split(",")] if listed else []
+
+    def value_of(variable: re.Match[str]) -> str:
+        provider, path, key = variable[1], variable[2] or "", variable[3]
+        if provider not in providers:
+            return variable[0]
+        named = properties.get(f"config.providers.{provider}.class")
+        value = _provided(named.value.removeprefix(_PROVIDERS) if named else "", path, key, item)
+        if value is None:
+            raise InputError(f"{item.origin}: {item.name}: the config provider {provider} has no {key}")
+        return value
+
+    return replace(item, value=_VARIABLE.sub(value_of, item.value).strip())
 
 
-def _context(given: Mapping[str, Property]) -> ssl.SSLContext:
-    """Whom to trust, and as whom to introduce ourselves."""
+def _provided(provider_class: str, path: str, key: str, item: Property) -> str | None:
+    if provider_class == "EnvVarConfigProvider":
+        return os.environ.get(key)
+    if provider_class == "FileConfigProvider":
+        return {each.name: each.value for each in read_properties_file(Path(path))}.get(key)
+    if provider_class != "DirectoryConfigProvider":
+        raise InputError(f"{item.origin}: {item.name} needs a config provider that cannot be used from here; use "
+                         "Kafka's EnvVarConfigProvider, FileConfigProvider or DirectoryConfigProvider")
     try:
-        context = ssl.create_default_context(cadata=_trusted(given))
-    except (ssl.SSLError, ValueError):
-        raise InputError(f"{_origin(given, 'ssl.truststore')}: the truststore holds no certificate in PEM") from None
-    _introduce(context, given)
-    return context
-
-
-def _trusted(given: Mapping[str, Property]) -> str | None:
-    """The certificates to trust, in PEM; None for those that the system trusts."""
-    inline, store = given.get("ssl.truststore.certificates"), given.get("ssl.truststore.location")
-    if inline is not None:
-        return inline.value
-    if store is None:
+        return (Path(path) / key).read_text(encoding="utf-8")
+    except (OSError, ValueError):
         return None
-    if _kind(given, "ssl.truststore.type") == "PEM":
-        return _text(store)
-    return _listed(store, given.get("ssl.truststore.password"))
-
-
-def _listed(store: Property, password: Property | None) -> str:
-    """The certificates of a Java truststore."""
-    secret = "FENCEPOST_STORE_PASSWORD"
-    command = ["keytool", "-list", "-rfc", "-keystore", store.value]
-    # In the environment, for everybody can read a process's arguments.
-    command += [] if password is None else ["-storepass:env", secret]
-    try:
-        done = subprocess.run(
-            command, capture_output=True, text=True, stdin=subprocess.DEVNULL,
-            env={**os.environ, **({} if password is None else {secret: password.value})})
-    except OSError:
-        raise InputError(f"{store.origin}: reading this truststore takes Java's keytool, which is not here; export "
-                         "its certificates as PEM and set ssl.truststore.type=PEM") from None
-    if done.returncode or "BEGIN CERTIFICATE" not in done.stdout:
-        raise InputError(f"{store.origin}: keytool finds no certificate in {store.value}; is the file there, and "
-                         "ssl.truststore.password right?")
-    return done.stdout
-
-
-def _introduce(context: ssl.SSLContext, given: Mapping[str, Property]) -> None:
-    """Load the client's own certificate and key, if there are any."""
-    store, key = given.get("ssl.keystore.location"), given.get("ssl.keystore.key")
-    if store is None and key is None:
-        return
-    if _kind(given, "ssl.keystore.type") != "PEM":
-        raise InputError(f"{_origin(given, 'ssl.keystore')}: a client's key can be read from PEM only; convert the "
-                         "keystore (openssl pkcs12 -in FILE -out client.pem) and set ssl.keystore.type=PEM")
-    password = given.get("ssl.key.password")
-    text = _text(store) if store is not None else "\n".join(
-        given[name].value for name in ("ssl.keystore.key", "ssl.keystore.certificate.chain") if name in given)
-    with tempfile.NamedTemporaryFile("w", suffix=".pem") as file:  # readable for its owner only
-        file.write(text)
-        file.flush()
-        try:
-            # Without a password OpenSSL would ask for it at the terminal.
-            context.load_cert_chain(file.name, password="" if password is None else password.value)
-        except (ssl.SSLError, ValueError):
-            raise InputError(f"{_origin(given, 'ssl.keystore')}: the key and its certificate cannot be loaded; are "
-                             "both in it, and is ssl.key.password right?") from None
-
-
-def _kind(given: Mapping[str, Property], name: str) -> str:
-    return given[name].value.upper() if name in given else "JKS"
-
-
-def _origin(given: Mapping[str, Property], beginning: str) -> str:
-    return next((item.origin for name, item in given.items() if name.startswith(beginning)), "ssl")
-
-
-def _text(file: Property) -> str:
-    try:
-        return Path(file.value).read_text(encoding="utf-8")
-    except (OSError, UnicodeDecodeError) as error:
-        why = error.strerror if isinstance(error, OSError) else "it is no text in PEM"
-        raise InputError(f"{file.origin}: {file.value} cannot be read: {why}") from None

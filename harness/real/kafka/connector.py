@@ -9,6 +9,7 @@ from copy import copy
 from typing import Any
 
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer
+from kafka.errors import KafkaConnectionError, SaslAuthenticationFailedError
 from kafka.net.compat import KafkaNetClient
 
 from fencepost.model.configuration.modelled import ClientConfig
@@ -79,11 +80,36 @@ class Connector:
         client.get_broker_version(self._common["bootstrap_timeout_ms"])
         return client
 
+    def first_error(self, address: str) -> BaseException | None:
+        """What fails when one connection is made to a bootstrap address, up to the login; None if nothing does."""
+        client = _client(**{**self._common, "bootstrap_servers": [address]})
+        try:
+            node_id = client.cluster.bootstrap_brokers()[0].node_id
+            opened = client._manager.get_connection(node_id, self._request_timeout_ms, refresh_metadata_on_err=False)
+            client.poll(self._request_timeout_ms, opened.init_future)
+            error: BaseException | None = opened.init_future.exception
+            if isinstance(error, KafkaConnectionError) and opened.sasl_enabled and opened.broker_version is not None:
+                # A broker closes the connection right after its refusal, which the library then often does not read.
+                return SaslAuthenticationFailedError()
+            return error if opened.init_future.is_done else TimeoutError()
+        finally:
+            client.close()
+
     def reader(self) -> KafkaConsumer:
         """A consumer without a group, for whoever says what to read."""
         return KafkaConsumer(
             **self._common, group_id=None, enable_auto_commit=False, auto_offset_reset="earliest",
             request_timeout_ms=self._request_timeout_ms, fetch_max_wait_ms=100)
+
+
+def send(client: KafkaAdminClient, request: Any) -> Any:
+    """The response of any broker to a request for which the library has no fitting method."""
+    return client._manager.run(client._manager.send, request)
+
+
+def api_keys(client: KafkaAdminClient) -> set[int]:
+    """The requests that the brokers know. The library's `api_versions` fails on a key that it does not know itself."""
+    return set(client._manager.broker_version_data.api_versions)
 
 
 def _client(**configuration: Any) -> KafkaNetClient:

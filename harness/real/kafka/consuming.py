@@ -4,7 +4,7 @@ import time
 from typing import Any
 
 from kafka import KafkaConsumer, TopicPartition
-from kafka.errors import CommitFailedError
+from kafka.errors import CommitFailedError, CorruptRecordError, UnsupportedCodecError
 from kafka.structs import OffsetAndMetadata
 
 from fencepost.harness.real.kafka.answers import FAILURES, Refused, name_of
@@ -39,12 +39,13 @@ class Consuming:
             polled = member.poll(_POLL_MS)
             generation = member.group_metadata().generation_id
         except FAILURES as failure:
+            self._after(failure)
             raise Refused(name_of(failure)) from None
         if generation != self._generation:
             self._generation, self._positions = generation, {}
         self._positions |= {name(place): records[-1].offset + 1 for place, records in polled.items()}
         return {"records": {
-            name(place): [[record.offset, record.value.decode(errors="replace")] for record in records]
+            name(place): [[record.offset, text_of(record)] for record in records]
             for place, records in polled.items()}}, {}
 
     def subscribe(self, operation: dict[str, Any]) -> Answer:
@@ -57,6 +58,7 @@ class Consuming:
                     member.seek(place, records[0].offset)  # what came with it belongs to the next poll
             group = member.group_metadata()
         except FAILURES as failure:
+            self._after(failure)
             raise Refused(name_of(failure), in_doubt=True) from None
         if not member.assignment():
             raise Refused(errors.TIMED_OUT, in_doubt=True)
@@ -91,7 +93,10 @@ class Consuming:
         if not answers:
             raise Refused(errors.TIMED_OUT)
         if isinstance(answers[0], BaseException):
-            raise Refused(_reason(answers[0]))
+            error = _reason(answers[0])
+            # This error is per topic: the offsets of the other topics are committed (KafkaApis.handleOffsetCommit).
+            is_partial = error == errors.TOPIC_AUTHORIZATION_FAILED and len({place.topic for place in offsets}) > 1
+            raise Refused(error, in_doubt=is_partial)
         return {}, {}
 
     def close(self) -> None:
@@ -99,6 +104,16 @@ class Consuming:
         member, self._member, self._positions = self._member, None, {}
         if member is not None:
             member.close(autocommit=False, timeout_ms=self._connector.clients.request_timeout_us // 3_000)
+
+    def _after(self, failure: BaseException) -> None:
+        """A consumer that has met a batch that it cannot decode spins for ever in its next poll, so it is closed.
+
+        A missing codec is raised again: it is no failure of the cluster, and ends the client.
+        """
+        if isinstance(failure, UnsupportedCodecError | CorruptRecordError | RuntimeError | ValueError):
+            self.close()
+        if isinstance(failure, UnsupportedCodecError):
+            raise failure
 
     def _member_for(self, operation: dict[str, Any]) -> KafkaConsumer:
         if operation.get("restart") or self._identity != _identity(operation):
@@ -121,6 +136,11 @@ def _reason(failure: BaseException) -> str:
 
 def _identity(operation: dict[str, Any]) -> tuple[str, str | None]:
     return operation["group"], operation["instance"]
+
+
+def text_of(record: Any) -> str:
+    """A record's value; somebody else's record may have none."""
+    return str((record.value or b"").decode(errors="replace"))
 
 
 def name(place: TopicPartition) -> str:

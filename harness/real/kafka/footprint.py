@@ -1,8 +1,11 @@
 """What a run leaves on somebody else's cluster: nothing. Topics, groups and ACLs are removed by their names."""
 
+import contextlib
 import time
+from collections.abc import Callable, Iterable
 
 from kafka import KafkaAdminClient
+from kafka import errors as library
 from kafka.admin import (
     ACLFilter,
     ACLOperation,
@@ -12,57 +15,102 @@ from kafka.admin import (
     ResourceType,
 )
 
-from fencepost.harness.real.kafka.answers import FAILURES
+from fencepost.checkers.outside.refusals import is_refusal
+from fencepost.harness.real.deadlines import within
+from fencepost.harness.real.kafka.answers import FAILURES, name_of
 from fencepost.harness.real.kafka.connector import Connector
 from fencepost.harness.real.kafka.workload import ALL_TOPICS, all_groups
+from fencepost.histories.event import FAIL, INVOKE, Event
+from fencepost.model import errors
 
-#: A cluster that faults have struck may need so long to obey.
-_PATIENCE_S = 60
-_PAUSE_S = 1.0
+#: A cluster that has just had faults may need so long to obey.
+PATIENCE_S = 60
+_PAUSE_S = 0.5
+_PENDING = "the deletion did not take effect in time"
+#: A cluster that answers so has no ACLs.
+_WITHOUT_ACLS = (errors.SECURITY_DISABLED, errors.UNSUPPORTED_VERSION)
 
-
-def clean_up(connector: Connector, prefix: str) -> list[str]:
-    """Remove all whose names begin with the prefix; what could not be removed, in words, a line each."""
-    left = [f"topics and groups named {prefix}..., for no broker answers"]
-    until_s = time.monotonic() + _PATIENCE_S
-    while left:
-        try:
-            client = connector.administrator()
-            try:
-                left = _remove(client, prefix)
-            finally:
-                client.close()
-        except FAILURES:
-            pass  # the cluster may be back in a moment
-        if time.monotonic() > until_s:
-            break
-        if left:
-            time.sleep(_PAUSE_S)
-    return left
+#: What is still there, in words -> why.
+Left = dict[str, str]
+Removal = Callable[[KafkaAdminClient, str], Left]
 
 
-def _remove(client: KafkaAdminClient, prefix: str) -> list[str]:
-    """One attempt; what is still there."""
-    topics = [topic for topic in client.list_topics() if topic.startswith(prefix)]
-    if topics:
-        client.delete_topics(topics, raise_errors=False)
-    groups = [group for group in all_groups(prefix) if _is_there(client, group)]
-    if groups:
-        client.delete_groups(groups)
-    _remove_acls(client, prefix)
-    remaining = [topic for topic in client.list_topics() if topic.startswith(prefix)]
-    remaining += [group for group in groups if _is_there(client, group)]
-    return [f"topic or group {name}" for name in remaining]
+def may_have_acls(events: Iterable[Event]) -> bool:
+    """Whether any creation of an ACL in a history was not refused."""
+    types = [event.type for event in events if event.f == "create-acl"]
+    return types.count(INVOKE) > types.count(FAIL)
 
 
-def _is_there(client: KafkaAdminClient, group: str) -> bool:
-    return any(listed["group_id"] == group for listed in client.list_groups())
+def clean_up(connector: Connector, prefix: str, acls: bool) -> list[str]:
+    """Remove all whose names begin with the prefix, within `PATIENCE_S`; what stays and why, a line each.
+
+    acls: whether the run may have created any. They go last, because they may be what permits the other deletions.
+    """
+    removals: dict[str, Removal] = {"topics": _remove_topics, "groups": _remove_groups}
+    if acls:
+        removals["ACLs"] = _remove_acls
+    left = {kind: {f"{kind} of {prefix}*": "no broker answers"} for kind in removals}
+    until_s = time.monotonic() + PATIENCE_S
+
+    def remove() -> None:
+        while time.monotonic() < until_s:
+            kinds = [kind for kind in removals if not all(map(is_refusal, left[kind].values()))]
+            if not kinds:
+                return
+            with contextlib.suppress(*FAILURES), contextlib.closing(connector.administrator()) as client:
+                for kind in kinds:
+                    try:
+                        left[kind] = removals[kind](client, prefix)
+                    except FAILURES as failure:
+                        left[kind] = dict.fromkeys(left[kind], name_of(failure))
+            if any(left.values()):
+                time.sleep(_PAUSE_S)
+
+    with contextlib.suppress(TimeoutError):
+        within(PATIENCE_S, remove)
+    by_reason: dict[str, list[str]] = {}
+    for names in left.values():
+        for name, why in names.items():
+            by_reason.setdefault(why, []).append(name)
+    return [f"not removed from the cluster ({why}): {', '.join(names)}" for why, names in by_reason.items()]
 
 
-def _remove_acls(client: KafkaAdminClient, prefix: str) -> None:
-    """Those on our own names only; a cluster without an authorizer refuses, and has none."""
+def _remove_topics(client: KafkaAdminClient, prefix: str) -> Left:
+    def ours() -> list[str]:
+        return sorted(topic for topic in client.list_topics() if topic.startswith(prefix))
+
+    topics = ours()
+    if not topics:
+        return {}
+    answers = client.delete_topics(topics, raise_errors=False)["topics"]
+    why = {topic["name"]: name_of(library.for_code(topic["error_code"])) for topic in answers if topic["error_code"]}
+    return {f"topic {topic}": why.get(topic, _PENDING) for topic in ours()}
+
+
+def _remove_groups(client: KafkaAdminClient, prefix: str) -> Left:
+    def ours() -> list[str]:
+        return sorted({group["group_id"] for group in client.list_groups()}.intersection(all_groups(prefix)))
+
+    groups = ours()
+    if not groups:
+        return {}
+    # The library answers with the names of its exceptions.
+    why = {group: name_of(getattr(library, answer)) for group, answer in client.delete_groups(groups).items()
+           if answer != "OK"}
+    return {f"group {group}": why.get(group, _PENDING) for group in ours()}
+
+
+def _remove_acls(client: KafkaAdminClient, prefix: str) -> Left:
+    """The library drops the error of each single ACL, so a resource is clean only once a deletion matches none."""
     names = [(ResourceType.TOPIC, prefix + topic) for topic in ALL_TOPICS]
     names += [(ResourceType.GROUP, group) for group in all_groups(prefix)]
-    client.delete_acls([
-        ACLFilter(None, None, ACLOperation.ANY, ACLPermissionType.ANY,
-                  ResourcePatternFilter(kind, name, ACLResourcePatternType.LITERAL)) for kind, name in names])
+    try:
+        answers = client.delete_acls([
+            ACLFilter(None, None, ACLOperation.ANY, ACLPermissionType.ANY,
+                      ResourcePatternFilter(kind, name, ACLResourcePatternType.LITERAL)) for kind, name in names])
+    except library.UnsupportedVersionError:
+        return {}
+    return {
+        f"ACLs of {kind.name.lower()} {name}": name_of(error) if error.errno else _PENDING
+        for (kind, name), (_, matched, error) in zip(names, answers, strict=True)
+        if (matched or error.errno) and name_of(error) not in _WITHOUT_ACLS}

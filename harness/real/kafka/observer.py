@@ -4,6 +4,7 @@ Each broker is asked in turn, so that one with an old image shows. What is seen 
 only the last is seen; what is written down says no more than that.
 """
 
+from collections import Counter
 from collections.abc import Iterable
 from typing import Any
 
@@ -25,18 +26,21 @@ class Observer:
     """Asks about some topics, once each time that it is told to `look`; by one thread at a time.
 
     controller: the one heard of last, None so far. leaders, replicas: of each partition, as known in its newest epoch.
+    answered, missed: for each broker, how often it has answered, and how often it has not or was not listed.
     """
 
     def __init__(
-        self, connector: Connector, recorder: WallRecorder, topics: Iterable[str], on_zookeeper: bool = False
+        self, connector: Connector, recorder: WallRecorder, topics: Iterable[str], without_quorum: bool = False
     ) -> None:
         self.controller: int | None = None
         self.leaders: dict[str, int] = {}
         self.replicas: dict[str, list[int]] = {}
+        self.answered: Counter[int] = Counter()
+        self.missed: Counter[int] = Counter()
         self._connector = connector
         self._recorder = recorder
         self._topics = tuple(topics)
-        self._on_zookeeper = on_zookeeper
+        self._without_quorum = without_quorum
         self._client: KafkaNetClient | None = None
         self._epochs: dict[str, int] = {}
         self._quorum: dict[int, tuple[str, int]] = {}
@@ -49,7 +53,9 @@ class Observer:
         """Ask every broker; who does not answer now is asked the next time."""
         try:
             self._client = self._client or self._connector.plain()
-            for broker in sorted(broker.node_id for broker in self._client.cluster.brokers()):
+            brokers = sorted(broker.node_id for broker in self._client.cluster.brokers())
+            self.missed.update(self.answered.keys() - brokers)
+            for broker in brokers:
                 self._ask(self._client, broker)
         except FAILURES:
             return
@@ -64,21 +70,23 @@ class Observer:
             topics = [MetadataRequest.MetadataRequestTopic(name=topic) for topic in self._topics]
             request = MetadataRequest(topics=topics, allow_auto_topic_creation=False)
             answer = client.send_and_receive(broker, request, _TIMEOUT_MS)
+            self.answered[broker] += 1
             self._take_metadata(broker, answer)
-            if self._on_zookeeper:
+            if self._without_quorum:
                 return
             partition = DescribeQuorumRequest.TopicData.PartitionData(partition_index=0)
             quorum = DescribeQuorumRequest(topics=[
                 DescribeQuorumRequest.TopicData(topic_name=_QUORUM, partitions=[partition])])
             self._take_quorum(client.send_and_receive(broker, quorum, _TIMEOUT_MS))
         except FAILURES:
+            self.missed[broker] += 1
             # It tells all again once it answers, and so that it is back.
             self._told = {place: told for place, told in self._told.items() if place[0] != broker}
 
     # --- partitions -------------------------------------------------------------------------------------------------
 
     def _take_metadata(self, broker: int, answer: Any) -> None:
-        if self._on_zookeeper and answer.controller_id >= 0:  # otherwise brokers name any of them
+        if self._without_quorum and answer.controller_id >= 0:  # otherwise brokers name any of them
             self.controller = answer.controller_id
         for topic in answer.topics:
             for partition in topic.partitions:

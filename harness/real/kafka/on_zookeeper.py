@@ -100,7 +100,7 @@ class KafkaOnZooKeeper(KafkaCluster):
         client: Any = KazooClient(self._ensemble.connect_string, timeout=_ANSWER_S, logger=QUIET)
         try:
             client.start(timeout=_ANSWER_S)
-            client.delete("/controller")
+            client.delete_async("/controller").get(timeout=_ANSWER_S)
         except (KazooException, client.handler.timeout_exception):
             return False
         finally:

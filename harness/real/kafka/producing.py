@@ -1,37 +1,64 @@
 """The producing side of an application: one record at a time, answered before the next."""
 
+import threading
+import time
 from typing import Any
 
 from kafka import KafkaProducer
+from kafka.errors import KafkaConfigurationError, KafkaError, KafkaTimeoutError
 
 from fencepost.harness.real.kafka.answers import FAILURES, Refused, name_of
 from fencepost.harness.real.kafka.connector import Connector
 from fencepost.model.client.classification import PRODUCE, is_definite
 
+#: A client that is stopped waits no longer for an answer, whatever delivery.timeout.ms says.
+_LAST_WAIT_S = 5.0
+
 
 class Producing:
-    """Operation `produce`: {topic, partition, acks, idempotent}."""
+    """Operation `produce`: {topic, partition, acks, idempotent}. stopping: set when the run ends."""
 
-    def __init__(self, connector: Connector) -> None:
+    def __init__(self, connector: Connector, stopping: threading.Event) -> None:
         self._connector = connector
+        self._stopping = stopping
         #: A producer sends in one way: (acks, idempotent).
         self._producers: dict[tuple[int, bool], KafkaProducer] = {}
 
     def produce(self, operation: dict[str, Any], record: str) -> dict[str, Any]:
-        """Send a record and wait for the answer. Raises `Refused`."""
-        how = (operation["acks"], operation["idempotent"])
+        """Send a record and wait for the answer. Raises `Refused`, or what the library has against the settings."""
+        producer = self._producer(operation["acks"], operation["idempotent"])
         try:
-            producer = self._producers.get(how) or self._producers.setdefault(how, self._connector.producer(*how))
             sent = producer.send(operation["topic"], record.encode(), partition=operation["partition"])
         except FAILURES as failure:
             raise Refused(name_of(failure), never_sent=True) from None
         try:
-            offset = sent.get(self._connector.producers.delivery_timeout_us / 1_000_000 + 1).offset
+            offset = self._answer(sent).offset
         except FAILURES as failure:
             error = name_of(failure)
             # Of a producer that retries, only the last answer is known.
             raise Refused(error, in_doubt=operation["idempotent"] or not is_definite(PRODUCE, error)) from None
         return {"base_offset": offset if operation["acks"] else None}
+
+    def _producer(self, acks: int, idempotent: bool) -> KafkaProducer:
+        if (acks, idempotent) not in self._producers:
+            try:
+                self._producers[acks, idempotent] = self._connector.producer(acks, idempotent)
+            except KafkaConfigurationError:
+                raise  # as the RuntimeError of a missing codec: the cluster is not to blame
+            except (KafkaError, OSError) as failure:
+                raise Refused(name_of(failure), never_sent=True) from None
+        return self._producers[acks, idempotent]
+
+    def _answer(self, sent: Any) -> Any:
+        until_s = time.monotonic() + self._connector.producers.delivery_timeout_us / 1_000_000 + 1
+        while True:
+            try:
+                return sent.get(max(0, min(_LAST_WAIT_S, until_s - time.monotonic())))
+            except KafkaTimeoutError:
+                if sent.is_done:
+                    return sent.get(0)
+                if self._stopping.is_set() or time.monotonic() >= until_s:
+                    raise
 
     def forget(self, operation: dict[str, Any]) -> None:
         """Nobody knows what became of a record: the next one is another producer's."""

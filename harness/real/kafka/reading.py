@@ -3,10 +3,14 @@
 import time
 from typing import Any
 
+from kafka.errors import UnsupportedCodecError
+
 from fencepost.harness.real.kafka.answers import FAILURES, Refused, name_of
 from fencepost.harness.real.kafka.connector import Connector
-from fencepost.harness.real.kafka.consuming import place_of
+from fencepost.harness.real.kafka.consuming import place_of, text_of
 from fencepost.model import errors
+
+_POLL_MS = 500
 
 
 def read_all(connector: Connector, operation: dict[str, Any]) -> dict[str, Any]:
@@ -22,13 +26,15 @@ def read_all(connector: Connector, operation: dict[str, Any]) -> dict[str, Any]:
             start, end = reader.beginning_offsets([place])[place], reader.end_offsets([place])[place]
             reader.seek(place, start)
             records: list[list[Any]] = []
-            while reader.position(place) < end:
+            while (reader.position(place, _POLL_MS) or start) < end:
                 if time.monotonic() > until_s:
                     raise Refused(errors.TIMED_OUT)
-                records += [[record.offset, record.value.decode(errors="replace")]
-                            for found in reader.poll(500).values() for record in found]
+                records += [
+                    [record.offset, text_of(record)] for found in reader.poll(_POLL_MS).values() for record in found]
             return {"records": records, "log_start_offset": start}
         finally:
             reader.close(autocommit=False)
+    except UnsupportedCodecError:
+        raise
     except FAILURES as failure:
         raise Refused(name_of(failure)) from None

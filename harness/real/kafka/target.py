@@ -12,6 +12,7 @@ from fencepost.harness.real.kafka.figures import figures
 from fencepost.harness.real.kafka.observer import OBSERVATIONS
 from fencepost.harness.real.kafka.on_zookeeper import KafkaOnZooKeeper
 from fencepost.harness.real.kafka.stale_requests import send_stale_requests
+from fencepost.harness.real.redaction import public, secrets_in
 from fencepost.harness.real.site import Site
 from fencepost.harness.real.spec import TrialSpec
 from fencepost.harness.real.wall_clock import WallClock
@@ -51,6 +52,8 @@ class KafkaTarget:
         self._producer = producer
         self._per_second = per_second
         self._settings = settings_for(shape, own)
+        self.secrets = [*secrets_in(own), *secrets_in(producer)]
+        self._load: dict[str, Any] = {}
         self._config = config_of(RunSpec(
             seed=0, mode=mode, profile=AS_CONFIGURED, shape=shape, topic_config=topic_config,
             properties=known(self._settings, modelled_fields()), consumer_properties=CLIENTS,
@@ -65,9 +68,10 @@ class KafkaTarget:
         """Those who use it."""
         work = Work(spec, self._shape, self._config, self._topic_config, self._per_second,
                     as_configured=bool(self._producer))
+        self._load = work.load_header
         return KafkaClients(
             work, cluster.connector, cluster.clock, cluster.recorder,
-            [cluster.host(client).start_thread for client in cluster.client_ids], self.recovery_us,
+            [cluster.host(client).start_thread for client in cluster.client_ids],
             lambda: send_stale_requests(cluster))
 
     def draw(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
@@ -76,11 +80,12 @@ class KafkaTarget:
 
     def header(self, cluster: KafkaCluster) -> dict[str, Any]:
         """What checkers and reports are told besides."""
-        producer = {**known(self._producer, client_fields()), "acks": self._config.producer.acks}
+        producer = {**public(known(self._producer, client_fields())), "acks": self._config.producer.acks}
         return {
             "release": release_of(self._class_path), "excuses": True,
             "observations": [*OBSERVATIONS, "stale-request", "node-started", "metadata-applied"],
-            "voters": list(cluster.controllers), "properties": self._settings, "topic_config": self._topic_config,
+            "voters": list(cluster.controllers), "properties": public(self._settings),
+            "topic_config": self._topic_config, **self._load,
             **({"producer_properties": producer} if self._producer else {})}
 
     def figures(self, header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[str]]:

@@ -9,8 +9,10 @@ import time
 from collections.abc import Callable, Sequence
 
 from kazoo.client import KazooClient
+from kazoo.exceptions import KazooException
 
-from fencepost.harness.real.host import Host
+from fencepost.harness.real.deadlines import stop_clients
+from fencepost.harness.real.host import Host, ServerError
 from fencepost.harness.real.zookeeper.ensemble import Ensemble
 from fencepost.harness.real.zookeeper.session import QUIET, Process, Session
 from fencepost.model.kernel.randomness import Stream
@@ -21,6 +23,7 @@ _PERIOD_US, _REGISTERS = 5_000_000, 3
 #: Between two operations: a client does about 150 a second.
 _REST_S = 0.005
 _LOOK_S = 0.2
+_PREPARE_S = 60
 _WORK = (("write", 30), ("compare-and-set", 20), ("read", 30), ("sync-read", 15), ("lock", 5))
 
 
@@ -33,36 +36,47 @@ class ZooKeeperClients:
         self._clients = [
             _Client(index, ensemble.host(node), ensemble, Stream(seed, f"client {index}"), self._periods)
             for index, node in enumerate(ensemble.client_ids)]
+        self._threads: list[threading.Thread] = []
 
     def prepare(self) -> None:
-        """Make the znodes that are written to."""
+        """Make the znodes that are written to. Raises ServerError."""
         kazoo = KazooClient(self._ensemble.connect_string, logger=QUIET)
-        kazoo.start(timeout=60)
-        for period in range(self._periods):
-            for path in _registers(period):
-                kazoo.create(path, b"0", makepath=True)
-        kazoo.stop()
-        kazoo.close()
+        try:
+            kazoo.start(timeout=_PREPARE_S)
+            for period in range(self._periods):
+                for path in _registers(period):
+                    kazoo.create_async(path, b"0", makepath=True).get(timeout=_PREPARE_S)
+        except (KazooException, kazoo.handler.timeout_exception) as error:
+            raise ServerError(f"the znodes of the run cannot be created ({type(error).__name__})",
+                              self._ensemble.host(self._ensemble.zookeepers[0])) from None
+        finally:
+            kazoo.stop()
+            kazoo.close()
 
     def start(self) -> None:
         """See `trial.Clients`."""
-        for client in self._clients:
-            client.start()
+        self._threads = [client.start() for client in self._clients]
 
-    def finish(self, limit_s: float) -> None:
+    def begin_recovery(self) -> None:
         """See `trial.Clients`."""
-        deadline_s = time.monotonic() + limit_s
         heal = next(event for event in reversed(self._ensemble.recorder.events) if event.f == "heal")
         servers = [node for node in self._ensemble.zookeepers if node not in heal.value.get("outside", ())]
         for place, client in enumerate(self._clients):
             client.visit(servers[place::len(self._clients)] or [servers[place % len(servers)]])
+
+    @property
+    def have_ended(self) -> bool:
+        """See `trial.Clients`."""
+        return all(client.ended.is_set() for client in self._clients)
+
+    def stop(self, limit_s: float) -> list[str]:
+        """See `trial.Clients`."""
         for client in self._clients:
-            client.ended.wait(max(0, deadline_s - time.monotonic()))
-        for client in self._clients:
-            client.stop()
-        for client in self._clients:
-            if client.failure is not None:
-                raise client.failure
+            client.ended.set()
+        return stop_clients(self._threads, lambda number: self._clients[number].failure, limit_s)
+
+    def afterwards(self) -> None:
+        """There is nothing more to ask."""
 
 
 def _registers(period: int) -> list[str]:
@@ -70,7 +84,7 @@ def _registers(period: int) -> list[str]:
 
 
 class _Client:
-    """ended: it has been served once more after the faults, by all servers that it was sent to.
+    """ended: it has been served once more after the faults, by all servers that it was sent to; or it is to end.
 
     failure: what it has ended with instead, which is a mistake of ours.
     """
@@ -90,22 +104,15 @@ class _Client:
         self._locks: dict[str, None] = {}
         #: Sessions of which it was told that they have expired.
         self._expired: dict[int | None, None] = {}
-        self._thread: threading.Thread | None = None
 
-    def start(self) -> None:
+    def start(self) -> threading.Thread:
         """Begin, in a thread on its host."""
-        self._thread = self._host.start_thread(self._try_to_live)
+        return self._host.start_thread(self._try_to_live)
 
     def visit(self, servers: Sequence[int]) -> None:
         """The faults are over: look at all that was written, on each of these servers."""
         self._to_visit = servers
         self._healed.set()
-
-    def stop(self) -> None:
-        """End, served or not."""
-        self.ended.set()
-        if self._thread is not None:
-            self._thread.join()
 
     def _try_to_live(self) -> None:
         try:

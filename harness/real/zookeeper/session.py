@@ -21,6 +21,7 @@ from fencepost.histories.recorder import Recorder
 
 TIMEOUT_S = 3.0
 _ANSWER_S = 2.0
+_CLOSE_ATTEMPTS = 20
 #: A session's id and password.
 Credentials = tuple[int, bytes]
 #: Lost connections are what a trial is about; nobody need be warned of them.
@@ -212,10 +213,11 @@ def end_session(servers: str, credentials: Credentials) -> bool:
     The owner may take it back at any moment before the request to close it is sent. So it is over only when a server
     hands out another session in its place.
     """
-    was_open = False
-    while (given := _take_and_close(servers, credentials)) == credentials:
-        was_open = True
-    return was_open and given is not None
+    for attempt in range(_CLOSE_ATTEMPTS):
+        given = _take_and_close(servers, credentials)
+        if given != credentials:
+            return attempt > 0 and given is not None
+    return False
 
 
 def _take_and_close(servers: str, credentials: Credentials) -> Credentials | None:

@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.harness.real.drawing import draw_schedule
+from fencepost.harness.real.redaction import secrets_in
 from fencepost.harness.real.site import Site
 from fencepost.harness.real.spec import TrialSpec
 from fencepost.harness.real.wall_clock import WallClock
@@ -42,6 +43,7 @@ class ZooKeeperTarget:
         self._shape = Shape(zookeepers=servers, clients=clients)
         self._class_path = class_path
         self._own = dict(own)
+        self.secrets = secrets_in(own)
 
     def cluster(self, site: Site, clock: WallClock) -> Ensemble:
         """The ensemble, not yet started."""
