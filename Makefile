@@ -41,7 +41,8 @@ lint: $(VENV)/.installed-dev
 soak: $(VENV)/.installed-dev
 	FENCEPOST_SOAK_EXAMPLES=$(SOAK_EXAMPLES) $(BIN)/python -m pytest -q tests/test_linearizability_agreement.py \
 	  tests/test_linearizability_near_linear.py \
-	  tests/test_documents_property.py
+	  tests/test_documents_property.py tests/test_advice_guarantees.py
+	$(BIN)/python -m pytest -q -n auto -m soak
 	FENCEPOST_SOAK_OUTAGE_SEEDS=200 $(BIN)/python -m pytest -q tests/test_outages_against_clients.py
 	for mode in kraft zk; do for duration in 5s 30s 120s; do \
 	  $(BIN)/fencepost soak --mode $$mode --duration $$duration --seeds $$(($(SOAK_SEEDS) / 3 + 1)) || exit 1; \

@@ -89,7 +89,7 @@ def test_a_fault_whose_command_fails_or_whose_node_is_missing_is_not_reached(com
         "--start", "true {node}", "--pause", "true {node}", "--resume", "true {node}")
     assert told["coverage"]["faults"] == {}
     assert [skip["why"] for skip in told["skipped"]] == [
-        "--kill for broker 1 ended with 3", "node 7 is no broker of this cluster"]
+        "the cluster has no node 7", "--kill for broker 1 ended with 3"]
     assert "the schedule asks for what was not done" in gaps
     assert "ended with 3: bad --token [hidden] 1" in err
     assert _TOKEN not in _stored()
@@ -129,8 +129,9 @@ def test_a_codec_is_installed_and_a_missing_one_is_refused_at_once(
     assert getattr(codec, f"{name}_decode")(getattr(codec, f"{name}_encode")(b"record")) == b"record"
     monkeypatch.setattr(codec, f"has_{name}", lambda: False)
     Path("own.properties").write_text(f"compression.type={name}\n")
+    Path("server.properties").write_text(f"compression.type={name}\nnum.partitions=2\n")
     refusals = [command(*_RUN, "--producer-properties", "own.properties"),
-                command("real", "kafka", "--kafka-home", "none", "--server-properties", "own.properties")]
+                command("real", "kafka", "--kafka-home", "none", "--server-properties", "server.properties")]
     kafka.defaults["compression.type"] = name
     for code, _, err in (*refusals, command(*_RUN)):
         assert (code, f"compression.type={name} needs the package {package}," in err) == (254, True), err

@@ -111,9 +111,10 @@ def _plain(value: Any) -> Any:
 
 def _own_settings(path: Path) -> dict[str, str]:
     """A user's zoo.cfg, as far as it can be theirs. Raises InputError, in one line, for what ZooKeeper refuses."""
+    from fencepost.harness.cli.configuration_files import properties_of
+    from fencepost.harness.cluster_files.forms import Form
     from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
-    from fencepost.model.configuration.properties_file import read_properties_file
 
-    properties = read_properties_file(path)
+    properties = properties_of(path, Form.ZOOKEEPER)
     read_zookeeper_properties(properties, str(path))
     return {item.name: item.value for item in properties}

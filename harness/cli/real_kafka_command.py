@@ -10,6 +10,7 @@ import click
 from click.core import ParameterSource
 
 from fencepost.harness.cli.options import path_type
+from fencepost.harness.cli.plain import say
 from fencepost.harness.cli.real_command import COMMANDS, own_setup, real, trial_options
 from fencepost.harness.cli.values import Choice, Whole
 from fencepost.histories.errors import InputError
@@ -106,6 +107,7 @@ def kafka(**options: Any) -> int:
 def _try_existing(options: dict[str, Any]) -> int:
     """Judge a cluster that runs already."""
     from fencepost.harness.cli.one_trial import run_and_tell
+    from fencepost.harness.real.kafka.access import addresses
     from fencepost.harness.real.kafka.command_config import read_command_config
     from fencepost.harness.real.kafka.commands import Commands
     from fencepost.harness.real.kafka.existing import ExistingTarget
@@ -120,19 +122,8 @@ def _try_existing(options: dict[str, Any]) -> int:
     config = setup["command_config"]
     security = {} if config is None else read_command_config(config)
     return run_and_tell(ExistingTarget(
-        _addresses(setup["bootstrap_server"]), security, commands, setup["clients"],
+        addresses(setup["bootstrap_server"]), security, commands, setup["clients"],
         _producer_settings(setup["producer_properties"], "kraft"), setup["rate"], own_setup(setup)), options)
-
-
-def _addresses(text: str) -> list[str]:
-    addresses = [part.strip() for part in text.split(",") if part.strip()]
-    if "@" in text:
-        raise InputError("--bootstrap-server: must be HOST:PORT; a user and a password belong in --command-config")
-    for address in addresses or [text]:
-        host, _, port = address.rpartition(":")
-        if not host or not port.isdecimal() or not 0 < int(port) < 65_536:
-            raise InputError(f"--bootstrap-server {address}: must be HOST:PORT, such as localhost:9092")
-    return addresses
 
 
 def _given_cluster(setup: dict[str, Any], schedule: Path | None) -> "tuple[str, GivenCluster]":
@@ -169,14 +160,16 @@ def _shape(setup: dict[str, Any], cluster: "GivenCluster") -> "Shape":
 
 def _producer_settings(path: Path | None, mode: str) -> dict[str, str]:
     """The same of producers."""
+    from fencepost.harness.cluster_files.clients import read_client
     from fencepost.harness.real.kafka.codecs import require_codec
-    from fencepost.model.configuration.client import read_client_file
     from fencepost.model.configuration.known import RELEASE_OF_MODE
-    from fencepost.model.configuration.properties_file import read_properties_file
 
     if path is None:
         return {}
-    items = read_client_file(read_properties_file(path), "producer", RELEASE_OF_MODE[mode]).items
+    given = read_client(path, "producer", RELEASE_OF_MODE[mode])
+    for remark in given.remarks:
+        say(f"fencepost: {remark}", err=True)
+    items = given.items
     if "compression.type" in items:
         require_codec(items["compression.type"].value, items["compression.type"].origin)
     return {name: item.value for name, item in items.items()}

@@ -19,8 +19,9 @@ from fencepost.harness.watch import Watch
 from fencepost.harness.words import seconds
 from fencepost.histories.errors import StoreError
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.faults import fault_from_data
+from fencepost.nemesis.faults import Fault, fault_from_data
 from fencepost.nemesis.injector import Injector
+from fencepost.nemesis.kinds.kind import servers
 
 _LOOK_S = 0.25
 #: How long clients get to end what is under way: longer than the timeouts of any of their operations.
@@ -79,6 +80,7 @@ def play(
     clock = cluster.clock
     faults = [fault_from_data(fault, f"fault {index}") for index, fault in enumerate(spec.faults)]
     injector = Injector(cluster, faults, lambda index: Stream(spec.seed, f"fault {index}"))
+    _skip_missing_nodes(cluster, faults, injector)
     healed = threading.Event()
 
     def heal() -> None:
@@ -89,7 +91,8 @@ def play(
         while not (is_over() or clients.have_ended or interrupted.is_set()) and clock.now_us < until_us:
             if clock.failure is not None:
                 raise clock.failure
-            watch.at(min(clock.now_us, spec.duration_us) / 1_000_000, f"{len(cluster.recorder.events):,} events")
+            if not healed.is_set():
+                watch.at(min(clock.now_us, spec.duration_us) / 1_000_000, f"{len(cluster.recorder.events):,} events")
             time.sleep(_LOOK_S)
 
     looker = threading.Thread(target=_look, args=(cluster,), name="observer", daemon=True)
@@ -116,6 +119,18 @@ def play(
         clients.afterwards()
     cluster.look_back()
     cluster.recorder.fault(0, "quiet-end", None, cluster.describe())
+
+
+def _skip_missing_nodes(cluster: RealCluster, faults: Sequence[Fault], injector: Injector) -> None:
+    """A fault that names a node which the cluster does not have would hit an empty host, and count as injected."""
+    nodes = {*servers(cluster), *cluster.client_ids}
+    for index, fault in enumerate(faults):
+        missing = [target["id"] for target in (fault.target, fault.other or {})
+                   if target.get("role") == "node" and target["id"] not in nodes]
+        if missing:
+            injector.leave_out(index)
+            cluster.recorder.fault(
+                0, fault.kind, None, {"fault": index, "nodes": []}, f"the cluster has no node {missing[0]}")
 
 
 def _stop(cluster: RealCluster, clients: Clients, looker: threading.Thread) -> None:

@@ -30,7 +30,7 @@ class FakeKafka:
         self.logs: dict[TopicPartition, list[bytes]] = {}
         self.denied: set[str] = set()
         self._lock = threading.Lock()
-        self._manager = Answer(run=lambda _, request: self._described(request), send=None,
+        self._manager = Answer(run=lambda _, request, __: self._described(request), send=None,
                                broker_version_data=Answer(api_versions={3: (0, 12)}))
         patch(Connector, "first_error", lambda *_: None)
         patch(Connector, "administrator", lambda _: self)

@@ -29,6 +29,18 @@ class _Failure(NamedTuple):
     is_final: bool
 
 
+def addresses(text: str) -> list[str]:
+    """The addresses of --bootstrap-server. Raises InputError, in one line, unless each is HOST:PORT."""
+    listed = [part.strip() for part in text.split(",") if part.strip()]
+    if "@" in text:
+        raise InputError("--bootstrap-server: must be HOST:PORT; a user and a password belong in --command-config")
+    for address in listed or [text]:
+        host, _, port = address.rpartition(":")
+        if not host or not port.isdecimal() or not 0 < int(port) < 65_536:
+            raise InputError(f"--bootstrap-server {address}: must be HOST:PORT, such as localhost:9092")
+    return listed
+
+
 def connect(connector: Connector) -> KafkaAdminClient:
     """An admin client. Raises LoginRefused, or another InputError that says what failed, in one line."""
     failures = []

@@ -11,6 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from fencepost.harness.cluster_files.forms import Form, recognize
 from fencepost.harness.real.kafka.jaas import login_options
 from fencepost.harness.real.kafka.tls import Given, tls_context
 from fencepost.histories.errors import InputError
@@ -40,7 +41,11 @@ _PROVIDERS = "org.apache.kafka.common.config.provider."
 
 def read_command_config(path: Path) -> dict[str, Any]:
     """How to connect, as arguments for any of kafka-python's clients. Raises InputError, in one line."""
-    return security_arguments(read_properties_file(path))
+    file = recognize(path)
+    # Brokers know the same security settings, so a file that has only these may seem to be a broker's.
+    if file.form not in (Form.CLIENT, Form.SERVER):
+        raise file.refusal(Form.CLIENT.value)
+    return security_arguments(file.properties)
 
 
 def security_arguments(properties: list[Property]) -> dict[str, Any]:

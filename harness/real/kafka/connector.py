@@ -90,7 +90,7 @@ class Connector:
             error: BaseException | None = opened.init_future.exception
             if isinstance(error, KafkaConnectionError) and opened.sasl_enabled and opened.broker_version is not None:
                 # A broker closes the connection right after its refusal, which the library then often does not read.
-                return SaslAuthenticationFailedError()
+                error = SaslAuthenticationFailedError()
             return error if opened.init_future.is_done else TimeoutError()
         finally:
             client.close()
@@ -102,9 +102,9 @@ class Connector:
             request_timeout_ms=self._request_timeout_ms, fetch_max_wait_ms=100)
 
 
-def send(client: KafkaAdminClient, request: Any) -> Any:
-    """The response of any broker to a request for which the library has no fitting method."""
-    return client._manager.run(client._manager.send, request)
+def send(client: KafkaAdminClient, request: Any, node_id: int | None = None) -> Any:
+    """The response of that broker, or of any, to a request for which the library has no fitting method."""
+    return client._manager.run(client._manager.send, request, node_id)
 
 
 def api_keys(client: KafkaAdminClient) -> set[int]:
