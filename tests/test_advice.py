@@ -148,6 +148,15 @@ def test_replicas_in_one_rack_do_not_survive_it() -> None:
     assert outcome_of(Subject(spec), "rack-disks").loss == Loss.KEPT
 
 
+@pytest.mark.parametrize(("mode", "replicas", "loss"), [("kraft", "3", Loss.KEPT), ("zk", "1", Loss.NO_COPY)])
+def test_one_of_several_log_directories_fails(mode: str, replicas: str, loss: Loss) -> None:
+    spec = cluster(mode=mode, default_replication_factor=replicas, min_insync_replicas="1")
+    assert "log-dir" not in scenarios(layout_of(Subject(spec)))
+    outcome = outcome_of(Subject(replace(spec, properties={**spec.properties, "fencepost.log.directories": "2"})),
+                         "log-dir")
+    assert (outcome.records, outcome.offsets, outcome.evidence.gaps) == (loss, Loss.KEPT, [])
+
+
 @pytest.mark.parametrize(("release", "loss"), [("4.0", Loss.COPY_LEFT), ("4.1.0", Loss.KEPT)])
 def test_eligible_leader_replicas_follow_the_release(release: str, loss: Loss) -> None:
     spec = following(cluster(), release_of("kraft", release, None))
@@ -188,6 +197,7 @@ def test_a_row_without_evidence_is_unknown(
 ) -> None:
     """The last cluster has no clients, so nothing is acknowledged."""
     monkeypatch.setattr(SimulatedCluster, method, broken)
+    monkeypatch.setattr(scenario_run, "_pickled_start", scenario_run._pickled_start.__wrapped__)
     code, printed, _ = advise("broker", gate, "broker")
     (row,) = (line for line in printed.splitlines() if line.startswith("broker "))
     assert (code, "UNKNOWN" in row, "kept" in row) == (2, True, False)

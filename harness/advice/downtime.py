@@ -4,7 +4,8 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US
-from fencepost.harness.outages.measurement import CONTROLLER, COORDINATOR, LEADER, OFFSETS_TOPIC, WRITES, Outage
+from fencepost.harness.advice.scenarios import OFFSETS_PARTITION, PARTITION
+from fencepost.harness.outages.measurement import CONTROLLER, COORDINATOR, LEADER, WRITES, Outage
 from fencepost.harness.spec import RunSpec
 from fencepost.harness.timing import physics
 from fencepost.model.configuration.effective import EffectiveConfig
@@ -42,14 +43,14 @@ def waits_of(spec: RunSpec, config: EffectiveConfig) -> Waits:
     return Waits(step_us, answer_us, detect_us, election_us, election_us + detect_us + brokers_us + clients_us)
 
 
-def longest_outages_us(found: Iterable[Outage], partition: str, acks: str) -> tuple[int, int]:
+def longest_outages_us(found: Iterable[Outage], acks: str) -> tuple[int, int]:
     """The longest time without writes to the partition, and the longest in which groups could not commit."""
     found = list(found)
     needed = WRITES if acks == "all" else LEADER
     return (
-        _longest_us(outage for outage in found if (outage.what, outage.key) == (needed, partition)),
+        _longest_us(outage for outage in found if (outage.what, outage.key) == (needed, PARTITION)),
         _longest_us(outage for outage in found
-                    if outage.what in (WRITES, COORDINATOR) and outage.key == f"{OFFSETS_TOPIC}-0"))
+                    if outage.what in (WRITES, COORDINATOR) and outage.key == OFFSETS_PARTITION))
 
 
 def controller_outage_us(found: Iterable[Outage]) -> int:

@@ -16,7 +16,7 @@ from fencepost.harness.advice.subjects import Subject
 from fencepost.harness.advice.table import RowResult, Table
 
 #: The rows in which the cost in availability is measured. A lost disk or power interrupts no more than a crash.
-_AVAILABILITY_ROWS = ("broker", "crash-during-maintenance", "rack", "crash-several-down", "full-restart")
+_AVAILABILITY_ROWS = ("broker", "crash-during-maintenance", "rack", "crash-several-down")
 #: A downtime counts as longer if it grows by this factor and by more than the noise.
 _LONGER, _NOISE_US = 1.5, 100_000
 _DOING = "trying changes"

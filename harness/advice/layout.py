@@ -24,6 +24,7 @@ class Layout:
     replicas, offsets: the replicas of the two partitions, the leader first. offsets is empty if the cluster has too few
     brokers to create __consumer_offsets. quorum: the KRaft voters or ZooKeeper servers.
     controllers: the nodes that can be the active controller. racks: of each position.
+    log_dirs: how many log directories each broker has.
     """
 
     brokers: int
@@ -64,7 +65,7 @@ def layout_of(subject: Subject) -> Layout:
     return Layout(
         len(used), tuple(map(used.index, replicas)), tuple(map(used.index, offsets)), quorum,
         tuple(range(len(used))) if spec.mode != "kraft" else quorum,
-        (*broker_racks, *_quorum_racks(shape, spec.mode, members, broker_racks)), 1)
+        (*broker_racks, *_quorum_racks(shape, spec.mode, members, broker_racks)), kafka.log_directories)
 
 
 def _place(factor: int, brokers: Sequence[int], racks: dict[int, str | None], wanted: Sequence[str]) -> list[int]:

@@ -8,8 +8,11 @@ While the nodes are down, clients try to write and to commit until every timeout
 nodes are repaired one by one, and the partition and the group's offset are read back.
 """
 
+import json
+import pickle
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from functools import lru_cache
 from typing import Any
 
 from fencepost.checkers.decision import Evidence
@@ -18,8 +21,9 @@ from fencepost.harness.advice.downtime import controller_outage_us, longest_outa
 from fencepost.harness.advice.driver import Driver
 from fencepost.harness.advice.layout import Layout
 from fencepost.harness.advice.outcome import FOR_GOOD_US, UNTIL_REPAIRED_US, Loss, Outcome, unknown
-from fencepost.harness.advice.scenarios import CRASH, POWER, STOP, Hit, Scenario
+from fencepost.harness.advice.scenarios import CRASH, PARTITION, POWER, STOP, Hit, Scenario
 from fencepost.harness.collector import unhurried_collector
+from fencepost.harness.debugger.checkpoints import deep_recursion
 from fencepost.harness.outages.measurement import OFFSETS_TOPIC, Outage, outages
 from fencepost.harness.outages.totals import Away
 from fencepost.harness.recovered import has_recovered
@@ -28,7 +32,7 @@ from fencepost.harness.workload import GROUPS, TOPICS
 from fencepost.histories.event import OK, Event
 from fencepost.model.shape import Shape
 
-TOPIC, PARTITION = TOPICS[0], f"{TOPICS[0]}-0"
+TOPIC = TOPICS[0]
 #: The clients: two producers, one whose answers come late, the consumer whose commits are checked, the consumer that
 #: tests whether groups work, and the administrator.
 _FIRST, _SECOND, _LATE, _CONSUMER, _PROBE, _ADMIN = range(6)
@@ -75,7 +79,7 @@ def simulate(task: Task) -> Outcome:
     with unhurried_collector():
         for seed in range(spec.seed, spec.seed + _SEEDS):
             try:
-                return _Run(replace(spec, seed=seed), task.layout, task.scenario).outcome()
+                return _started(replace(spec, seed=seed), task.layout, task.scenario.active).outcome(task.scenario)
             except _NotWorstError:
                 continue
             except _NoEvidenceError as error:
@@ -85,10 +89,42 @@ def simulate(task: Task) -> Outcome:
     return unknown("no simulated power loss destroyed the page cache")
 
 
+def _started(spec: RunSpec, layout: Layout, active: int) -> "_Run":
+    """A run that is ready for its first fault. All scenarios of a cluster share this beginning, so it is copied."""
+    # Written just now by this process, and never stored.
+    run: _Run = pickle.loads(_pickled_start(_Start(json.dumps(spec.to_data()), layout, active, spec)))
+    return run
+
+
+@dataclass(frozen=True, slots=True)
+class _Start:
+    """The key of a shared beginning. A spec cannot be hashed, so its JSON stands for it."""
+
+    spec_json: str
+    layout: Layout
+    active: int
+    spec: RunSpec = field(compare=False)
+
+
+@lru_cache(maxsize=8)
+def _pickled_start(start: _Start) -> bytes:
+    run = _Run(start.spec, start.layout)
+    run.start(start.active)
+    with deep_recursion():
+        return pickle.dumps(run, protocol=5)
+
+
 def _consume(client: int) -> tuple[dict[str, Any], ...]:
     """Poll and commit. A static member can rejoin without waiting for its old session to expire."""
     member = {"group": GROUPS[client - _CONSUMER], "topics": [TOPIC], "instance": f"instance-{client}"}
     return {"f": "poll", **member}, {"f": "commit-offsets", **member}
+
+
+def _directory(hit: Hit) -> dict[str, Any]:
+    """The fields of a fault that destroys one log directory."""
+    if hit.directory is None:
+        return {}
+    return {"partition" if isinstance(hit.directory, str) else "directory": hit.directory, "wiped": True}
 
 
 def _is_ok(answer: Event | None) -> bool:
@@ -96,9 +132,9 @@ def _is_ok(answer: Event | None) -> bool:
 
 
 class _Run:
-    def __init__(self, spec: RunSpec, layout: Layout, scenario: Scenario) -> None:
+    def __init__(self, spec: RunSpec, layout: Layout) -> None:
         config = config_of(spec)
-        self._spec, self._layout, self._scenario = spec, layout, scenario
+        self._spec, self._layout = spec, layout
         self._producer = config.producer
         self._waits = waits_of(spec, config)
         self._driver = Driver(spec, self._waits.step_us)
@@ -113,11 +149,14 @@ class _Run:
         #: Whether writes and commits have resumed after every fault so far.
         self._writes_resume = self._groups_resume = True
 
-    def outcome(self) -> Outcome:
-        driver, scenario = self._driver, self._scenario
-        self._start()
+    def outcome(self, scenario: Scenario) -> Outcome:
+        driver = self._driver
         began_us = driver.now_us
         for hit in scenario.earlier:
+            if scenario.is_rolling:
+                # Clients learn of new leaders only from an error.
+                for client in (_FIRST, _SECOND, *[_CONSUMER] * self._has_groups):
+                    self._serves(client, self._waits.resume_us)
             self._fail([hit])
             if scenario.is_rolling:
                 self._probe()
@@ -134,7 +173,7 @@ class _Run:
             # An election may still be under way.
             driver.sleep(self._waits.election_us)
             found = self._outages(began_us)
-        writes_us, groups_us = longest_outages_us(found, PARTITION, self._producer.acks)
+        writes_us, groups_us = longest_outages_us(found, self._producer.acks)
         self._repair()
         outcome = self._read_back(
             writes_us if self._writes_resume else UNTIL_REPAIRED_US,
@@ -149,12 +188,12 @@ class _Run:
 
     # --- before the failure ---------------------------------------------------------------------------------------
 
-    def _start(self) -> None:
+    def start(self, active: int) -> None:
         """Start the cluster, place the replicas by who is the active controller, and let every client work once."""
         driver, layout, limit_us = self._driver, self._layout, self._waits.resume_us
         if not self._await_recovery():
             raise _NoEvidenceError("the cluster does not start with these settings")
-        self._ids = self._node_ids()
+        self._ids = self._node_ids(active)
         placed = {TOPIC: layout.replicas, OFFSETS_TOPIC: layout.offsets}
         driver.pin({topic: [[self._ids[position] for position in replicas]]
                     for topic, replicas in placed.items() if replicas})
@@ -173,10 +212,10 @@ class _Run:
                 raise _NoEvidenceError("no offset was committed before the failure")
         self._await_recovery()
 
-    def _node_ids(self) -> list[int]:
+    def _node_ids(self, active: int) -> list[int]:
         cluster, layout = self._cluster, self._layout
         roles = cluster.roles()
-        ids = {self._scenario.active: roles["active-controller"][0]}
+        ids = {active: roles["active-controller"][0]}
         if cluster.zookeepers:
             ids[layout.quorum[0]] = roles["zookeeper-leader"][0]
         for positions, nodes in ((layout.quorum, cluster.zookeepers or cluster.controllers),
@@ -260,10 +299,6 @@ class _Run:
     def _before_failure(self) -> list[int]:
         """Commit and write. Returns the fault that holds back an answer, if a retry can cause a duplicate."""
         driver, producer, held = self._driver, self._producer, []
-        if self._scenario.is_rolling:
-            # Clients learn of new leaders only from an error.
-            for client in (_FIRST, _SECOND, *[_CONSUMER] * self._has_groups):
-                self._serves(client, self._waits.resume_us)
         if self._has_groups and driver.is_idle(_CONSUMER):
             driver.call(_CONSUMER, self._waits.answer_us, *_consume(_CONSUMER))
         if not producer.enable_idempotence and producer.retries and producer.acks != "0" and driver.is_idle(_LATE):
@@ -277,7 +312,8 @@ class _Run:
 
     def _inject(self, hits: Sequence[Hit]) -> None:
         numbers = self._driver.inject([
-            {"kind": hit.kind, "target": {"role": "node", "id": self._ids[hit.position]}} for hit in hits])
+            {"kind": hit.kind, "target": {"role": "node", "id": self._ids[hit.position]}, **_directory(hit)}
+            for hit in hits])
         for hit, number in zip(hits, numbers, strict=True):
             self._down.setdefault(hit.position, []).append(number)
 
@@ -298,8 +334,11 @@ class _Run:
         """The quorum returns first. Then each broker has time to be elected before the next one returns."""
         order = sorted(self._down, key=lambda position: position < self._layout.brokers)
         for position in order:
+            before = self._copies.on_disk(self._ids[position])
             for number in self._down.pop(position):
                 self._driver.repair(number)
+            # The model empties a failed log directory only when it is replaced.
+            self._copies.note_destroyed(self._ids[position], before)
             if self._down and position < self._layout.brokers:
                 self._driver.wait(lambda: bool(self._reachable_leaders()), 2 * self._waits.detect_us)
 

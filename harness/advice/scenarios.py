@@ -13,19 +13,24 @@ from typing import NamedTuple
 
 from fencepost.harness.advice.layout import Layout
 from fencepost.harness.advice.rows import ROWS
+from fencepost.harness.outages.measurement import OFFSETS_TOPIC
+from fencepost.harness.workload import TOPICS
 
 #: The kinds of failure by the names of their faults, mildest first.
 STOP, CRASH, ISOLATION, POWER, DISK = KINDS = ("shutdown", "kill", "isolate", "power-loss", "wiped-disk")
+LOG_DIRECTORY = "log-directory-failure"
 LEADER = 0
+PARTITION, OFFSETS_PARTITION = f"{TOPICS[0]}-0", f"{OFFSETS_TOPIC}-0"
 #: These cover the others: a stop or an isolation destroys no more than a crash.
 _KEY_KINDS = (CRASH, POWER, DISK)
 
 
 class Hit(NamedTuple):
-    """A fault on the node at a position."""
+    """A fault on the node at a position. directory: for a log directory, its index or a partition in it."""
 
     kind: str
     position: int
+    directory: int | str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +61,8 @@ class Entry(NamedTuple):
 def scenarios(layout: Layout, only_key: bool = False) -> dict[str, list[Scenario]]:
     """The scenarios of each row that applies to the cluster, in the order of `ROWS`; key scenarios come first."""
     found: dict[str, dict[Scenario, None]] = {name: {} for name in ROWS}
-    entries = [*_alone(layout), *_in_pairs(layout), *_during_maintenance(layout), *_racks(layout), *_everywhere(layout)]
+    entries = [entry for enumerated in (_alone, _log_directories, _in_pairs, _during_maintenance, _racks, _everywhere)
+               for entry in enumerated(layout)]
     for entry in sorted(entries, key=lambda entry: not entry.is_key):
         if entry.is_key or not only_key:
             found[entry.row][entry.scenario] = None
@@ -89,6 +95,16 @@ def _alone(layout: Layout) -> Iterator[Entry]:
                 yield Entry("controller-disk" if kind == DISK else "controller",
                             Scenario((Hit(kind, position),), active),
                             kind in _KEY_KINDS and position in (first, layout.quorum[0]) and active == first)
+
+
+def _log_directories(layout: Layout) -> Iterator[Entry]:
+    """The directory of either partition, and the first one, which holds the metadata log in KRaft mode."""
+    holders: dict[int | str, tuple[int, ...]] = {
+        PARTITION: layout.replicas, OFFSETS_PARTITION: layout.offsets, 0: layout.replicas}
+    for directory, replicas in holders.items() if layout.log_dirs > 1 else ():
+        for position in replicas[:2]:
+            yield Entry("log-dir", Scenario((Hit(LOG_DIRECTORY, position, directory),), layout.controllers[0]),
+                        position == replicas[0])
 
 
 def _in_pairs(layout: Layout) -> Iterator[Entry]:

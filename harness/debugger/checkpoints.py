@@ -10,6 +10,8 @@ import io
 import pickle
 import sys
 from bisect import bisect_right
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import cache
 from types import MappingProxyType
 from typing import Any, NamedTuple
@@ -60,13 +62,21 @@ class Checkpoints:
         return execution
 
 
-def _pickled(execution: Execution) -> bytes:
-    file, depth = io.BytesIO(), sys.getrecursionlimit()
+@contextmanager
+def deep_recursion() -> Iterator[None]:
+    """Raise the recursion limit inside the block, so that a simulated cluster can be pickled."""
+    depth = sys.getrecursionlimit()
     sys.setrecursionlimit(max(depth, _DEPTH))
     try:
-        _Pickler(file, protocol=5).dump(execution)
+        yield
     finally:
         sys.setrecursionlimit(depth)
+
+
+def _pickled(execution: Execution) -> bytes:
+    file = io.BytesIO()
+    with deep_recursion():
+        _Pickler(file, protocol=5).dump(execution)
     return file.getvalue()
 
 
