@@ -157,6 +157,17 @@ def test_one_of_several_log_directories_fails(mode: str, replicas: str, loss: Lo
     assert (outcome.records, outcome.offsets, outcome.evidence.gaps) == (loss, Loss.KEPT, [])
 
 
+@pytest.mark.parametrize(("messages", "loss"), [("1", Loss.KEPT), ("2", Loss.NO_COPY), ("11", Loss.NO_COPY)])
+def test_only_a_flush_of_every_record_survives_a_power_loss_everywhere(messages: str, loss: Loss) -> None:
+    outcome = outcome_of(Subject(cluster(log_flush_interval_messages=messages)), "power-everywhere")
+    assert outcome.records == loss
+
+
+def test_a_dynamic_quorum_that_loses_two_of_three_disks_is_lost() -> None:
+    spec = cluster(Shape(combined=True), fencepost_quorum_dynamic="true")
+    assert outcome_of(Subject(spec), "two-nodes-disk").records == Loss.METADATA
+
+
 @pytest.mark.parametrize(("release", "loss"), [("4.0", Loss.COPY_LEFT), ("4.1.0", Loss.KEPT)])
 def test_eligible_leader_replicas_follow_the_release(release: str, loss: Loss) -> None:
     spec = following(cluster(), release_of("kraft", release, None))
@@ -251,6 +262,12 @@ def test_a_change_is_listed_with_what_it_saves_and_what_it_costs(advise: Advise)
     assert "costs  writes stop until the repair in crash-during-maintenance\n" in printed
     assert "log.flush.interval.messages=1" not in printed, "nothing is left to save"
     assert "while only 1 broker has it" in printed
+
+
+def test_more_replicas_bring_rows_in_which_a_higher_minimum_helps(advise: Advise) -> None:
+    printed = advise("disk-during-maintenance,disk-several-down", changes=True, default_replication_factor="2",
+                     offsets_topic_replication_factor="2", min_insync_replicas="1")[1]
+    assert "min.insync.replicas=2 (is 1)\n    helps  a copy is left in disk-several-down\n" in printed
 
 
 def test_changes_that_help_only_together_are_listed_together(advise: Advise, tmp_path: Path) -> None:

@@ -20,29 +20,26 @@ _AVAILABILITY_ROWS = ("broker", "crash-during-maintenance", "rack", "crash-sever
 #: A downtime counts as longer if it grows by this factor and by more than the noise.
 _LONGER, _NOISE_US = 1.5, 100_000
 _DOING = "trying changes"
+RECORDS_KEPT, OFFSETS_KEPT, COPY_LEFT = "records-kept", "offsets-kept", "copy-left"
 
 
 @dataclass(frozen=True, slots=True)
 class Improvement:
     """Changes that help, on top of the improvements before them. The other fields are names of rows.
 
-    saves: nothing is lost any more. softens: less is lost, or a copy is left. deduplicates: no more duplicates.
+    saves: nothing is lost any more. deduplicates: no more duplicates.
+    softens: row -> how its loss gets milder: `RECORDS_KEPT`, `OFFSETS_KEPT` or `COPY_LEFT`.
     stops_writes, stops_groups: the service used to resume by itself, and now waits for the repair.
     slows: row -> how long writes are interrupted now, in virtual microseconds, if that is longer than before.
     """
 
     changes: tuple[Change, ...]
     saves: tuple[str, ...]
-    softens: tuple[str, ...]
+    softens: Mapping[str, str]
     deduplicates: tuple[str, ...]
     stops_writes: tuple[str, ...]
     stops_groups: tuple[str, ...]
     slows: Mapping[str, int]
-
-    @property
-    def helps_in(self) -> tuple[str, ...]:
-        """The rows that get better."""
-        return tuple(dict.fromkeys((*self.saves, *self.softens, *self.deduplicates)))
 
 
 class Search:
@@ -75,6 +72,9 @@ class Search:
             applied += step
             found.append(_compare(step, state, better, before, self._try(applied, _AVAILABILITY_ROWS)))
             state |= better
+            # More replicas or brokers bring new rows, in which a later change can help.
+            rows = scenarios(layout_of(changed(self._subject, applied)), only_key=True)
+            state |= self._try(applied, [name for name in rows if name not in state])
         return [] if self._simulator.interrupted else found
 
     def settings_for(self, name: str) -> tuple[tuple[Change, ...] | None, int]:
@@ -142,12 +142,18 @@ def _compare(step: tuple[Change, ...], state: Table, better: Table, before: Tabl
     less_lost = [name for name, row in better.items() if _losses(row) != _losses(state[name])]
     return Improvement(
         step, tuple(name for name in less_lost if not better[name].loss),
-        tuple(name for name in less_lost if better[name].loss),
+        {name: _milder(better[name], state[name]) for name in less_lost if better[name].loss},
         tuple(name for name, row in better.items() if row.duplicates < state[name].duplicates),
         tuple(name for name, old, new in both if _stops(old.writes_us, new.writes_us)),
         tuple(name for name, old, new in both if _stops(old.groups_us, new.groups_us)),
         {name: new.writes_us for name, old, new in both if old.writes_us is not None and new.writes_us is not None
          and old.writes_us * _LONGER + _NOISE_US < new.writes_us < UNTIL_REPAIRED_US})
+
+
+def _milder(after: RowResult, before: RowResult) -> str:
+    if before.records and not after.records:
+        return RECORDS_KEPT
+    return OFFSETS_KEPT if before.offsets and not after.offsets else COPY_LEFT
 
 
 def _stops(before_us: int | None, after_us: int | None) -> bool:

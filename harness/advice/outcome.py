@@ -17,7 +17,7 @@ class Loss(IntEnum):
     KEPT = 0
     #: A replica still had it, but Kafka elected one without it.
     COPY_LEFT = 1
-    #: The quorum lost its metadata, so Kafka no longer knows the topic.
+    #: The quorum lost its metadata or its majority for good, and with it the topic.
     METADATA = 2
     NO_COPY = 3
 

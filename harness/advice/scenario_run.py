@@ -21,7 +21,7 @@ from fencepost.harness.advice.downtime import controller_outage_us, longest_outa
 from fencepost.harness.advice.driver import Driver
 from fencepost.harness.advice.layout import Layout
 from fencepost.harness.advice.outcome import FOR_GOOD_US, UNTIL_REPAIRED_US, Loss, Outcome, unknown
-from fencepost.harness.advice.scenarios import CRASH, PARTITION, POWER, STOP, Hit, Scenario
+from fencepost.harness.advice.scenarios import CRASH, DISK, LOG_DIRECTORY, PARTITION, POWER, STOP, Hit, Scenario
 from fencepost.harness.collector import unhurried_collector
 from fencepost.harness.debugger.checkpoints import deep_recursion
 from fencepost.harness.outages.measurement import OFFSETS_TOPIC, Outage, outages
@@ -30,6 +30,7 @@ from fencepost.harness.recovered import has_recovered
 from fencepost.harness.spec import RunSpec, config_of
 from fencepost.harness.workload import GROUPS, TOPICS
 from fencepost.histories.event import OK, Event
+from fencepost.model.configuration.modelled import NEVER
 from fencepost.model.shape import Shape
 
 TOPIC = TOPICS[0]
@@ -42,6 +43,8 @@ _BACKLOG = 40
 _SEEDS = 12
 #: With acks below all, producers go on for at most so many round trips while a leader hands over.
 _HANDOVER_WRITES = 200
+#: So many attempts are made to acknowledge data between two flushes.
+_BETWEEN_FLUSHES = 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,6 +148,8 @@ class _Run:
         self._ids: list[int] = []
         #: Position -> its faults that are not repaired, in the order in which the nodes failed.
         self._down: dict[int, list[int]] = {}
+        #: The positions that have lost a disk or a log directory.
+        self._wiped: set[int] = set()
         self._has_groups = bool(layout.offsets)
         #: Whether writes and commits have resumed after every fault so far.
         self._writes_resume = self._groups_resume = True
@@ -152,12 +157,14 @@ class _Run:
     def outcome(self, scenario: Scenario) -> Outcome:
         driver = self._driver
         began_us = driver.now_us
+        losing_power = next((self._ids[hit.position] for hit in scenario.last
+                             if hit.kind == POWER and hit.position < self._layout.brokers), None)
         for hit in scenario.earlier:
             if scenario.is_rolling:
                 # Clients learn of new leaders only from an error.
                 for client in (_FIRST, _SECOND, *[_CONSUMER] * self._has_groups):
                     self._serves(client, self._waits.resume_us)
-            self._fail([hit])
+            self._fail([hit], losing_power)
             if scenario.is_rolling:
                 self._probe()
                 self._repair()
@@ -166,7 +173,7 @@ class _Run:
         if scenario.last:
             if scenario.earlier and scenario.is_settled:
                 self._settle()
-            self._fail(scenario.last)
+            self._fail(scenario.last, losing_power)
             self._probe()
         found = self._outages(began_us)
         if controller_outage_us(found) == UNTIL_REPAIRED_US:
@@ -276,11 +283,16 @@ class _Run:
 
     # --- faults ---------------------------------------------------------------------------------------------------
 
-    def _fail(self, hits: Sequence[Hit]) -> None:
-        """Inject faults at the worst moment, and wait until the cluster can have noticed them."""
+    def _fail(self, hits: Sequence[Hit], losing_power: int | None) -> None:
+        """Inject faults at the worst moment, and wait until the cluster can have noticed them.
+
+        losing_power: a broker that loses power now or in a later step.
+        """
         driver, copies = self._driver, self._copies
         held = self._before_failure()
         brokers = [(hit.kind, self._ids[hit.position]) for hit in hits if hit.position < self._layout.brokers]
+        if losing_power is not None:
+            self._avoid_flushes(losing_power)
         before = {node: copies.on_disk(node) for _, node in brokers}
         volatile = {node: copies.only_in_page_cache(node) for kind, node in brokers if kind == POWER}
         self._inject(hits)
@@ -310,10 +322,29 @@ class _Run:
         self._write_pair()
         return held
 
+    def _avoid_flushes(self, broker: int) -> None:
+        """With a flush interval, the last data may just have been synced. Commit and write again until it is not."""
+        driver, config = self._driver, self._cluster.config
+        flushes = config.log_flush_interval_messages != NEVER or config.log_flush_interval_us is not None or any(
+            name.startswith("flush.") for name in self._spec.topic_config)
+        for _ in range(_BETWEEN_FLUSHES * flushes):
+            if len(self._copies.only_in_page_cache(broker)) > self._has_groups:
+                return
+            if not driver.wait(lambda: all(map(driver.is_idle, (_FIRST, _SECOND, _CONSUMER))), 10 * self._hop_us):
+                return
+            if self._has_groups:
+                driver.call(_CONSUMER, self._waits.answer_us, *_consume(_CONSUMER))
+            # An odd number of records, so that every second attempt misses a flush after every second record.
+            driver.call(_FIRST, self._waits.answer_us, self._write(confirmed=True))
+            if self._producer.acks != "all":
+                driver.sleep(10 * self._hop_us)
+                self._write_pair()
+
     def _inject(self, hits: Sequence[Hit]) -> None:
         numbers = self._driver.inject([
             {"kind": hit.kind, "target": {"role": "node", "id": self._ids[hit.position]}, **_directory(hit)}
             for hit in hits])
+        self._wiped.update(hit.position for hit in hits if hit.kind in (DISK, LOG_DIRECTORY))
         for hit, number in zip(hits, numbers, strict=True):
             self._down.setdefault(hit.position, []).append(number)
 
@@ -358,15 +389,16 @@ class _Run:
         return has_recovered(self._cluster.describe())
 
     def _knows_topic(self) -> bool:
-        """Whether the quorum's metadata has the topic: its leader's, or any member's if it has no leader."""
+        """Whether the leader of the quorum has the topic. With half of the disks lost, there may never be a leader:
+        a member with a new directory cannot vote in a dynamic quorum (KIP-853)."""
         cluster = self._cluster
         leaders = cluster.roles()["zookeeper-leader" if cluster.zookeepers else "active-controller"]
-        servers = [cluster.servers[node] for node in leaders or cluster.zookeepers or cluster.controllers]
+        if not leaders:
+            return 2 * len(self._wiped.intersection(self._layout.quorum)) < len(self._layout.quorum)
+        servers = [cluster.servers[node] for node in leaders]
         if cluster.zookeepers:
-            return any(server.peer and server.peer.tree.get(f"/brokers/topics/{TOPIC}") for server in servers)
-        if leaders:
-            return any(TOPIC in server.controller.image.topics for server in servers)
-        return any(server.raft is None or server.raft.log.end_offset for server in servers)
+            return any(server.peer.tree.get(f"/brokers/topics/{TOPIC}") for server in servers)
+        return any(TOPIC in server.controller.image.topics for server in servers)
 
     def _read_back(self, writes_us: int, groups_us: int | None) -> Outcome:
         driver, copies, evidence = self._driver, self._copies, Evidence()
@@ -382,7 +414,7 @@ class _Run:
             return replace(
                 outcome, records=records, offsets=offsets if self._has_groups else None, writes_us=FOR_GOOD_US,
                 groups_us=FOR_GOOD_US if self._has_groups else None,
-                example="the quorum has lost its metadata, and Kafka no longer knows any topic")
+                example="the quorum has lost its metadata or its majority, and Kafka cannot serve any topic")
         limit_us = self._waits.resume_us
         read = driver.call(_ADMIN, limit_us, {"f": "final-read", "topic": TOPIC, "partition": 0})
         if not is_recovered or read is None or read.type != OK:

@@ -7,7 +7,7 @@ from fencepost.checkers.decision import INVALID, UNKNOWN, VALID
 from fencepost.harness.advice.assessment import Advice, Assessment
 from fencepost.harness.advice.changes import PLACEMENT, PRICES, Change
 from fencepost.harness.advice.flaws import exposures
-from fencepost.harness.advice.improvements import Improvement
+from fencepost.harness.advice.improvements import COPY_LEFT, OFFSETS_KEPT, RECORDS_KEPT, Improvement
 from fencepost.harness.advice.layout import has_quorum_racks
 from fencepost.harness.advice.outcome import FOR_GOOD_US, UNTIL_REPAIRED_US, Loss
 from fencepost.harness.advice.releases import ELR
@@ -22,7 +22,7 @@ HEADS = ("failure", "records", "offsets", "dups", "writes stop", "groups stop")
 _LOSS_CELLS = {Loss.KEPT: "kept", Loss.COPY_LEFT: "LOST*", Loss.METADATA: "LOST+", Loss.NO_COPY: "LOST"}
 LOSS_WORDS = {
     Loss.COPY_LEFT: "a copy is left, but Kafka elects a replica without it",
-    Loss.METADATA: "the cluster's metadata is gone, and Kafka no longer knows its topics",
+    Loss.METADATA: "the quorum loses its metadata or its majority for good, and with it all topics",
     Loss.NO_COPY: "no copy is left"}
 _UNTIL_REPAIRED, _FOR_GOOD, _UNKNOWN = "until repaired", "for good", "UNKNOWN"
 _MOST_NAMED = 3
@@ -74,7 +74,7 @@ def _summary(group: Assessment) -> Section:
             1: "A record can be acknowledged while only 1 broker has it.",
         }.get(copies, f"Every acknowledged record was on at least {copies} brokers.")))
     losing = sum(bool(row.loss) for row in table.values())
-    answer = {INVALID: f"YES, in {losing} of {len(table)} failures", UNKNOWN: _UNKNOWN, VALID: "NOT IN THESE RUNS"}
+    answer = {INVALID: f"YES, in {losing} of {len(table)} rows", UNKNOWN: _UNKNOWN, VALID: "NOT IN THESE RUNS"}
     return Section("Can acknowledged records or committed offsets be lost?", answer[verdict], verdict, lines=lines)
 
 
@@ -107,9 +107,10 @@ def change_words(change: Change) -> str:
 
 
 def _gains(improvement: Improvement) -> str:
+    milder = [(words, [name for name, its in improvement.softens.items() if its == how]) for how, words in (
+        (RECORDS_KEPT, "records are kept"), (OFFSETS_KEPT, "offsets are kept"), (COPY_LEFT, "a copy is left"))]
     return "; ".join(f"{what} in {_some(names)}" for what, names in (
-        ("no loss", improvement.saves), ("less loss, or a copy left,", improvement.softens),
-        ("no duplicates", improvement.deduplicates)) if names)
+        ("no loss", improvement.saves), *milder, ("no duplicates", improvement.deduplicates)) if names)
 
 
 def _costs(improvement: Improvement, times: int) -> str:
@@ -161,17 +162,17 @@ def _legend(table: Table, rows: Sequence[Sequence[str]]) -> list[tuple[str, str]
 def assumptions(advice: Advice) -> list[str]:
     """What the simulation assumed where the input is silent."""
     release, spec = advice.release, advice.groups[0].subject.spec
-    source = f"by {release.source}" if release.source else "--kafka-version names another release"
+    source = f"by {release.source}" if release.source else "change it with --kafka-version"
     features = ""
     if spec.mode == "kraft" and release.can_have_elr:
         is_on = config_of(spec).kafka.eligible_leader_replicas_enable
         features = f", {'with' if is_on else 'without'} eligible leader replicas" + (
             " as in a new cluster" if is_on and ELR not in spec.sources else "")
-    lines = [f"Kafka {release.name} ({source}){features}, and without the known flaws below"]
+    lines = [f"Kafka {release.name} ({source}){features}; its known flaws are listed, not simulated"]
     if spec.mode == "migration":
         lines.append("the cluster is still on ZooKeeper; only random faults hit the migration (see --migration)")
     if not spec.producer_properties:
-        lines.append("the enumerated failures meet producers with acks=all and idempotence (--producer-properties "
+        lines.append("producers use acks=all and idempotence, except with random faults (--producer-properties "
                      "gives yours)")
     if any(spec.shape.racks) and not has_quorum_racks(spec.shape, spec.mode):
         quorum = "ZooKeeper servers" if spec.mode != "kraft" else "controllers"
