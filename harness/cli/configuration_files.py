@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -57,7 +58,27 @@ def describe_cluster(options: dict[str, Any]) -> Description:
     Raises InputError, in one line, for what cannot be read.
     """
     paths = [path for name in CLUSTER_FILES for path in options.get(name, ())]
-    return read_cluster_files(paths)
+    if options.get("bootstrap_server") is None:
+        if options.get("command_config") is not None:
+            raise InputError("--command-config: use it with --bootstrap-server")
+        return read_cluster_files(paths)
+    if paths:
+        raise InputError(f"{paths[0]}: cannot be used with --bootstrap-server, which reads all from the cluster; give "
+                         "one of them")
+    return _running_cluster(options["bootstrap_server"], options["command_config"])
+
+
+def _running_cluster(bootstrap_server: str, command_config: Path | None) -> Description:
+    if find_spec("kafka") is None:
+        raise InputError("--bootstrap-server needs kafka-python, which is not installed; pip install 'fencepost[real]'")
+    from fencepost.harness.cli.progress import Progress
+    from fencepost.harness.cluster_files.live import read_running_cluster
+    from fencepost.harness.real.kafka.access import addresses
+    from fencepost.harness.real.kafka.command_config import security_arguments
+
+    security = {} if command_config is None else security_arguments(properties_of(command_config, Form.CLIENT))
+    with Progress() as progress:
+        return read_running_cluster(addresses(bootstrap_server), security, progress)
 
 
 def node_files(options: dict[str, Any]) -> list[Node]:

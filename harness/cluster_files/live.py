@@ -1,0 +1,213 @@
+"""The description of a running cluster.
+
+Only these requests are sent, and none changes anything: ApiVersions, Metadata (for all topics, so none is created),
+DescribeCluster, DescribeConfigs, DescribeQuorum, and those of a SASL login. A setting that cannot be read is an error
+and never a default. This module needs kafka-python.
+"""
+
+import contextlib
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from kafka import KafkaAdminClient
+from kafka.errors import for_code
+from kafka.protocol.admin import DescribeClusterRequest, DescribeConfigsRequest, DescribeQuorumRequest
+from kafka.protocol.metadata import ApiVersionsRequest, MetadataRequest
+
+from fencepost.harness.cluster_files.description import ASSUMED, RACK, Description, counted_nodes, values_of
+from fencepost.harness.cluster_files.running import Reported, broker_properties, reported_topic_settings
+from fencepost.harness.cluster_files.topics import MIN_ISR, OFFSETS_TOPIC, Partition, Topic, usual_replicas
+from fencepost.harness.real.deadlines import within
+from fencepost.harness.real.kafka.access import connect
+from fencepost.harness.real.kafka.answers import FAILURES, name_of
+from fencepost.harness.real.kafka.connector import Connector, api_keys, send
+from fencepost.harness.watch import NOBODY, Watch
+from fencepost.histories.errors import InputError
+from fencepost.model.configuration.known import DYNAMIC_QUORUM, TOPIC_PROPERTIES
+from fencepost.model.configuration.modelled import ClientConfig
+from fencepost.model.configuration.node import zookeeper_servers
+from fencepost.model.configuration.properties_file import Property
+
+#: How long one request may take, in seconds.
+TIMEOUT_S = 10.0
+_TOPICS_PER_REQUEST = 500
+#: Resource types and a source of DescribeConfigs.
+_TOPIC, _BROKER, _DEFAULT_CONFIG = 2, 4, 5
+_UNKNOWN_TOPIC, _LEADER_NOT_AVAILABLE = 3, 5
+#: Features of the cluster -> the model's property.
+_FEATURES = {"eligible.leader.replicas.version": "eligible.leader.replicas.enable", "kraft.version": DYNAMIC_QUORUM}
+
+
+def read_running_cluster(
+    bootstrap: Sequence[str], security: Mapping[str, Any], watch: Watch = NOBODY, timeout_s: float = TIMEOUT_S
+) -> Description:
+    """Read the cluster. bootstrap: HOST:PORT each. security: see `command_config`.
+
+    Raises InputError, in one line, for a cluster that does not answer, a refused login or a missing right.
+    """
+    timeout_us = int(timeout_s * 1_000_000)
+    clients = ClientConfig(request_timeout_us=timeout_us, default_api_timeout_us=timeout_us)
+    watch.begin(f"connecting to {bootstrap[0]}")
+    client = connect(Connector(bootstrap, security, clients, clients, {}))
+    try:
+        return _Reader(client, bootstrap[0], watch, timeout_s).description()
+    finally:
+        with contextlib.suppress(*FAILURES):
+            within(timeout_s, client.close)
+
+
+class _Reader:
+    """Asks one cluster. source: what messages and origins call it."""
+
+    def __init__(self, client: KafkaAdminClient, source: str, watch: Watch, timeout_s: float) -> None:
+        self._client = client
+        self._source = source
+        self._watch = watch
+        self._timeout_s = timeout_s
+        self._notes: list[str] = []
+
+    def description(self) -> Description:
+        """All that the cluster says."""
+        metadata = self._ask(MetadataRequest(topics=None, allow_auto_topic_creation=False, min_version=1))
+        racks = {broker.node_id: broker.rack for broker in metadata.brokers}
+        if not racks:
+            raise InputError(f"{self._source}: the cluster lists no broker; it may be starting, so try again")
+        self._watch.begin("reading settings", "brokers", len(racks))
+        settings = {broker: self._broker_settings(broker) for broker in self._watch.each(sorted(racks))}
+        values = values_of(next(iter(settings.values())))
+        description = Description(is_whole=True, notes=self._notes, topics=list(self._topics(metadata.topics)))
+        if all(topic.name != OFFSETS_TOPIC for topic in description.topics):
+            self._notes.append(f"{self._source}: {OFFSETS_TOPIC} does not exist yet, or this user may not describe it; "
+                               "topics that the user may not describe are not listed")
+        elif values.get("authorizer.class.name"):
+            self._notes.append(f"{self._source}: topics that this user may not describe are not listed")
+        self._add_brokers_that_are_down(settings, racks, description.placed_brokers)
+        if values.get("process.roles"):
+            members = self._kraft_members(settings, has_racks=any(racks.values()))
+            description.nodes = counted_nodes(self._source, members)
+        else:
+            connect_string = values.get("zookeeper.connect", "")
+            if not zookeeper_servers(connect_string):
+                raise InputError(f"{self._source}: the brokers show neither process.roles nor zookeeper.connect, so "
+                                 "their controllers are not known; give their files with --cluster-file instead")
+            description.nodes = counted_nodes(
+                self._source, [(broker, "", own) for broker, own in settings.items()], connect_string)
+        description.release = ".".join(map(str, self._client._manager.broker_version[:2]))
+        return description
+
+    def _ask(self, request: Any, broker: int | None = None) -> Any:
+        try:
+            return within(2 * self._timeout_s, lambda: send(self._client, request, broker))
+        except FAILURES as failure:
+            whom = "the cluster" if broker is None else f"broker {broker}"
+            raise InputError(
+                f"{self._source}: {whom} did not answer {type(request).__name__.removesuffix('Request')} "
+                f"({name_of(failure)}); each broker must be reachable at the address that it advertises") from None
+
+    def _refusal(self, what: str, code: int, right: str) -> InputError:
+        name = name_of(for_code(code)())
+        remedy = f"this user needs the right {right}" if "AUTHORIZATION" in name else (
+            "try again, or give the cluster's files with --cluster-file")
+        return InputError(f"{self._source}: {what} cannot be read ({name}); {remedy}")
+
+    def _reported(self, result: Any) -> list[Reported]:
+        return [Reported(Property(config.name, config.value, self._source),
+                         config.config_source == _DEFAULT_CONFIG or bool(config.is_default))
+                for config in result.configs if config.value is not None and not config.is_sensitive]
+
+    def _broker_settings(self, broker: int) -> list[Property]:
+        request = DescribeConfigsRequest(resources=[(_BROKER, str(broker), None)], include_synonyms=False)
+        for result in self._ask(request, broker).results:
+            if result.error_code:
+                raise self._refusal(
+                    f"the settings of broker {broker}", result.error_code, "DescribeConfigs on the cluster")
+            reported = self._reported(result)
+            if any(item.name == MIN_ISR for item, _ in reported):
+                return broker_properties(reported)
+        raise InputError(f"{self._source}: broker {broker} does not show {MIN_ISR}; a hosted service may hide its "
+                         "settings, so give what you know of them with --cluster-file instead")
+
+    def _topics(self, listed: Sequence[Any]) -> Iterator[Topic]:
+        for topic in listed:
+            if topic.error_code not in (0, _UNKNOWN_TOPIC, _LEADER_NOT_AVAILABLE):
+                raise self._refusal(f"the topic {topic.name}", topic.error_code, "Describe on it")
+        placements = {topic.name: tuple(sorted((
+            Partition(one.partition_index, tuple(one.replica_nodes), tuple(one.isr_nodes),
+                      None if one.leader_id < 0 else one.leader_id)
+            for one in topic.partitions), key=lambda partition: partition.number))
+            for topic in listed if topic.partitions}
+        names = sorted(placements)
+        self._watch.begin("reading settings", "topics", len(names))
+        for first in range(0, len(names), _TOPICS_PER_REQUEST):
+            self._watch.at(first)
+            batch = names[first:first + _TOPICS_PER_REQUEST]
+            results = {result.resource_name: result for result in self._ask(DescribeConfigsRequest(
+                resources=[(_TOPIC, name, list(TOPIC_PROPERTIES)) for name in batch], include_synonyms=False)).results}
+            for name in batch:
+                result, placement = results.get(name), placements[name]
+                if result is not None and result.error_code == _UNKNOWN_TOPIC:
+                    continue  # deleted in the meantime
+                if result is not None and result.error_code:
+                    raise self._refusal(f"the settings of the topic {name}", result.error_code,
+                                        "DescribeConfigs on all topics")
+                settings = () if result is None else reported_topic_settings(self._reported(result))
+                if MIN_ISR not in dict(settings):
+                    raise InputError(f"{self._source}: the topic {name} does not show {MIN_ISR}; give the cluster's "
+                                     "files with --cluster-file instead")
+                yield Topic(name, len(placement), usual_replicas(placement), settings, placement, self._source)
+
+    def _add_brokers_that_are_down(
+        self, settings: dict[int, list[Property]], racks: dict[int, str | None], placed: Sequence[int]
+    ) -> None:
+        """Brokers that have replicas and are not listed. Kafka 4.0 and later still knows their racks."""
+        down = [broker for broker in placed if broker not in racks]
+        known: dict[int, str | None] = {}
+        if down and DescribeClusterRequest.API_KEY in api_keys(self._client):
+            response = self._ask(DescribeClusterRequest(
+                include_cluster_authorized_operations=False, include_fenced_brokers=True))
+            known = {broker.broker_id: broker.rack for broker in response.brokers}
+        model = next(iter(settings))
+        sizes = Counter(rack for rack in racks.values() if rack)
+        for broker in down:
+            rack, origin = known.get(broker), self._source
+            if not rack and sizes:
+                rack, origin = min(sorted(sizes), key=sizes.__getitem__), ASSUMED
+                sizes[rack] += 1
+            settings[broker] = [*(item for item in settings[model] if item.name != RACK),
+                                *([Property(RACK, rack, origin)] if rack else [])]
+            self._notes.append(f"{self._source}: broker {broker} is down; it is simulated as running, with the "
+                               f"settings of broker {model}{f', in rack {rack}' if origin == ASSUMED else ''}")
+
+    def _kraft_members(
+        self, settings: dict[int, list[Property]], has_racks: bool
+    ) -> list[tuple[int, str, Sequence[Property]]]:
+        self._watch.begin("reading the quorum")
+        voters = self._voters()
+        versions = self._ask(ApiVersionsRequest(
+            client_software_name="fencepost", client_software_version="1", min_version=3))
+        features = [Property(_FEATURES[feature.name], "true", self._source)
+                    for feature in versions.finalized_features or ()
+                    if feature.name in _FEATURES and feature.max_version_level > 0]
+        members: list[tuple[int, str, Sequence[Property]]] = [
+            (broker, "broker,controller" if broker in voters else "broker", [*own, *features])
+            for broker, own in sorted(settings.items())]
+        isolated = [voter for voter in voters if voter not in settings]
+        if isolated:
+            self._notes.append(
+                f"{self._source}: brokers do not show the settings of the controllers {', '.join(map(str, isolated))}; "
+                f"those of broker {members[0][0]} are assumed{', and no rack' if has_racks else ''}")
+        common = [item for item in members[0][2] if item.name not in (RACK, "log.dirs")]
+        return [*members, *((voter, "controller", common) for voter in isolated)]
+
+    def _voters(self) -> list[int]:
+        asked = DescribeQuorumRequest.TopicData(
+            topic_name="__cluster_metadata",
+            partitions=[DescribeQuorumRequest.TopicData.PartitionData(partition_index=0)])
+        response = self._ask(DescribeQuorumRequest(topics=[asked]))
+        partitions = [partition for topic in response.topics for partition in topic.partitions]
+        code = response.error_code or next((one.error_code for one in partitions), 0)
+        voters = sorted(voter.replica_id for partition in partitions for voter in partition.current_voters)
+        if code or not voters:
+            raise self._refusal("the quorum", code or -1, "Describe on the cluster")
+        return voters
