@@ -45,7 +45,7 @@ def producer(path, *options):
 
 
 @pytest.mark.parametrize("text", [
-    "request.required.acks=1", "topic.request.required.acks=1", "acks=1\nsasl.username=a\nlinger.ms=0.5",
+    "request.required.acks=1", "topic.request.required.acks: '1'", "acks=1\nsasl.username=a\nlinger.ms=0.5",
     "spring.kafka.producer.acks=1", "SPRING_KAFKA_PRODUCER_ACKS='1'", "Spring.Kafka.Producer.ACKS = 1",
     "spring.kafka.properties.acks=1", "spring.kafka.producer.properties[acks]=1\nspring.kafka.producer.acks=all",
     "spring.kafka.producer.acks=1\nspring.kafka.properties.acks=0", "spring.kafka.producer.acks: '1'",

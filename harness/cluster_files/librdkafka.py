@@ -5,6 +5,7 @@ Names and defaults are those of librdkafka 2.x (its CONFIGURATION.md).
 
 from collections.abc import Sequence
 
+from fencepost.model.configuration.environment import unquoted
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.values import refused, whole_number
 
@@ -66,7 +67,8 @@ def as_javas(properties: Sequence[Property], scope: str) -> tuple[list[Property]
 
 
 def _value(name: str, item: Property) -> str:
-    value = item.value.lower()
+    text = unquoted(item.value)  # the application parses the file, and may have YAML's or a shell's quotes
+    value = text.lower()
     if name in (_IDEMPOTENCE, "enable.auto.commit"):
         if value not in _FLAGS:
             raise refused(item, "true or false")
@@ -75,7 +77,7 @@ def _value(name: str, item: Property) -> str:
         return str(_LARGEST)
     if name == "auto.offset.reset":
         return _RESETS.get(value, value)
-    return value if name in ("acks", "isolation.level") else item.value
+    return value if name in ("acks", "isolation.level") else text
 
 
 def _add_producer_defaults(items: dict[str, Property]) -> None:

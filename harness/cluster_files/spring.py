@@ -164,8 +164,8 @@ def _holds(condition: Property, profiles: Sequence[str]) -> bool:
 
 def _documents(path: Path) -> list[_Document]:
     text, source = read_text(path).replace("\r\n", "\n"), str(path)
-    is_properties = re.search(r"^\s*(?:export )?spring[._][^\s:=]+\s*=", text, re.IGNORECASE | re.MULTILINE)
-    if not is_properties and (path.suffix != ".properties" or re.search(r"^spring:\s*$", text, re.MULTILINE)):
+    is_properties = re.search(r"^[ \t]*(?:export )?spring[._][^\s:=]+\s*=", text, re.IGNORECASE | re.MULTILINE)
+    if not is_properties and (path.suffix != ".properties" or re.search(r"^spring: *$", text, re.MULTILINE)):
         listed = [list(_flattened(document, "")) for document in yaml_documents(text, source)]
     else:
         listed, lines = [], 0

@@ -54,7 +54,8 @@ def yaml_documents(text: str, source: str) -> list[Any]:
         documents = [builder.value(next(events), 0) for event in events if isinstance(event, yaml.DocumentStartEvent)]
     except yaml.MarkedYAMLError as error:
         line = f" line {error.problem_mark.line + 1}" if error.problem_mark else ""
-        raise NotYaml(f"{source}{line}: not valid YAML: {error.problem}") from None
+        hint = "; indent with spaces, not tabs" if "\n\t" in text else ""
+        raise NotYaml(f"{source}{line}: not valid YAML: {error.problem}{hint}") from None
     except yaml.YAMLError:
         raise NotYaml(f"{source}: not valid YAML: it has a control character") from None
     return [document for document in documents if document is not None]
