@@ -87,6 +87,8 @@ def test_all_settings_of_a_broker(write):
     assert summary(asked) == ("3 ZooKeeper servers, 3 brokers", "3/2/-")
     assert asked.spec.properties.keys() == {"default.replication.factor", MINIMUM, "replica.lag.time.max.ms"}
     assert (len(asked.notes), asked.not_modelled) == (1, [])
+    old = "  inter.broker.protocol.version=2.8-IV1 sensitive=false synonyms={DEFAULT_CONFIG:}\n"
+    assert read(write(CONFIGS + old)).spec.properties["inter.broker.protocol.version"] == "2.8-IV1"
     several = "".join(CONFIGS.replace("4", str(number)) for number in (1001, 1002, 1003, 1004))
     assert read(write(several)).spec.shape.brokers == 4
 

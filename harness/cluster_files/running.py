@@ -9,8 +9,8 @@ from fencepost.model.configuration.known import server_fields
 from fencepost.model.configuration.modelled import NEVER, field_text
 from fencepost.model.configuration.properties_file import Property
 
-#: The model has no counterpart for the release's own value of these.
-_OF_THE_RELEASE = ("inter.broker.protocol.version", "eligible.leader.replicas.enable")
+#: In KRaft mode features of the cluster decide, whatever the default of these is.
+_OF_FEATURES = ("inter.broker.protocol.version", "eligible.leader.replicas.enable")
 
 
 class Reported(NamedTuple):
@@ -35,8 +35,9 @@ def broker_properties(settings: Iterable[Reported]) -> list[Property]:
     kept = []
     for item, is_default in listed:
         field = server_fields().get(item.name)
-        differs = field is not None and item.value != field_text(field, field.default)
-        if (differs and item.name not in _OF_THE_RELEASE) if is_default else (field or item.name in deciding):
+        is_a_feature = item.name in _OF_FEATURES and bool(values.get("process.roles"))
+        differs = field is not None and item.value != field_text(field, field.default) and not is_a_feature
+        if differs if is_default else (field or item.name in deciding):
             kept.append(item)
     return kept
 
