@@ -109,6 +109,10 @@ def test_settings_of_topics_from_kafka_configs(write):
                "Configs for topic 'bills' are flush.messages=1\nQuota configs for user-principal 'a' are x=1.0\n")
     assert [topic.settings for topic in read(write(TOPICS + configs)).topics] == [
         (("flush.messages", "1"), (MINIMUM, "2")), ((UNCLEAN, "true"),)]
+    assert not has_note(read(write(TOPICS + configs)), "does not show the replicas")
+    assert has_note(read(write(configs)), "does not show the replicas of topics such as views")
+    assert "without the line that names the topic" in refusal(
+        "--cluster-file", write(f"  {MINIMUM}=2 sensitive=false synonyms={{DYNAMIC_TOPIC_CONFIG:{MINIMUM}=2}}\n"))
 
 
 def test_dynamic_settings_alone_are_not_the_whole_configuration(write):

@@ -145,7 +145,12 @@ def _add_described(files: Sequence[File], description: Description) -> None:
             settings = {**({} if section.is_complete else dict(topic.settings)),
                         **dict(reported_topic_settings(section.settings))}
             topics[topic.name] = replace(topic, settings=tuple(sorted(settings.items())))
+    declared = {topic.name for topic in description.topics}
     description.topics = list(topics.values())
+    description.notes += [
+        f"{topic.origin}: kafka-configs does not show the replicas of topics such as {topic.name}, so the brokers' "
+        "default is assumed; add the output of kafka-topics --describe"
+        for topic in description.topics if topic.replicas is None and topic.name not in declared][:1]
     of_brokers = [section for section in sections if section.kind == "broker"]
     if description.nodes:
         description.nodes = [(name, _overridden(properties, of_brokers)) for name, properties in description.nodes]

@@ -41,7 +41,7 @@ def read_described_configs(text: str, source: str) -> list[Section]:
     """The sections on brokers and topics, without sensitive values. Other lines are skipped.
 
     Entries before any heading, as `grep` leaves them, are those of all brokers.
-    Raises PropertyError for an entry that is cut off.
+    Raises PropertyError for an entry that is cut off, or is of an unnamed topic.
     """
     sections = [Section("broker", "", False, source)]
     for number, line in enumerate(text.replace("\xa0", " ").split("\n"), 1):
@@ -54,6 +54,9 @@ def read_described_configs(text: str, source: str) -> list[Section]:
                 (header["scope"] or "").lower() == "all", origin,
                 [Reported(item, False) for item in listed_settings(header["rest"].strip(), origin)]))
         elif entry := _ENTRY.match(line):
+            if len(sections) == 1 and "TOPIC" in (entry["source"] or "").upper():
+                raise PropertyError(f"{origin}: a topic's setting without the line that names the topic; give the "
+                                    "whole output of kafka-configs --describe")
             if entry["sensitive"].lower() == "false" and entry["value"].strip() != "null":
                 item = Property(entry["name"].lower(), entry["value"].strip(), origin)
                 is_default = entry["source"] is not None and entry["source"].upper() in ("", "DEFAULT_CONFIG")
