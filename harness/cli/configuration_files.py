@@ -74,9 +74,9 @@ def _running_cluster(bootstrap_server: str, command_config: Path | None) -> Desc
     from fencepost.harness.cli.progress import Progress
     from fencepost.harness.cluster_files.live import read_running_cluster
     from fencepost.harness.real.kafka.access import addresses
-    from fencepost.harness.real.kafka.command_config import security_arguments
+    from fencepost.harness.real.kafka.command_config import read_command_config
 
-    security = {} if command_config is None else security_arguments(properties_of(command_config, Form.CLIENT))
+    security = {} if command_config is None else read_command_config(command_config)
     with Progress() as progress:
         return read_running_cluster(addresses(bootstrap_server), security, progress)
 
