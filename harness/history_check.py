@@ -1,5 +1,6 @@
 """`check_history`: the Python form of `fencepost check FILE --model NAME`. The command calls it too."""
 
+import gc
 import time
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -61,7 +62,12 @@ def check_history(
     question = Question(
         path, model, format, per_key, initial, _texts(only), engine, _texts(options), explain, Names(fields, functions))
     started_s = time.monotonic()
-    data = judge(question, budget.WallBudget(timeout_s, memory_bytes), watch)
+    was_frozen = gc.get_freeze_count() > 0
+    try:
+        data = judge(question, budget.WallBudget(timeout_s, memory_bytes), watch)
+    finally:
+        if not was_frozen:
+            gc.unfreeze()  # reading freezes all objects, and the caller's garbage must be collected again
     data["elapsed_s"] = round(time.monotonic() - started_s, 3)
     return HistoryResult(data["verdict"], Evidence(**data["evidence"]), data["violations"], data)
 

@@ -153,6 +153,8 @@ def judge(question: Question, budget: Budget, watch: Watch = NOBODY) -> dict[str
             raise
         ended = (f"the checker raised {type(error).__name__}: {str(error)[:200]} (FENCEPOST_TRACEBACK=1 shows where; "
                  "please report it)")
+    if ended and outcome.violated:
+        outcome.data["words"] = "a violation was found, but the check ended before it could be explained"
     if ended:
         outcome.evidence.gap(ended if outcome.is_read else f"{ended}: the history is not yet read")
     evidence = Evidence.combined([Evidence({}, dict(reading.left_out), reading.gaps), outcome.evidence])

@@ -54,7 +54,7 @@ def is_refusal(error: Any) -> bool:
 
 def type_of(applied: Any) -> str:
     """The type of a completion with this outcome: true or false, or a word such as "OK", "rejected" or "timeout"."""
-    if applied is None or is_success(applied) or applied == 1:
+    if applied is None or is_success(applied) or applied in (1, 200, 201, 204):
         return OK
     return FAIL if applied in (0, "false") or is_refusal(applied) else INFO
 

@@ -7,7 +7,7 @@ Linearizability models also read the usual synonyms of their functions, such as 
     --field Payload=value       read the field Payload as the value
     --field output.N=value      only in outputs or completions; `input.N` only in inputs or invocations
     --field Shard=ignore        leave the field out, and count it
-    --field put.result=ignore   what the function put returns is not the value that it wrote: leave it out
+    --field put.result=ignore   leave out what put returns; `read.argument` is what read is invoked with
     --function store=write      read the function store as write; also in the micro-operations of a transaction
     --function stats=ignore     leave these operations out, and count them
 
@@ -76,8 +76,9 @@ class Names:
         self.fields: dict[tuple[str, str], str] = {}
         self.functions = {
             plain(str(theirs).lstrip(":")): ours.lstrip(":") for theirs, ours in (functions or {}).items()}
-        #: The plain names of the functions whose results are left out.
+        #: The plain names of the functions whose results, and whose arguments, are left out.
         self.ignored_results: list[str] = []
+        self.ignored_arguments: list[str] = []
         for theirs, ours in (fields or {}).items():
             self._add_field(theirs, ours)
 
@@ -89,15 +90,19 @@ class Names:
         before, _, name = plain(theirs.lstrip(":")).partition(".")
         if name and before in _SIDES:
             self.fields[_SIDES[before], name] = target
-        elif name == "result" and target == IGNORE:
-            self.ignored_results.append(before)
+        elif name in ("result", "argument") and target == IGNORE:
+            (self.ignored_results if name == "result" else self.ignored_arguments).append(before)
         else:
             self.fields["", plain(theirs.lstrip(":"))] = target
 
-    def field(self, name: Any, side: str = "") -> str | None:
-        """What the user said that the field is, on this side of an operation; None if they said nothing."""
+    def field(self, name: Any, side: str = "", known_as: str | None = None) -> str | None:
+        """What the user said that the field is, on this side of an operation; None if they said nothing.
+
+        known_as: our name for this spelling. Messages propose options with some of these, such as `error` for `Err`.
+        """
         small = plain(str(name))
-        return self.fields.get((side, small)) or self.fields.get(("", small))
+        found = self.fields.get((side, small)) or self.fields.get(("", small))
+        return found or (self.field(known_as, side) if known_as in ("error", "ok", "new", "expected") else None)
 
     def function(self, name: Any) -> str | None:
         """What the user said that the function is; None if they said nothing."""

@@ -5,7 +5,7 @@ It is refused, with the `--field` option to use, if it could hold an argument, a
 - its name says so (`res`, `new_val`, `status`, `register`);
 - it is part of an operation in Porcupine's form and is not always empty;
 - it stands only on operations that have no value;
-- it has several values in a history without keys;
+- it stands on operations without a key, and has several values or other operations have a key;
 - only a completion has it, and it is true, false or a word such as "timeout";
 - it is the error of an `ok` completion, and is not "not found".
 
@@ -13,7 +13,9 @@ Names that speak of time, place or debugging (`node`, `latency_ms`, `trace_id`, 
 """
 
 import re
+from collections import Counter
 from collections.abc import Collection, Sequence
+from itertools import chain
 from typing import Any, NamedTuple
 
 from fencepost.histories.answers import COMMANDS, is_error, is_not_found, is_success, is_trouble
@@ -48,38 +50,41 @@ _WITHOUT_VALUE = frozenset({"acquire", "release", "lock", "unlock", "close", "cr
 #: A field with another value in each of so many operations numbers them, and is no key.
 _MANY = 20
 _MOST_NAMED = 4
+_HTTP_SUCCESS = (200, 201, 204)
 
 
 class _Use(NamedTuple):
     call: Call
-    in_completion: bool
+    in_completion: int
     value: Any
 
 
 def account_for_fields(calls: Sequence[Call], used: Collection[str], reading: Reading) -> None:
     """Count the fields that are not among `used`. Raises HistoryError if one of them could change the verdict."""
-    uses: dict[Any, list[_Use]] = {}
-    harmless: dict[Any, int] = {}
     for call in calls:
         if call.error is not None and call.type == OK and is_error(call.error) and not is_not_found(call.error):
             raise HistoryError(
                 f"line {call.line}: this {call.f} is ok but has the error {call.error!r:.40}; if such operations are "
                 "indeterminate, add --field error=unknown, otherwise --field error=ignore")
-        if call.extra_invoke or call.extra_ok:
-            for in_completion, extra in enumerate((call.extra_invoke, call.extra_ok)):
-                for name, value in extra.items():
-                    if name in used:
-                        continue
-                    if name in harmless or (name not in uses and _is_harmless(name)):
-                        harmless[name] = harmless.get(name, 0) + 1
-                    else:
-                        uses.setdefault(name, []).append(_Use(call, bool(in_completion), value))
-    has_keys = bool(uses) and any(map(_has_key, calls))
-    suspects = {name: found for name, own in uses.items() if (found := _suspicion(name, own, has_keys))}
+    having = [call for call in calls if call.extra_invoke or call.extra_ok]
+    counts = Counter(chain.from_iterable(extra for call in having for extra in (call.extra_invoke, call.extra_ok)))
+    uses: dict[Any, list[_Use]] = {name: [] for name in counts if name not in used and not _is_harmless(name)}
+    for call in having if uses else ():
+        for in_completion, extra in enumerate((call.extra_invoke, call.extra_ok if call.type == OK else {})):
+            for name in extra:
+                if name in uses:
+                    uses[name].append(_Use(call, in_completion, extra[name]))
+    has_keys = bool(uses) and any(call.key is not None for call in calls)
+    suspects = {}
+    for name, own in uses.items():
+        reading.spend()
+        if found := _suspicion(name, own, has_keys):
+            suspects[name] = found
     if suspects:
         raise _refusal(suspects)
-    for name, count in (harmless | {name: len(own) for name, own in uses.items()}).items():
-        reading.leave_out_field(name, count)
+    for name, count in counts.items():
+        if name not in used:
+            reading.leave_out_field(name, count)
 
 
 def _words(name: Any) -> list[str]:
@@ -88,7 +93,7 @@ def _words(name: Any) -> list[str]:
 
 def _is_harmless(name: Any) -> bool:
     words = _words(name)
-    if name in MODEL_FIELDS or words in (["id"], ["op", "id"], ["txn", "id"], ["msg", "id"]):
+    if name in MODEL_FIELDS or words in (["op", "id"], ["txn", "id"], ["msg", "id"]):
         return True
     return not _HARMLESS.isdisjoint(words) and (words[0] == "debug" or words[-1] not in _TELLING)
 
@@ -102,12 +107,17 @@ def _has_key(call: Call) -> bool:
 
 def _suspicion(name: Any, uses: list[_Use], has_keys: bool) -> tuple[str, Call] | None:
     """What the field may be read as, and an operation that shows it; None if it cannot matter."""
-    uses = [use for use in uses if use.call.type == OK or not use.in_completion]
     named = next((_TELLING[word] for word in reversed(_words(name)) if word in _TELLING), None)
     asked = [use for use in uses if not use.in_completion and isinstance(use.value, int | str)]
     distinct = len({use.value for use in asked})
-    if named == "key" and len({repr(use.value) for use in uses}) == 1:
+    is_beside_keys = any(_has_key(use.call) for use in uses)
+    if has_keys and asked and not is_beside_keys:
+        return "key", asked[0].call
+    if (named == "key" and len({repr(use.value) for use in uses}) == 1) or (
+            _words(name) == ["id"] and distinct == len(asked) > 0):
         return None
+    if named == "applied":
+        uses = [use for use in uses if use.value not in _HTTP_SUCCESS]
     live = [use for use in uses if _says_something(name, use)]
     answers = [use for use in live if use.in_completion and use.call.extra_invoke.get(name) != use.value]
     outcome = next((use for use in answers if isinstance(use.value, bool) or is_trouble(use.value)), None)
@@ -123,7 +133,7 @@ def _suspicion(name: Any, uses: list[_Use], has_keys: bool) -> tuple[str, Call] 
         if own and all(call.result in (None, "") and (call.argument is None or not takes_value) for call in own):
             return "value", own[0]
     is_flag = all(isinstance(use.value, bool) for use in asked)
-    if not has_keys and distinct > 1 and not is_flag and not distinct == len(asked) > _MANY:
+    if not is_beside_keys and distinct > 1 and not is_flag and not distinct == len(asked) > _MANY:
         return "key", asked[0].call
     if live and isinstance(name, StructField):
         return "value", live[0].call

@@ -32,8 +32,8 @@ def ending_at(look: int) -> Reading:
 
 @pytest.mark.parametrize("text", [
     JSON + "\n" * 20_000, EDN + "; nothing\n" * 20_000, LOG + "INFO waiting\n" * 20_000, "[" + JSON + "\n" * 20_000,
-    JSON[:-3] + '"' + "a" * 12_000_000, "{:type :invoke, :value [" + "1 " * 200_000 + "]}",
-], ids=["blank", "comments", "log", "array", "long line", "many tokens"])
+    JSON[:-3] + '"' + "a" * 12_000_000, "{:type :invoke, :value [" + "1 " * 200_000 + "]}", "\n" * 20_000,
+], ids=["blank", "comments", "log", "array", "long line", "many tokens", "blank first"])
 def test_the_limits_hold_between_two_operations(tmp_path: Path, text: str) -> None:
     path = tmp_path / "h.gz"
     path.write_bytes(gzip.compress(text.encode(), 1))

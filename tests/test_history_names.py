@@ -143,6 +143,9 @@ def test_common_spellings_of_python_are_read(check: Check) -> None:
     ([WRITE, op("read", None, 5), op("read", seen=6)], {"seen": "value"}),
     ([op("write", both={"number": 6}), op("read", None, 5)], {"number": "value"}),
     ([op("write", 5, both={"cell": "a"}), op("read", None, 5, both={"cell": "b"})], {"cell": "key"}),
+    ([op("write", 5, both={"id": 1}), op("read", None, 5, both={"id": 1}), op("read", None, 5, both={"id": 2})],
+     {"id": "key"}),
+    ([op("write", 5, both={"key": "a"}), op("read", None, 5, both={"cell": "b"})], {"cell": "key"}),
     ([op("write", 5, status="rejected"), op("read", None, 5)], {"status": "applied"}),
     ([op("write", 5, durable=False), op("read", None, 5)], {"durable": "applied"}),
 ])
@@ -179,6 +182,29 @@ def test_the_expected_value_may_be_a_field(check: Check) -> None:
 def test_a_read_that_names_a_key_is_no_read_of_one_register(check: Check) -> None:
     with pytest.raises(InputError, match="read takes no argument but has 'x'"):
         check("register", WRITE, op("get", "x", 5))
+    assert check("register", WRITE, op("get", "x", 5), fields={"read.argument": "ignore"}).verdict == "valid"
+
+
+def test_an_argument_that_the_model_does_not_read_is_counted(check: Check) -> None:
+    assert check("mutex", op("acquire", "ann"), op("release")).evidence.left_out == {"arguments of acquire": 1}
+
+
+def test_the_proposed_option_works_for_every_spelling_and_format(check: Check, tmp_path: Path) -> None:
+    history = go(({"Op": 1, "Arg1": 4, "Arg2": 9}, {"Success": False}), ({"Op": 0}, {"Value": 0}))
+    with pytest.raises(InputError, match="--field Ok=applied"):
+        check("etcd", history)
+    with pytest.raises(InputError, match="--field new=ignore"):
+        check("etcd", history, fields={"Ok": "applied"})
+    assert check("etcd", history, fields={"Ok": "applied", "new": "ignore"}, initial=0).verdict == "valid"
+    assert check("etcd", op("read", err="slow"), fields={"error": "ignore"}).verdict == "valid"
+    (log := tmp_path / "jepsen.log").write_text("0\t:invoke\t:read\tnil\n0\t:ok\t:read\tnil\t:slow\n")
+    assert check_history(log, "etcd", fields={"error": "ignore"}).verdict == "valid"
+
+
+def test_a_whole_operation_may_have_one_field_for_argument_and_result(check: Check) -> None:
+    assert [check("kv", [{"start": 1, "end": 2, "op": 1, "key": "k", "value": "a", "status": 200, "id": 1},
+                         {"start": 3, "end": 4, "op": 0, "key": "k", "value": read, "status": 200, "id": 2}]).verdict
+            for read in "ab"] == ["valid", "invalid"]
 
 
 def test_names_are_mapped_for_anomaly_models_too(check: Check) -> None:

@@ -17,7 +17,7 @@ does not grow with them; only a JSON array is held as a whole.
 | nesting of lists and maps | 200 levels | refused |
 | an EDN string over several lines | 100,000 characters | refused |
 | a whole number | 4,300 digits; a time has 64 bits | refused |
-| the whole history | `--memory` (2 GiB: about two million operations) and `--timeout` (60 s) | unknown |
+| the whole history | `--memory` (2 GiB: one to two million operations) and `--timeout` (60 s) | unknown |
 
 Both options hold while the history is read. If the system runs out of memory first, the verdict is unknown too.
 
@@ -31,6 +31,7 @@ from collections.abc import Callable, Iterator
 
 from fencepost.histories.errors import InputError
 from fencepost.histories.formats.edn_history import read_edn, write_edn
+from fencepost.histories.formats.fields import fields_of, operation_of
 from fencepost.histories.formats.intervals import read_intervals
 from fencepost.histories.formats.json_lines import read_json_lines, write_json_lines
 from fencepost.histories.formats.log_lines import read_log_lines
@@ -74,7 +75,10 @@ def read_operations(
         try:
             found = format or recognise(lines)
             ops = FORMATS[found](lines)
-            if reading.names.functions or reading.names.ignored_results:
+            names = reading.names
+            if names.fields and found in (LOG, RUN):
+                ops = _with_fields(ops, lines)
+            if names.functions or names.ignored_results or names.ignored_arguments:
                 ops = with_functions(ops, reading, rename=found != INTERVALS)
             for op in ops:
                 yield op._replace(index=index) if len(parts) > 1 else op
@@ -84,6 +88,11 @@ def read_operations(
         finally:
             lines.close()
     account_for_watches(source, reading)
+
+
+def _with_fields(ops: Iterator[HistoryOp], lines: Lines) -> Iterator[HistoryOp]:
+    """The operations of a format whose fields have no names of their own, mapped under Jepsen's."""
+    return (operation_of(lines, op.line, op.index, fields_of(op)) for op in ops)
 
 
 def format_of(source: Source) -> str | None:

@@ -32,8 +32,10 @@ def operation_of(lines: Lines, number: int, position: int, data: Any) -> History
     if not isinstance(data, dict):
         raise lines.refusal(
             f"an operation is expected, a map with type, process, f and value, not {str(data)[:60]!r}", number)
+    extra = _NOTHING
     if not data.keys() <= _NAMED or lines.reading.names.fields:
         data = renamed(data, lines.reading)
+        extra = {name: data[name] for name in data if name not in _NAMED} or _NOTHING
     given = data.get("type")
     type_ = _TYPES.get(given) or _TYPES.get(given.strip().lower()) if isinstance(given, str) else None
     if type_ is None:
@@ -60,7 +62,6 @@ def operation_of(lines: Lines, number: int, position: int, data: Any) -> History
         time = time_of(lines, number, "time", time)
     if type(index) is not int:
         index = whole(lines, number, "index", index)
-    extra = _NOTHING if data.keys() <= _NAMED else {name: data[name] for name in data if name not in _NAMED}
     if index is None or index < 0:
         index = position
     return HistoryOp(index, time, type_, process, f, data.get("key"), data.get("value"), data.get("error"), extra,

@@ -46,7 +46,9 @@ _AROUND = spellings(
     input="in request req", output="out result response resp reply", id="")
 #: The names of the fields by where they stand. Beside `call` may stand those of the input, and the outcome.
 _TABLES = {"": {**outputs.FIELDS, **_INPUT, **_AROUND}, INPUT: _INPUT, OUTPUT: outputs.FIELDS}
-_OUTCOME = ("error", "ok", "applied", "swapped", "found", "unknown")
+_OUTCOME = frozenset({"error", "ok", "applied", "swapped", "found", "unknown"})
+#: Shared by all lines without further fields: an emptied dict keeps its memory.
+_NOTHING: dict[str, Any] = {}
 #: The functions by the numbers that Porcupine's own tests give them: of a map, and of a register.
 _NUMBERED = (("get", "put", "append"), ("read", "write", "cas"))
 #: What stands in a `return` that never came.
@@ -101,7 +103,7 @@ class _Reader:
     def _plan(self, names: list[str], side: str) -> list[str]:
         """Of two fields with one meaning the user's choice is read, or the one with our name; the other is unread."""
         table, mapping = _TABLES[side], self._lines.reading.names
-        chosen = {name: mapping.field(name, side) for name in names}
+        chosen = {name: mapping.field(name, side, table.get(plain(name))) for name in names}
         targets: dict[str, str] = {}
         for name in sorted(names, key=lambda name: (chosen[name] is None, plain(name) != table.get(plain(name)))):
             target = chosen[name] or table.get(plain(name))
@@ -120,8 +122,9 @@ class _Reader:
         returned = time_of(self._lines, self._number, "return", returned)
         client = data.pop("process", f"operation {self._position // 2}")
         answer = data.pop("output", None)
-        beside = {name: data.pop(name) for name in _OUTCOME if name in data}
-        if "input" in data:
+        beside = {} if _OUTCOME.isdisjoint(data) else {name: data.pop(name) for name in [*data] if name in _OUTCOME}
+        has_input = "input" in data
+        if has_input:
             asked = data.pop("input")
             if isinstance(asked, dict):
                 data = self._merged(self._named(asked, INPUT), data)
@@ -129,15 +132,15 @@ class _Reader:
                 data["value"] = asked
             else:
                 raise self._refusal(f"the input is {asked!r:.60}; it must name the function as f or op")
-        elif answer is None and "value" in data and plain(str(data.get("f"))) in QUERIES:
-            answer = data.pop("value")
-        invocation = IntervalOp(*self._invocation(called, client, data))
+        invocation = IntervalOp._make(self._invocation(called, client, data))
+        if answer is None and plain(invocation.f) in QUERIES and not has_input:  # one field for argument and result
+            answer, invocation = invocation.value, invocation._replace(value=None)
         type_, result, error, extra, ok = self._output(invocation.f, answer, beside)
         if returned is None:
             type_, returned, ok = INFO, called, None
         return [(invocation, None), (IntervalOp(
-            self._position + 1, returned, type_, client, invocation.f, invocation.key, result, error, extra,
-            self._number), ok)]
+            self._position + 1, returned, type_, client, invocation.f, invocation.key, result, error,
+            extra or _NOTHING, self._number), ok)]
 
     @staticmethod
     def _merged(fields: dict[str, Any], beside: dict[str, Any]) -> dict[str, Any]:
@@ -177,10 +180,12 @@ class _Reader:
     def _invocation(self, time: int | None, client: Any, fields: dict[str, Any]) -> HistoryOp:
         if not isinstance(client, (int, str)):
             raise self._refusal(f"the client is {client!r:.40}, not a number or a name")
-        f = fields.pop("f" if "f" in fields else "type", None)
-        request = next((name for name in fields if plain(name) == plain(f)), None) if isinstance(f, str) else None
-        if request is not None and isinstance(fields[request], dict | None):
-            fields = {"value": fields[request]}  # etcd's: {"Type": "txn", "Txn": {...}, "Range": null}
+        f = fields.pop("f", None)
+        if f is None:
+            f = fields.pop("type", None)
+            request = next((name for name in fields if plain(name) == plain(str(f))), None)
+            if request is not None:  # etcd's: {"Type": "txn", "Txn": {...}, "Range": null}
+                fields = {"value": fields[request]}
         f = self._function(f, fields)
         value = fields.pop("value", None)
         if plain(f) in ATTEMPTS:
@@ -190,11 +195,11 @@ class _Reader:
                 value = [value, fields.pop("new")]
         elif value is None and plain(f) not in QUERIES:
             value = fields.pop("new", None)
-        for name in ("expected", "new"):  # Go writes them for every function
-            if name in fields and not fields[name]:
-                del fields[name]
+        for name in ("expected", "new") if fields else ():
+            if unread := fields.pop(name, None):  # Go writes zeros for the other functions
+                fields[StructField(name)] = unread
         key = fields.pop("key", None)
-        return HistoryOp(self._position, time, INVOKE, client, f, key, value, None, fields, self._number)
+        return HistoryOp(self._position, time, INVOKE, client, f, key, value, None, fields or _NOTHING, self._number)
 
     def _function(self, f: Any, fields: dict[str, Any]) -> str:
         if f is None or not isinstance(f, (str, int)):

@@ -19,16 +19,14 @@ from fencepost.histories.formats.source import Lines
 
 #: What micro-operations are called in Elle's, Knossos' and Jepsen's histories.
 _MICRO_OPERATIONS = frozenset({"r", "w", "append", "read", "write", "send", "poll"})
-#: How a text that begins with a colon or a quotation mark stands in a line of JSON; searching for each is ten times
-#: faster than one pattern for all.
-_MARKED = ('[":', ',":', ':":', '{":', ' ":', '"\\"')
 _NAME = re.compile(r"[A-Za-z*!_?<>=+-][\w*!?<>=+./-]*")
 _NUMBER = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?")
 
 
 def has_marks(line: str) -> bool:
     """Whether anything in this line of JSON may stand for a keyword or for a key of another kind."""
-    return any(mark in line for mark in _MARKED)
+    # How a text that begins with a colon or a quotation mark stands in JSON; one pattern for all is ten times slower.
+    return '[":' in line or ',":' in line or ':":' in line or '{":' in line or ' ":' in line or '"\\"' in line
 
 
 def unmarked(value: Any) -> Any:

@@ -55,6 +55,8 @@ class Output(NamedTuple):
 def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
     """The output with these fields, named as in `FIELDS`; they are taken out of `fields`."""
     f, take = plain(f), fields.pop
+    if f in QUERIES and len(fields) == 1 and "value" in fields:  # half of many a history
+        return Output(OK, take("value"), None, fields)
     value, error, ok, found = take("value", None), take("error", None), take("ok", None), take("found", None)
     applied, unknown = take("applied", None), take("unknown", None)
     swapped = take("swapped", None)  # says nothing about other functions

@@ -21,6 +21,8 @@ _INTERVAL = re.compile(
 
 def recognise(lines: Lines) -> str:
     """The format's name. Raises HistoryError, in one line, for what is none of them."""
+    while next(lines.look_ahead(1), "").isspace():
+        next(lines)
     ahead = [line[:_START] for line in lines.look_ahead(_LOOKED_AT) if not line.isspace()]
     if not ahead:
         raise lines.refusal("empty: there is no operation in it", 1)

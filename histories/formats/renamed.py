@@ -1,6 +1,7 @@
 """Operations with Jepsen's fields under other names: common spellings, and those that the user maps."""
 
 from collections.abc import Iterator
+from functools import lru_cache
 from typing import Any
 
 from fencepost.histories.answers import ATTEMPTS, is_error, type_of
@@ -21,6 +22,8 @@ _SPELLINGS = {INPUT: spellings(**_COMMON, value="val v arg argument input"),
 def renamed(data: dict[Any, Any], reading: Reading) -> dict[Any, Any]:
     """The fields of one line, under the names that they are read as."""
     names = reading.names
+    if not names.fields and not _has_spelling(tuple(data)):
+        return data
     type_ = data.get("type") or next(
         (value for name, value in data.items() if (names.field(name) or plain(str(name))) == "type"), None)
     side = INPUT if isinstance(type_, str) and type_.strip().lower() == INVOKE else OUTPUT
@@ -34,10 +37,16 @@ def renamed(data: dict[Any, Any], reading: Reading) -> dict[Any, Any]:
     return data
 
 
+@lru_cache(maxsize=1_024)
+def _has_spelling(names: tuple[Any, ...]) -> bool:
+    return any(table.get(plain(name), name) != name
+               for name in names if isinstance(name, str) for table in _SPELLINGS.values())
+
+
 def _mapped(data: dict[Any, Any], side: str, reading: Reading) -> dict[Any, Any]:
     fields, chosen = {}, {}
     for name, value in data.items():
-        target = reading.names.field(name, side)
+        target = reading.names.field(name, side, _SPELLINGS[side].get(plain(str(name))))
         if target is None:
             fields[name] = value
         elif target == IGNORE:
@@ -68,7 +77,7 @@ def _mapped(data: dict[Any, Any], side: str, reading: Reading) -> dict[Any, Any]
 
 
 def with_functions(ops: Iterator[HistoryOp], reading: Reading, rename: bool) -> Iterator[HistoryOp]:
-    """The operations without those, and without the results, that the user leaves out.
+    """The operations without the functions, arguments and results that the user leaves out.
 
     rename: map the names of functions too; false where the format's reader has done that.
     """
@@ -80,15 +89,18 @@ def with_functions(ops: Iterator[HistoryOp], reading: Reading, rename: bool) -> 
                 reading.left_out["operations ignored by --function"] += op.type == INVOKE
                 continue
             value, extra = _steps_renamed(op.value, reading) if names.functions else op.value, op.extra
-            if op.type != INVOKE and _is_result_ignored(op.f, f, reading):
+            if op.type != INVOKE and _is_among(names.ignored_results, op.f, f):
                 reading.left_out[f"results of {f}"] += value is not None or ANSWER in extra
                 value, extra = None, {name: held for name, held in extra.items() if name != ANSWER}
+            elif op.type == INVOKE and _is_among(names.ignored_arguments, op.f, f):
+                reading.left_out[f"arguments of {f}"] += value is not None
+                value = None
             op = op._replace(f=f, value=value, extra=extra)
         yield op
 
 
-def _is_result_ignored(theirs: str, ours: str, reading: Reading) -> bool:
-    return any(plain(f) in synonyms(ignored) for ignored in reading.names.ignored_results for f in (theirs, ours))
+def _is_among(functions: list[str], theirs: str, ours: str) -> bool:
+    return any(plain(f) in synonyms(function) for function in functions for f in (theirs, ours))
 
 
 def _steps_renamed(value: Any, reading: Reading) -> Any:

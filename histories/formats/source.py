@@ -214,6 +214,8 @@ def open_lines(source: Source, name: str | None = None, reading: Reading | None 
     """The lines of a source; gzip is known by its first bytes. Raises InputError, in one line."""
     if isinstance(source, (str, Path)):
         if str(source) == "-":
+            if sys.stdin is None:
+                raise InputError("standard input is closed; give a file, or pipe the history in")
             return Lines(_paced(sys.stdin.buffer, reading), name or "standard input", None, reading)
         path = _file(Path(source))
         try:

@@ -62,6 +62,8 @@ class Reader:
                 operations.failed.append(call.f)
             else:
                 operations.append(operation)
+                if call.argument and operation.argument is None and call.argument != call.result:
+                    reading.left_out[f"arguments of {call.f}"] += 1
         return operations
 
     def name_of(self, f: str) -> str | None:
@@ -126,10 +128,10 @@ def query(call: Call) -> Operation | None:
     if call.type == FAIL:
         return None
     asked = call.argument
-    if asked and call.type == OK and call.key is None and asked != call.result and call.f == "read" and (
-            isinstance(asked, str) or (isinstance(asked, list) and asked[1:] == [None])):
+    if asked and call.type == OK and call.key is None and asked != call.result and call.f == "read":
         raise HistoryError(f"line {call.line}: read takes no argument but has {asked!r:.40}; if that names a key, give "
-                           "every operation a field key, or use --per-key or --model kv")
+                           "every operation a field key, or use --per-key or --model kv; otherwise add --field "
+                           "read.argument=ignore")
     return operation_of(call, None, call.result)
 
 
