@@ -301,7 +301,8 @@ def _anomalies(
     question: Question, calls: list[Call], options: dict[str, Any], reading: Reading, budget: Budget, outcome: _Outcome
 ) -> None:
     with _uncollected():
-        calls = understood(calls, reading, question.per_key, _FIELDS.get(question.model, ()))
+        used = (*_FIELDS.get(question.model, ()), *options.get("transaction_order", ()))
+        calls = understood(calls, reading, question.per_key, used)
         report = _anomaly_models()[question.model].analyse(calls, **options, budget=budget)
     outcome.violated, outcome.evidence = bool(report.kinds), report.evidence
     if not any(what.startswith("failed") for what in (*report.evidence.left_out, *report.evidence.checked)):

@@ -215,6 +215,13 @@ def test_names_are_mapped_for_anomaly_models_too(check: Check) -> None:
     assert (result.verdict, result.evidence.left_out["operations ignored by --function"]) == ("invalid", 1)
 
 
+def test_a_field_that_an_option_reads_is_not_left_out(check: Check) -> None:
+    result = check("rw-register", op("txn", [["w", "x", 1]], [["w", "x", 1]], result_order=1),
+                   op("txn", [["r", "x", None]], [["r", "x", 1]], result_order=2),
+                   options=["transaction_order=result_order"])
+    assert (result.verdict, result.evidence.left_out) == ("valid", {})
+
+
 def test_the_options_of_the_commands(fencepost: Command, tmp_path: Path) -> None:
     path = write_lines(tmp_path / "h.json", op("save", 5), op("get", seen=6))
     assert "--function save=NAME" in fencepost("check", path, "--model", "register")[2]

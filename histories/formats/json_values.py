@@ -2,6 +2,7 @@
 
 import json
 import re
+from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -49,7 +50,22 @@ def read_values(lines: Lines, unmark: Unmark | None = None) -> Iterator[tuple[in
 def _read(lines: Lines, text: str, value: Any, unmark: Unmark | None) -> Any:
     if len(text) > 2 * MAX_DEPTH:
         check_depth(lines, text, value)
+    if type(value) is dict and (names := text.count('":')) > len(value):
+        inner = sum([len(item) for item in value.values() if type(item) is dict])
+        if names > len(value) + inner:  # rarely: only then can a name have been lost
+            _check_names(lines, text)
     return value if unmark is None or not has_marks(text) else unmark(value)
+
+
+def _check_names(lines: Lines, text: str) -> None:
+    """Refuse an object that has one name twice, of which Python keeps only the last."""
+
+    def check(pairs: list[tuple[str, Any]]) -> None:
+        if len(dict(pairs)) < len(pairs):
+            ((name, _),) = Counter(name for name, _ in pairs).most_common(1)
+            raise lines.refusal(f"an object with the name {name!r:.40} twice; keep one of them")
+
+    json.loads(text, object_pairs_hook=check)
 
 
 def check_depth(lines: Lines, text: str, value: Any) -> None:
