@@ -90,6 +90,6 @@ def test_options_that_do_not_fit_are_refused_before_any_request(broker, tmp_path
     live = ("--bootstrap-server", broker.address)
     assert "use it with --bootstrap-server" in refusal("--command-config", path)
     assert "cannot be used with --bootstrap-server" in refusal(*live, "--cluster-file", path)
-    assert "seems to be a broker's properties" in refusal(*live, "--command-config", path)
+    assert "seems to be JSON" in refusal(*live, "--command-config", writer(tmp_path)('{"a": 1}', "other"))
     assert "must be HOST:PORT" in refusal("--bootstrap-server", "127.0.0.1")
     assert broker.keys == set()
