@@ -14,7 +14,7 @@ import fencepost
 SOURCES = (
     "harness/drawn_cluster.py", "harness/execution.py", "harness/invalid_requests.py", "harness/recovered.py",
     "harness/spec.py", "harness/timing.py", "harness/workload.py", "histories/event.py", "histories/recorder.py",
-    "harness/client_settings.py", "model", "nemesis",
+    "harness/client_settings.py", "harness/spec_placement.py", "model", "nemesis",
 )
 
 

@@ -9,10 +9,13 @@ from fencepost.harness.execution import Execution
 from fencepost.harness.run import run
 from fencepost.harness.schedule_file import asked, read_schedule
 from fencepost.harness.spec import RunSpec, check_spec
+from fencepost.harness.workload import topic_creations
 from fencepost.histories.errors import InputError
+from fencepost.model.broker.lifecycle import BrokerLifecycle
 from fencepost.model.configuration.cluster import read_cluster
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.shape import Shape
+from fencepost.model.zk_controller.log_directory_events import LogDirectoryEvents
 
 KIND = "log-directory-failure"
 APART = {"fencepost.log.directories": "2", "fencepost.metadata.log.directory": "-1"}
@@ -96,6 +99,20 @@ def test_when_the_broker_stops(mode: str, properties: dict[str, str], directorie
     cluster.run_until(1_400_000)
     assert cluster.is_running(1)
     assert len(cluster.log_directories(1)) == int(properties.get("fencepost.log.directories", 1))
+
+
+@pytest.mark.parametrize("mode", MODES)
+@pytest.mark.parametrize("is_reported", [True, False])
+def test_another_replica_has_to_take_over_in_time(
+    monkeypatch: pytest.MonkeyPatch, mode: str, is_reported: bool
+) -> None:
+    if not is_reported:
+        monkeypatch.setattr(BrokerLifecycle, "report_offline", lambda *_: None)
+        monkeypatch.setattr(LogDirectoryEvents, "on_response", lambda *_: None)
+    spec = replace(spec_with(mode, {"partition": "orders-0", "duration": "17s"}), duration_us=20_000_000)
+    result = run(replace(spec, workload=topic_creations(["orders"], 1_000_000, 3, {})))
+    assert {rule for checker in result.results for rule in checker.counts} == (
+        set() if is_reported else {"LeaderBoundedTime"})
 
 
 def test_it_is_generated_only_for_several_directories() -> None:

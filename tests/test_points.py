@@ -17,7 +17,7 @@ _NAME = re.compile(r'"((?:raft|controller|broker|coordinator|zookeeper|consumer|
 _MODE_OF = {"raft": "kraft", "controller": "kraft", "zookeeper": "zk", "zk_controller": "zk", "zk_client": "zk",
             "migration": "migration"}
 #: Properties of that form.
-_NO_POINTS = ("broker.id", "zookeeper.connect")
+_NO_POINTS = ("broker.id", "broker.rack", "zookeeper.connect")
 SEEDS = range(60)
 
 

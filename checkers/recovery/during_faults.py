@@ -24,7 +24,7 @@ ZooKeeper a server that is struck may have led the ensemble, or have been the on
 time to find another one. A leader asks for another ISR where it last found the controller: if that was a former one,
 which it cannot reach, it has the time in which that connection breaks as well. A violation tells which faults were at
 work elsewhere, and a note for how long no controller was demanded, and why. Topics that are to be deleted are let
-alone.
+alone. A failed log directory stops the clock for its replicas only: another member of the ISR has to take over.
 """
 
 import sys
@@ -35,6 +35,7 @@ from typing import Any
 from fencepost.checkers.ledgers.disturbances import FOREVER_US, Disturbances
 from fencepost.checkers.ledgers.ensemble import Ensemble
 from fencepost.checkers.ledgers.metadata_view import MetadataView, identity
+from fencepost.checkers.ledgers.offline_replicas import FAILURE, OfflineReplicas
 from fencepost.checkers.ledgers.voters import VOTERS, VoterSets
 from fencepost.checkers.recovery.remaining_faults import OFFSETS_TOPIC
 from fencepost.checkers.verdict import NOT_APPLICABLE, Findings, Result, seconds
@@ -70,6 +71,7 @@ class DuringFaults(Findings):
         self._brokers: dict[int, None] = dict.fromkeys(header.get("brokers") or ())
         self._view = MetadataView(header)
         self._disturbances = Disturbances()
+        self._offline = OfflineReplicas()
         #: node -> controller epoch, of those that have claimed and not renounced
         self._claims: dict[int, int] = {}
         self._controller: int | None = None
@@ -142,7 +144,9 @@ class DuringFaults(Findings):
             for name, state in self._view.partitions.items():
                 if state.leader == event.node:
                     self._forgive_leader(name, state.leader, event)
-        self._disturbances.take(event)
+        self._offline.take(event)
+        if event.f != FAILURE:
+            self._disturbances.take(event)
         self._due_us = 0
         if event.f == "slow-controller" and event.error is None:
             self._slow_until_us.update(dict.fromkeys(event.value["nodes"], event.time_us + event.value["duration_us"]))
@@ -397,13 +401,18 @@ class DuringFaults(Findings):
         if rule == UNFENCED:
             return [(node,)]
         state = self._view.partitions[name]
+        online = [member for member in state.isr if not self._offline.has(name, member)]
         if rule == LEADER:
             leads = state.leader >= 0 and self._stays_leader(state.leader)
-            members = [member for member in state.isr if member not in self._forgotten]
+            members = [member for member in online if member not in self._forgotten]
+            if leads and self._offline.has(name, state.leader):
+                return [(state.leader, member) for member in members]
             return [(state.leader,)] if leads else [(member,) for member in members]
         leader = self._leads[name][0]
+        if self._offline.has(name, leader) or self._offline.has(name, node):
+            return []
         if rule == COMMIT:
-            others = [member for member in state.isr if member != leader]
+            others = [member for member in online if member != leader]
             return [(leader, *each) for each in combinations(others, max(0, self._ends[name][2] - 1))]
         return [(leader,)] if rule == COORDINATOR else [(leader, node)]
 
