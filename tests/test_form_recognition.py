@@ -85,7 +85,7 @@ def test_another_form_is_refused_by_name_for_every_option(write, text, name):
     ("--server-properties", "bootstrap.servers=a:1\nacks=1\nrequest.timeout.ms=9", "a client's properties"),
     ("--server-properties", "zookeeper.connect=a:1\ngroup.id=g", "a client's properties"),
     ("--server-properties", "spring.kafka.producer.acks=1", "give it with --producer-properties"),
-    ("--server-properties", "dataDir=/z\nclientPort=2181", "give it with --zookeeper-properties"),
+    ("--server-properties", "dataDir=/z\nzookeeper.ssl.protocol=TLS", "give it with --zookeeper-properties"),
     ("--env-file", "KAFKA_BOOTSTRAP_SERVERS=a:1\nKAFKA_TOPIC=t", "the environment of another program"),
     ("--producer-properties", "broker.id=1\nmin.insync.replicas=2", "a broker's properties"),
     ("--producer-properties", COMPOSE, "a Docker Compose file"),
@@ -101,6 +101,12 @@ def test_a_file_for_another_option_is_refused(write, option, text, words):
     "listeners=A://:1,\\\n  PLAINTEXT://:2\nmin.insync.replicas=2\n"])
 def test_unusual_properties_are_still_properties(write, text):
     assert summary(read(write(text)))[1] == "-/2/-"
+
+
+def test_names_that_brokers_and_clients_share_fit_either_option(write):
+    path = write("request.timeout.ms=20000\nconfig.providers=env\nconfig.providers.env.class=a.B\n")
+    assert read(path).spec.properties == {"request.timeout.ms": "20000"}
+    assert spec_of("--consumer-properties", path).spec.consumer_properties == {"request.timeout.ms": "20000"}
 
 
 def test_a_folder_skips_files_of_other_programs_and_says_so(write, tmp_path):

@@ -36,7 +36,7 @@ def read_client(
         if library == LIBRDKAFKA:
             raise PropertyError(f"{path}: Spring uses Java's client; leave --client-library {library} out")
         properties, unused = read_spring(path, scope, profiles, notes)
-    elif file.form is Form.CLIENT:
+    elif file.form in (Form.CLIENT, Form.SHARED):
         properties = file.properties
         _check_scope(properties, scope, path)
         if (library or _library(properties, scope, path, notes)) == LIBRDKAFKA:

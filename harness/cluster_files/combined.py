@@ -47,6 +47,7 @@ def read_cluster_files(paths: Iterable[Path]) -> Description:
     """
     notes: list[str] = []
     files = [file for path in paths for file in (_folder(path, notes) if path.is_dir() else [recognize(path)])]
+    files = [replace(file, form=Form.SERVER) if file.form is Form.SHARED else file for file in files]
     for file in files:
         if file.form not in _OF_CLUSTERS:
             is_clients = file.form in (Form.CLIENT, Form.SPRING)

@@ -34,6 +34,7 @@ class Form(Enum):
     DESCRIBED = "the output of kafka-topics or kafka-configs"
     ZOOKEEPER = "a ZooKeeper server's properties"
     CLIENT = "a client's properties"
+    SHARED = "properties that brokers and clients both have"
     SPRING = "a Spring application's configuration"
     OTHER = "another form"
 
@@ -203,6 +204,7 @@ def _is_setting(line: str) -> bool:
 def _of_names(names: set[str], is_a_node: bool) -> Form | str | None:
     """Whose properties these are; None if nobody's."""
     of_clients = known_names("producer") | known_names("consumer") | known_names("admin") | librdkafka.OWN_NAMES
+    of_clients |= {name for name in names if name.startswith("config.providers")}
     of_brokers = {name for name in names if is_known_to_brokers(name) or name in server_fields()}
     if {"version", "cluster.id"} <= names and not is_a_node:
         return "a log directory's meta.properties"
@@ -215,10 +217,9 @@ def _of_names(names: set[str], is_a_node: bool) -> Form | str | None:
             return other
     if (names & of_clients) - of_brokers:
         return Form.CLIENT
-    if of_brokers - of_clients:
-        return Form.SERVER
     if any(name in known_zookeeper_names() or name in zookeeper_fields() or re.fullmatch(r"server\.\d+", name)
            for name in names - of_brokers):
         return Form.ZOOKEEPER
-    # Names that both have, such as request.timeout.ms or those of TLS, decide nothing about a cluster.
-    return Form.CLIENT if of_brokers else None
+    if of_brokers - of_clients:
+        return Form.SERVER
+    return Form.SHARED if of_brokers else None
