@@ -256,3 +256,51 @@ def test_simulated_clusters_are_judged_by_the_other_rules() -> None:
     story = Outside(target=None)
     story.produce("a", 0)
     assert not {"read-logs", "kept-writes", "told-leaders", "services"}.intersection(story.results())
+
+
+def test_a_refused_record_must_not_be_read_and_one_in_doubt_may_be() -> None:
+    for type_, rules in ((INFO, []), (FAIL, ["RefusedRecordAbsent"])):
+        story = Outside()
+        story.produce("a", None, type_=type_)
+        story.final("a")
+        assert list(story.broken()) == rules
+
+
+def test_records_below_the_log_start_are_counted_and_the_order_of_the_others_is_still_checked() -> None:
+    for rest, rules in (("cd", []), ("dc", ["PartitionLogLinearizable"])):
+        story = Outside()
+        for offset, record in enumerate("abcd"):
+            story.produce(record, offset)
+        story.final(*rest, start=2)
+        assert list(story.broken()) == rules
+        (gap,) = story.results()["read-logs"].gaps
+        assert gap.startswith("acknowledged records are missing below the log start offset")
+        assert gap.endswith(": 2 of orders-0")
+
+
+def test_a_deleted_setting_may_have_any_value_and_one_that_is_not_listed_is_unknown() -> None:
+    story = Outside()
+    for value in ("3", None):
+        story.ask("alter-config", "orders", {"name": "min.insync.replicas", "value": value}, {})
+    for _ in range(6):
+        story.poll()
+    for entries, verdict in (({"min.insync.replicas": "2"}, "valid"), ({}, "unknown")):
+        story.ask("describe-config", "orders", {}, {"entries": entries})
+        assert story.results()["kept-writes"].verdict == verdict
+
+
+def test_a_missing_right_or_a_run_that_went_wrong_is_no_failure_to_recover() -> None:
+    gave_up = {"gaps": ["client 0 was given up"], "recovery_checked": False}
+    for header, error, checker in (({}, "TOPIC_AUTHORIZATION_FAILED", "refusals"), (gave_up, "TIMED_OUT", "run")):
+        story = Outside(**header)
+        story.heals()
+        for _ in range(7):
+            story.ask("final-read", KEY, {}, {}, type_=FAIL, error=error)
+        assert (story.broken(), story.results()[checker].verdict) == ({}, "unknown")
+
+
+def test_a_right_that_was_missing_only_for_a_while_is_no_gap() -> None:
+    story = Outside()
+    story.ask("final-read", KEY, {}, {}, type_=FAIL, error="TOPIC_AUTHORIZATION_FAILED")
+    story.final()
+    assert story.results()["refusals"].verdict == "valid"

@@ -234,6 +234,13 @@ def test_the_generated_histories_are_valid(history: Any) -> None:
     assert {_verdict(*history(random.Random(seed))) for seed in SEEDS} == {"valid"}
 
 
+def test_an_ensemble_is_not_blamed_for_a_client_that_was_given_up() -> None:
+    header, events = _zookeeper(random.Random(0))
+    header["clients"].append(3)
+    assert _verdict(header, events) == "invalid"
+    assert _verdict({**header, "gaps": ["client 2 was given up"], "recovery_checked": False}, events) == "unknown"
+
+
 @pytest.mark.parametrize(("history", "corrupt"), [
     pytest.param(history, corrupt, id=f"{history.__name__[1:]}: {name}")
     for history, corruptions in ((_kafka, _OF_KAFKA), (_zookeeper, _OF_ZOOKEEPER))

@@ -48,6 +48,12 @@ def test_without_a_protocol_connections_are_plain(tmp_path: Path) -> None:
     assert read_command_config(_config(tmp_path, "client.id=x")) == {"security_protocol": "PLAINTEXT"}
 
 
+def test_an_empty_file_is_taken_and_one_of_another_form_is_not(tmp_path: Path) -> None:
+    assert read_command_config(_config(tmp_path, "# nothing")) == {"security_protocol": "PLAINTEXT"}
+    with pytest.raises(InputError, match="give a client's properties"):
+        read_command_config(_config(tmp_path, "tickTime=2000", "dataDir=/data", "clientPort=2181"))
+
+
 def test_user_and_password_are_those_of_the_login_module(tmp_path: Path) -> None:
     given = read_command_config(_config(
         tmp_path, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=SCRAM-SHA-512", f"sasl.jaas.config={_JAAS}"))

@@ -5,7 +5,7 @@
 at last: each partition is written and read, each group joined, topics are created. The heal says how long to ask
 (`quiet_us`). Example: all faults ended at 120 s, and until 242 s no write to orders-0 was acknowledged.
 
-A service that nobody asked for in vain for so long is not judged. Neither is one that was refused because of rights
+A service that nobody asked for in vain for so long is not checked. Neither is one that was refused because of rights
 or settings.
 """
 

@@ -107,7 +107,8 @@ def run_and_tell(target: Target, options: dict[str, Any]) -> int:
                 finally:
                     watch.begin("cleaning up")
                     left += cluster.clean_up()
-            cluster.gaps += _kinds_missed(cluster, [kind for kind in kinds if kind in options["faults"].split(",")])
+            named = [name.strip() for name in options["faults"].split(",")]
+            cluster.gaps += _kinds_missed(cluster, [kind for kind in kinds if kind in named])
             result = trial.judge(cluster, spec, target.header(cluster), watch)
         data = {**_stored(target, cluster, result, options["store"]), "left_behind": left}
         output.print_json(data) if options["as_json"] else output.print_run(result, data, options["verbose"])

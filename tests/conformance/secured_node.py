@@ -16,12 +16,16 @@ MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 
 
 class SecuredNode(NamedTuple):
-    """The addresses of its listeners, and the folder with store.p12 and store.jks (a key), and trust.jks."""
+    """The addresses of its listeners, and the folder with store.p12 and store.jks (a key), and trust.jks.
+
+    pid: of the JVM.
+    """
 
     plain: str
     sasl: str
     tls: str
     stores: Path
+    pid: int
 
 
 def _make_stores(folder: Path) -> None:
@@ -57,5 +61,6 @@ def secured_node(folder: Path) -> Iterator[SecuredNode]:
         "super.users": "User:admin;User:ANONYMOUS;User:CN=localhost", "compression.type": "zstd",
         "offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "3",
         "group.initial.rebalance.delay.ms": "0"}
-    with node(VERSION, properties, ports[0]):
-        yield SecuredNode(plain, sasl, tls, folder)
+    with node(VERSION, properties, ports[0]) as guardian:
+        children = Path(f"/proc/{guardian.pid}/task/{guardian.pid}/children").read_text()
+        yield SecuredNode(plain, sasl, tls, folder, int(children))

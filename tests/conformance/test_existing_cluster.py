@@ -133,12 +133,17 @@ def test_a_node_that_runs_already_is_valid_and_as_it_was(
 def test_nothing_stays_after_an_interruption(
     kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path, how: signal.Signals
 ) -> None:
-    (tmp_path / "schedule.json").write_text('[{"kind": "pause", "at": "6s", "duration": "9m", "target": "node 1"}]')
-    with _started(tmp_path, kafka, "admin", "--schedule", "schedule.json", "--pause", "touch paused-{node}",
-                  "--resume", "rm paused-{node}") as process:
-        _until(lambda: (tmp_path / "paused-1").exists() and _names(admin), process)
-        process.send_signal(how)
-        told, err = _ended(process, 2)
+    (tmp_path / "schedule.json").write_text('[{"kind": "pause", "at": "10s", "duration": "9m", "target": "node 1"}]')
+    with _started(tmp_path, kafka, "admin", "--schedule", "schedule.json",
+                  "--pause", f"kill -STOP {kafka.pid}; touch paused-{{node}}",
+                  "--resume", f"kill -CONT {kafka.pid}; rm paused-{{node}}") as process:
+        try:
+            _until((tmp_path / "paused-1").exists, process)
+            process.send_signal(how)
+            told, err = _ended(process, 2)
+        finally:
+            os.kill(kafka.pid, signal.SIGCONT)
+    assert "create-topic ok" in told["coverage"]["operations"]
     assert (told["verdict"], err.splitlines()[-1]) == ("unknown", "fencepost: interrupted")
     assert (_names(admin), (tmp_path / "paused-1").exists()) == ([], False)
 

@@ -43,7 +43,8 @@ def read_command_config(path: Path) -> dict[str, Any]:
     """How to connect, as arguments for any of kafka-python's clients. Raises InputError, in one line."""
     file = recognize(path)
     # Brokers know the same security settings, so a file that has only these may seem to be a broker's.
-    if file.form not in (Form.CLIENT, Form.SHARED, Form.SERVER):
+    # Java takes an empty file, too.
+    if file.form not in (Form.CLIENT, Form.SHARED, Form.SERVER) and read_properties_file(path):
         raise file.refusal(Form.CLIENT.value)
     return security_arguments(file.properties)
 
