@@ -9,6 +9,7 @@ from kafka.errors import (
     CommitFailedError,
     CorruptRecordError,
     IllegalGenerationError,
+    KafkaTimeoutError,
     NotCoordinatorError,
     TopicAuthorizationFailedError,
     UnsupportedCodecError,
@@ -75,6 +76,13 @@ def test_a_produce_is_ok_refused_or_in_doubt_and_doubt_retires_the_process(appli
     assert [written for written in _written(application) if written[0] != "invoke"] == [
         ("ok", 1, None), ("fail", 1, "TOPIC_AUTHORIZATION_FAILED"), ("info", 1, "NOT_LEADER_OR_FOLLOWER"),
         ("fail", 4, "NEVER_SENT")]
+
+
+def test_a_producer_with_a_record_under_way_is_ended_without_an_error(application: Application) -> None:
+    producer = Mock(**{"close.side_effect": KafkaTimeoutError})
+    application._producing._producers[-1, True] = producer
+    application.close()
+    assert producer._sender.force_close.call_count == 1
 
 
 class Member:

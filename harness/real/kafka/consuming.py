@@ -1,6 +1,7 @@
 """The consuming side of an application: a member of a group that polls, commits its positions, and comes and goes."""
 
 import time
+from contextlib import suppress
 from typing import Any
 
 from kafka import KafkaConsumer, TopicPartition
@@ -103,7 +104,8 @@ class Consuming:
         """The consumer ends, and leaves its group if it can."""
         member, self._member, self._positions = self._member, None, {}
         if member is not None:
-            member.close(autocommit=False, timeout_ms=self._connector.clients.request_timeout_us // 3_000)
+            with suppress(*FAILURES):
+                member.close(autocommit=False, timeout_ms=self._connector.clients.request_timeout_us // 3_000)
 
     def _after(self, failure: BaseException) -> None:
         """A consumer that has met a batch that it cannot decode spins for ever in its next poll, so it is closed.

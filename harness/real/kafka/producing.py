@@ -64,10 +64,18 @@ class Producing:
         """Nobody knows what became of a record: the next one is another producer's."""
         producer = self._producers.pop((operation["acks"], operation["idempotent"]), None)
         if producer is not None:
-            producer.close(timeout=0)
+            _close(producer)
 
     def close(self) -> None:
         """End them all."""
         for producer in self._producers.values():
-            producer.close(timeout=0)
+            _close(producer)
         self._producers.clear()
+
+
+def _close(producer: KafkaProducer) -> None:
+    """End it at once. With a record under way the library's `close` raises, and its sender would go on trying."""
+    try:
+        producer.close(timeout=0)
+    except KafkaTimeoutError:
+        producer._sender.force_close()
