@@ -25,8 +25,9 @@ _LOGIN = ("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"
 
 
 @pytest.fixture(autouse=True)
-def _collected() -> Iterator[None]:
+def _collected(caplog: pytest.LogCaptureFixture) -> Iterator[None]:
     """kafka-python leaves the socket of a failed TLS handshake to the garbage collector."""
+    caplog.set_level("CRITICAL", "kafka")  # a captured record would keep it
     yield
     gc.collect()
 

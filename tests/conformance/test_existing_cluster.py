@@ -203,7 +203,10 @@ def test_a_refused_login_is_named(kafka: SecuredNode) -> None:
 @pytest.mark.usefixtures("admin")
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
 @pytest.mark.parametrize("keystore", ["store.p12", f"store.jks\nssl.key.password={KEY_PASSWORD}"], ids=["p12", "jks"])
-def test_javas_stores_are_read_and_the_version_of_tls_is_obeyed(kafka: SecuredNode, keystore: str) -> None:
+def test_javas_stores_are_read_and_the_version_of_tls_is_obeyed(
+    kafka: SecuredNode, keystore: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level("CRITICAL", "kafka")  # a captured record would keep the socket of the failed handshake
     properties = (f"security.protocol=SSL\nssl.truststore.location={kafka.stores}/trust.jks\n"
                   f"ssl.keystore.password={PASSWORD}\nssl.keystore.location={kafka.stores}/{keystore}\n")
     with closing(connect(_connector(kafka.tls, properties))) as client:
