@@ -89,6 +89,8 @@ def test_all_settings_of_a_broker(write):
     assert (len(asked.notes), asked.not_modelled) == (1, [])
     old = "  inter.broker.protocol.version=2.8-IV1 sensitive=false synonyms={DEFAULT_CONFIG:}\n"
     assert read(write(CONFIGS + old)).spec.properties["inter.broker.protocol.version"] == "2.8-IV1"
+    generated = CONFIGS.replace("broker 4", "broker 1001").replace("broker.id=4", "broker.id=-1")
+    assert summary(read(write(generated))) == summary(asked)
     several = "".join(CONFIGS.replace("4", str(number)) for number in (1001, 1002, 1003, 1004))
     assert read(write(several)).spec.shape.brokers == 4
 

@@ -14,6 +14,7 @@ from fencepost.harness.cluster_files.description import (
     Description,
     Node,
     node_id_of,
+    values_of,
     with_plain_listeners,
 )
 from fencepost.harness.cluster_files.forms import File, Form, recognize
@@ -189,7 +190,9 @@ def _add_reported_brokers(sections: Sequence[Section], description: Description)
         own = [section for section in sections if section.name == name and name]
         properties = broker_properties([*common, *(setting for section in own for setting in section.settings)])
         if name.isdigit() and node_id_of(properties) is None:
-            properties.append(Property("node.id", name, own[0].origin))
+            # A broker whose id ZooKeeper generated reports broker.id=-1.
+            key = "broker.id" if "zookeeper.connect" in values_of(properties) else "node.id"
+            properties.append(Property(key, name, own[0].origin))
         description.nodes.append(
             (f"{source} (broker {name})" if name else source, with_plain_listeners(properties, source)))
     if not any(section.is_complete for section in sections):
