@@ -21,6 +21,8 @@ from fencepost.checkers.verdict import INVALID, UNKNOWN
 #: A part with fewer operations is mostly decided before anything else has read it: so much work for each of them is
 #: done first. Asking the model is most of it.
 _FEW, _GLANCE = 100, 32
+#: The evidence of a finished search where no more is required. Made once, because a small history takes microseconds.
+_SEARCHED = Evidence({"histories": 1})
 
 Engine = Literal["auto", "pure", "compiled"]
 
@@ -64,7 +66,7 @@ def linearizable(
         undecided = Undecided(None, len(given), 0, 0, str(exhausted))
         return Analysis(UNKNOWN, len(given), Findings([], [undecided], 0, chosen.name))
     findings = _judge(parts, left, chosen, model, budget, specialised)
-    evidence = Evidence({"histories": 1}, gaps=[undecided.reason for undecided in findings.undecided])
+    evidence = Evidence(gaps=[findings.undecided[0].reason]) if findings.undecided else _SEARCHED
     if require_evidence is None:
         require_evidence = isinstance(given, Recorded)
     if require_evidence and not findings.deaths and not findings.undecided:
