@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 from command_line import in_process
-from written_history import op, write_lines
+from history_files import op, write_lines
 
 from fencepost import check_history
 from fencepost.checkers.linearizability import Operation, linearizable

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from command_line import Command, in_process
-from written_history import Fields, go, op, write_lines
+from history_files import Fields, go, op, write_lines
 
 from fencepost import HistoryResult, check_history
 from fencepost.histories.errors import InputError

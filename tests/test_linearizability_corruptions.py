@@ -9,7 +9,7 @@ from random import Random
 from typing import Any
 
 import pytest
-from written_history import Fields, op, write_lines
+from history_files import Fields, op, write_lines
 
 from fencepost import check_history
 from fencepost.checkers.linearizability.models import MODELS
