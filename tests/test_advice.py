@@ -160,7 +160,7 @@ def test_one_of_several_log_directories_fails(mode: str, replicas: str, loss: Lo
 @pytest.mark.parametrize(("messages", "loss"), [("1", Loss.KEPT), ("2", Loss.NO_COPY), ("11", Loss.NO_COPY)])
 def test_only_a_flush_of_every_record_survives_a_power_loss_everywhere(messages: str, loss: Loss) -> None:
     outcome = outcome_of(Subject(cluster(log_flush_interval_messages=messages)), "power-everywhere")
-    assert outcome.records == loss
+    assert (outcome.records, outcome.offsets) == (loss, loss)
 
 
 def test_a_dynamic_quorum_that_loses_two_of_three_disks_is_lost() -> None:
@@ -324,8 +324,9 @@ def test_the_answer_fits_80_columns_and_its_loss_replays(
     assert (code, "crash-during-maintenance  kept     kept     no    until repaired  until repaired" in printed) == (
         1, True)
     text = " ".join(printed.split())
-    for part in ("mildest disk: one broker loses its disk. No copy is left.", "no members for 1 hour",
-                 "__consumer_offsets has only 1 replica. A lost commit (disk)", "reads every retained record again"):
+    for part in ("mildest disk: one broker loses its disk. Offsets are lost: no copy is left.",
+                 "no members for 1 hour", "__consumer_offsets has only 1 replica. A lost commit (disk)",
+                 "reads every retained record again"):
         assert part in text
     (stored,) = (tmp_path / "store").glob("*-shrunk")
     assert "LeaderCompleteness" in (stored / "results.json").read_text()

@@ -324,18 +324,26 @@ class _Run:
 
     def _avoid_flushes(self, broker: int) -> None:
         """With a flush interval, the last data may just have been synced. Commit and write again until it is not."""
-        driver, config = self._driver, self._cluster.config
+        driver, copies, config = self._driver, self._copies, self._cluster.config
         flushes = config.log_flush_interval_messages != NEVER or config.log_flush_interval_us is not None or any(
             name.startswith("flush.") for name in self._spec.topic_config)
-        for _ in range(_BETWEEN_FLUSHES * flushes):
-            if len(self._copies.only_in_page_cache(broker)) > self._has_groups:
-                return
-            if not driver.wait(lambda: all(map(driver.is_idle, (_FIRST, _SECOND, _CONSUMER))), 10 * self._hop_us):
-                return
-            if self._has_groups:
-                driver.call(_CONSUMER, self._waits.answer_us, *_consume(_CONSUMER))
+        attempts = range(_BETWEEN_FLUSHES * flushes)
+        for _ in attempts if self._has_groups else ():
+            if copies.commit_record in copies.only_in_page_cache(broker) or not _is_ok(
+                    driver.call(_CONSUMER, self._waits.answer_us, *_consume(_CONSUMER))):
+                break
+        if flushes and self._has_groups:
+            # The commits have given the followers time to fetch.
+            driver.sleep(10 * self._hop_us)
+            self._write_pair()
+        for _ in attempts:
+            if copies.acknowledged[-1] in copies.only_in_page_cache(broker):
+                break
             # An odd number of records, so that every second attempt misses a flush after every second record.
-            driver.call(_FIRST, self._waits.answer_us, self._write(confirmed=True))
+            driver.sleep(10 * self._hop_us)
+            if not driver.is_idle(_FIRST) or not _is_ok(
+                    driver.call(_FIRST, self._waits.answer_us, self._write(confirmed=True))):
+                break
             if self._producer.acks != "all":
                 driver.sleep(10 * self._hop_us)
                 self._write_pair()

@@ -66,7 +66,11 @@ def _summary(group: Assessment) -> Section:
     mildest, destroying = group.mildest(), group.mildest(Loss.NO_COPY)
     for label, name in (("mildest", mildest), ("no copy", None if destroying == mildest else destroying)):
         if name is not None:
-            lines.append((label, f"{name}: {ROWS[name].failure}. {_sentence(LOSS_WORDS[table[name].loss])}"))
+            row = table[name]
+            what = joined(what for what, loss in (("records", row.records), ("offsets", row.offsets))
+                          if loss == row.loss)
+            lines.append((label, f"{name}: {ROWS[name].failure}. {what.capitalize()} are lost: "
+                          f"{LOSS_WORDS[row.loss]}."))
     copies = group.fewest_copies
     if copies is not None:
         lines.append(("copies", {
@@ -76,10 +80,6 @@ def _summary(group: Assessment) -> Section:
     losing = sum(bool(row.loss) for row in table.values())
     answer = {INVALID: f"YES, in {losing} of {len(table)} rows", UNKNOWN: _UNKNOWN, VALID: "NOT IN THESE RUNS"}
     return Section("Can acknowledged records or committed offsets be lost?", answer[verdict], verdict, lines=lines)
-
-
-def _sentence(text: str) -> str:
-    return f"{text[0].upper()}{text[1:]}."
 
 
 def _changes(group: Assessment, times: int) -> list[Section]:
