@@ -22,6 +22,7 @@ from fencepost.harness.advice.releases import following, release_of
 from fencepost.harness.advice.rows import ROWS
 from fencepost.harness.advice.scenarios import DISK, KINDS, LEADER, STOP, Hit, Scenario, scenarios
 from fencepost.harness.advice.subjects import Subject, subjects
+from fencepost.harness.cluster_files.placement import weak_partitions
 from fencepost.harness.cluster_files.topics import Partition, Topic
 from fencepost.harness.spec import RunSpec
 from fencepost.model.bugs.catalogue import all_bugs
@@ -101,13 +102,25 @@ def test_a_large_cluster_reduces_to_the_same_scenarios() -> None:
 
 
 def test_topics_are_grouped_by_what_they_do_and_not_by_who_set_it() -> None:
-    spread, together = (Partition(0, brokers, brokers, brokers[0]) for brokers in ((1, 3, 5), (1, 2, 3)))
+    """The real ids are not those of the model."""
+    racks = dict(zip(range(1001, 1007), "aabbcc", strict=True))
+    spread, crowded = (Partition(number, brokers, brokers, brokers[0])
+                       for number, brokers in enumerate(((1001, 1003, 1005), (1001, 1002, 1003))))
     topics = [*(Topic(f"t{number}", placement=(spread,)) for number in range(2000)),
               Topic("own", replicas=3, settings=(("min.insync.replicas", "2"),)), Topic("single", replicas=1),
-              Topic("mixed", placement=(spread, together))]
-    found = subjects(cluster(SIX_IN_THREE_RACKS), topics)
+              Topic("mixed", placement=(spread, crowded))]
+    weak = weak_partitions([*topics, Topic("__consumer_offsets", placement=(crowded,))], racks, 2)
+    found = subjects(cluster(SIX_IN_THREE_RACKS), topics, weak)
     assert [(group.replicas, group.racks, len(group.topics)) for group in found] == [
-        (1, (), 1), (3, ("a", "a", "b"), 1), (3, (), 2002)]
+        (1, (), 1), (3, ("a", "a"), 1), (3, (), 2002)]
+    assert {group.offsets_racks for group in found} == {("a", "a")}
+
+
+def test_maintenance_also_stops_followers_that_only_the_offsets_topic_has() -> None:
+    layout = layout_of(Subject(cluster(SIX_IN_THREE_RACKS), racks=("a", "a")))
+    stopped = {scenario.earlier[0].position for scenario in scenarios(layout, True)["disk-during-maintenance"]}
+    assert stopped & set(layout.replicas)
+    assert stopped & set(layout.offsets)
 
 
 def test_every_row_is_documented() -> None:

@@ -63,7 +63,8 @@ def _group(group: Assessment, times: int) -> dict[str, Any]:
     subject = group.subject
     return {
         "topics": list(subject.topics), "replicas": subject.replicas, "min_insync_replicas": subject.minimum,
-        "topic_config": subject.spec.topic_config, "racks": list(subject.racks), "mildest_loss": group.mildest(),
+        "topic_config": subject.spec.topic_config, "replicas_in_one_rack": len(subject.racks) or None,
+        "mildest_loss": group.mildest(),
         "fewest_copies": group.fewest_copies, "rows": rows_data(group.table, times),
         "improvements": [_improvement(improvement, times) for improvement in group.improvements]}
 

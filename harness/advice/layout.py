@@ -41,6 +41,12 @@ class Layout:
         return tuple(dict.fromkeys((*self.replicas, *self.offsets)))[1:] or tuple(range(1, min(2, self.brokers)))
 
     @property
+    def follower_orders(self) -> list[tuple[int, ...]]:
+        """The followers with those of the topic first, and with those of __consumer_offsets first if that differs."""
+        by_offsets = tuple(dict.fromkeys((*(one for one in self.offsets if one in self.followers), *self.followers)))
+        return list(dict.fromkeys((self.followers, by_offsets)))
+
+    @property
     def dedicated(self) -> tuple[int, ...]:
         """The members of the quorum that are no brokers; the first one leads it."""
         return tuple(position for position in self.quorum if position >= self.brokers)

@@ -117,6 +117,7 @@ def _in_pairs(layout: Layout) -> Iterator[Entry]:
         pairs = [pair for pair in pairs if pair[0] >= layout.brokers or pair[1] not in layout.quorum[1:]]
     # Two followers are interchangeable, so the order of their kinds does not matter.
     alike = [pair for pair in [layout.followers[:2]] if len(pair) == 2 and pair not in pairs]
+    pairs += [(LEADER, order[0]) for order in layout.follower_orders[1:] if (LEADER, order[0]) not in pairs]
     for pair in (*pairs, *alike):
         for kinds in product(KINDS[1:], repeat=2):
             if pair in alike and KINDS.index(kinds[0]) < KINDS.index(kinds[1]):
@@ -136,8 +137,8 @@ def _hits(positions: Iterable[int], kind: str = STOP) -> tuple[Hit, ...]:
 
 def _during_maintenance(layout: Layout) -> Iterator[Entry]:
     """Followers are stopped. To stop the leader gives the same state, because a follower takes over."""
-    active, followers = layout.controllers[0], layout.followers
-    for down, kind in product(range(1, len(followers) + 1), KINDS):
+    active = layout.controllers[0]
+    for followers, down, kind in product(layout.follower_orders, range(1, len(layout.followers) + 1), KINDS):
         stops = _hits(followers[:down])
         row = _by_kind(kind, "crash", "power", "disk") + ("-during-maintenance" if down == 1 else "-several-down")
         for position in (LEADER, *followers[down:down + 1]):
@@ -163,7 +164,8 @@ def _racks(layout: Layout) -> Iterator[Entry]:
         is_key = kind in _KEY_KINDS and (held == first or any(map(gt, held, first)))
         hits = _hits(members, kind)
         yield Entry("rack-disks" if kind == DISK else "rack", Scenario(hits, active), is_key)
-        for other in [position for position in range(layout.brokers) if position not in members][:1]:
+        outside = ([one for one in (LEADER, *order) if one not in members] for order in layout.follower_orders)
+        for other in dict.fromkeys(brokers[0] for brokers in outside if brokers):
             yield Entry("rack-disks-maintenance" if kind == DISK else "rack-during-maintenance",
                         Scenario(hits, active, _hits([other])), is_key)
 

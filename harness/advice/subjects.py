@@ -1,7 +1,7 @@
 """What is assessed: topics with equal settings and an equal spread over racks share one table."""
 
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from fencepost.harness.cluster_files.placement import WeakPartitions
@@ -9,14 +9,17 @@ from fencepost.harness.cluster_files.topics import OFFSETS_TOPIC, Topic, with_to
 from fencepost.harness.spec import RunSpec, config_of
 from fencepost.model.shape import Shape
 
+#: The kinds of weak partition that have too many replicas in one rack, worst first.
+_CROWDED = ("one-rack", "rack-below-min-isr")
+
 
 @dataclass(frozen=True, slots=True)
 class Subject:
     """A cluster and one group of its topics.
 
     spec: the user's cluster, with the settings of these topics. topics: their names; empty for the brokers' defaults.
-    racks, offsets_racks: the rack of each replica, fullest rack first, if the real placement is less even than Kafka's
-    own would be; otherwise empty.
+    racks, offsets_racks: the racks of the first replicas, if the real placement crowds them into one rack. Other
+    replicas are spread as Kafka spreads them.
     """
 
     spec: RunSpec
@@ -47,46 +50,37 @@ class Subject:
 def subjects(spec: RunSpec, topics: Sequence[Topic], weak: Sequence[WeakPartitions] = ()) -> list[Subject]:
     """The groups of the topics, weakest first. Without topics, there is one group with the brokers' defaults.
 
-    weak: shows whether partitions of __consumer_offsets are spread unevenly over the racks.
+    weak: shows which partitions, also of __consumer_offsets, have too many replicas in one rack.
     """
-    offsets_racks = _offsets_racks(spec, {found.kind for found in weak if found.topic == OFFSETS_TOPIC})
+    crowded = {(found.topic, number): found.kind for found in weak if found.kind in _CROWDED
+               for number in found.partitions}
+    kafka = config_of(spec).kafka
+    offsets_kinds = {kind for (topic, _), kind in crowded.items() if topic == OFFSETS_TOPIC}
+    offsets_racks = _in_one_rack(spec.shape, next((kind for kind in _CROWDED if kind in offsets_kinds), None),
+                                 kafka.offsets_topic_replication_factor, kafka.min_insync_replicas)
     groups: dict[tuple[object, ...], Subject] = {}
     names: dict[tuple[object, ...], dict[str, None]] = {}
-    known: dict[tuple[object, ...], tuple[object, ...]] = {}
-    racks = spec.shape.node_racks()
+    keys: dict[tuple[object, ...], tuple[object, ...]] = {}
     for topic in topics:
         placed = dict.fromkeys(
-            (len(partition.replicas), tuple(racks.get(broker) for broker in partition.replicas))
+            (min(len(partition.replicas), spec.shape.brokers), crowded.get((topic.name, partition.number)))
             for partition in topic.placement if partition.replicas)
-        for replicas, spread in placed or [(topic.replicas, ())]:
-            given = (replicas, topic.settings, spread)
-            if given not in known:
-                subject = Subject(with_topic(spec, replace(topic, replicas=replicas)), (),
-                                  uneven_racks(spec.shape, spread), offsets_racks)
-                known[given] = _key(subject)
-                groups.setdefault(known[given], subject)
-            names.setdefault(known[given], {})[topic.name] = None
+        for replicas, kind in placed or [(topic.replicas, None)]:
+            given = (replicas, topic.settings, kind)
+            if given not in keys:
+                subject = Subject(with_topic(spec, replace(topic, replicas=replicas)), offsets_racks=offsets_racks)
+                subject = replace(subject, racks=_in_one_rack(spec.shape, kind, subject.replicas, subject.minimum))
+                keys[given] = _key(subject)
+                groups.setdefault(keys[given], subject)
+            names.setdefault(keys[given], {})[topic.name] = None
     found = [replace(subject, topics=tuple(names[key])) for key, subject in groups.items()]
     return sorted(found, key=_strength) or [Subject(spec, offsets_racks=offsets_racks)]
 
 
-def uneven_racks(shape: Shape, spread: Sequence[str | None]) -> tuple[str, ...]:
-    """The racks of a partition's replicas, fullest first, if Kafka would spread them more evenly; otherwise empty."""
-    counts = Counter(rack for rack in spread if rack is not None)
-    if not counts or counts.total() < len(spread):
-        return ()
-    sizes = Counter(shape.racks).values()
-    fullest = max(counts.values())
-    could_be_fewer = sum(min(fullest - 1, size) for size in sizes) >= len(spread)
-    return tuple(rack for rack, number in counts.most_common() for _ in range(number)) if could_be_fewer else ()
-
-
-def _offsets_racks(spec: RunSpec, kinds: Collection[str]) -> tuple[str, ...]:
-    """All replicas in the largest rack, or so many that the others are fewer than the minimum."""
-    kafka, sizes = config_of(spec).kafka, Counter(rack for rack in spec.shape.racks if rack is not None)
-    replicas = kafka.offsets_topic_replication_factor
-    together = replicas if "one-rack" in kinds else (
-        replicas - kafka.min_insync_replicas + 1 if "rack-below-min-isr" in kinds else 0)
+def _in_one_rack(shape: Shape, kind: str | None, replicas: int, minimum: int) -> tuple[str, ...]:
+    """The largest rack for all replicas, or for so many that the others are fewer than the minimum."""
+    together = 0 if kind is None else replicas if kind == _CROWDED[0] else replicas - minimum + 1
+    sizes = Counter(rack for rack in shape.racks if rack is not None)
     return tuple(rack for rack, _ in sizes.most_common(1) for _ in range(together))
 
 
@@ -94,7 +88,7 @@ def _key(subject: Subject) -> tuple[object, ...]:
     """Equal for topics that behave alike, whether a value is their own or the brokers'."""
     return (subject.replicas, subject.minimum, subject.is_unclean,
             subject.setting("log.flush.interval.messages", "flush.messages"),
-            subject.setting("log.flush.interval.ms", "flush.ms"), tuple(Counter(subject.racks).values()))
+            subject.setting("log.flush.interval.ms", "flush.ms"), subject.racks)
 
 
 def _strength(subject: Subject) -> tuple[bool, int, bool, int, bool]:

@@ -49,7 +49,7 @@ def group_sections(group: Assessment, times: int, advice: Advice) -> list[Sectio
 
 def _topics(subject: Subject) -> str:
     own = [f"{name}={value}" for name, value in subject.spec.topic_config.items() if name != "min.insync.replicas"]
-    racks = [f"replicas in the racks {', '.join(subject.racks)}"] if subject.racks else []
+    racks = [f"partitions with {len(subject.racks)} replicas in one rack"] if subject.racks else []
     settings = [count(subject.replicas, "replica"), f"min.insync.replicas={subject.minimum}", *own, *racks]
     return f"{'Topic' if len(subject.topics) == 1 else 'Topics'} {_some(subject.topics)}: {', '.join(settings)}"
 

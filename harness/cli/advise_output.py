@@ -39,7 +39,7 @@ class Answer:
         """All but the cluster, the run to replay and the gates."""
         advice, weak = self.advice, weak_lines(self.asked.weak_partitions)
         partitions = Section("Partitions that are worse off than their topic's settings suggest",
-                             lines=[("", line) for line in weak])
+                             lines=[("", line) for line in (*weak, "The tables assume that every replica is in sync.")])
         return [
             *(section for group in advice.groups for section in words.group_sections(group, self.times, advice)),
             *([partitions] if weak else []),
