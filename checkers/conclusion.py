@@ -37,13 +37,18 @@ def conclude(
             evidence.check(f"events for {result.checker}", result.events_checked)
         else:
             evidence.leave_out("checkers with nothing to check")
-    injected = {
-        event.value.get("fault") for event in events
-        if event.type == FAULT and event.error is None and event.f not in MARKS and isinstance(event.value, dict)}
-    injected.discard(None)
+    injected = injected_faults(events)
     scheduled = header.get("scheduled_faults", 0)
     evidence.leave_out("faults that were not injected", max(0, scheduled - len(injected)))
     violated = any(result.verdict == INVALID for result in results)
     if scheduled and not injected and not violated and not evidence.gaps:
         evidence.gap(NO_FAULT_INJECTED)
     return Conclusion(decide(violated, evidence), evidence)
+
+
+def injected_faults(events: Iterable[Event]) -> set[int]:
+    """The places, in the schedule, of the faults that were injected."""
+    return {
+        event.value["fault"] for event in events
+        if event.type == FAULT and event.error is None and event.f not in MARKS and isinstance(event.value, dict)
+        and event.value.get("fault") is not None}

@@ -1,7 +1,7 @@
 """The faults of a schedule that somebody wrote: whether they were injected, and what they destroyed.
 
 A run in which such a fault was not injected is `unknown`, not valid. Examples: node 1 is to be killed at 5 s, but it
-is down already; a fault waits for a failpoint that is never hit.
+is down already; a fault waits for a failpoint that is never hit; a pause begins at the moment when all faults end.
 
 What such a fault destroyed is reported with it as the cause. Other checkers excuse the loss of what had been durable
 where too few copies were left, for nobody could be held to it. Whoever wipes every disk wants to know what is gone, so
@@ -31,6 +31,8 @@ class RequestedFaults(Findings):
         self._waiting = dict.fromkeys(header.get("requested_faults", ()))
         #: Those that were not injected, in words.
         self._skipped: list[str] = []
+        #: Those that were injected and were to last, in words, by the time at which they began.
+        self._lasting: dict[int, list[str]] = {}
         #: node -> the last fault that struck it, in words, if it was asked for
         self._struck: dict[int, str | None] = {}
         #: node -> what its disk has lost since then, by event
@@ -42,6 +44,7 @@ class RequestedFaults(Findings):
         """Take the next event."""
         if event.f == "heal":
             self._skipped += [f"fault {place}, which was never triggered" for place in self._waiting]
+            self._skipped += [f"{fault}, when all faults end" for fault in self._lasting.get(event.time_us, ())]
             self._waiting.clear()
         elif event.type == FAULT:
             fault, place = f"{event.f} at {seconds(event.time_us)}", event.value.get("fault")
@@ -49,6 +52,8 @@ class RequestedFaults(Findings):
             if event.error is not None and (event.value.get("asked") or place in self._requested):
                 self._skipped.append(f"fault {event.value['fault']}, {fault}")
             elif event.error is None:
+                if place in self._requested and event.value.get("duration_us"):
+                    self._lasting.setdefault(event.time_us, []).append(f"fault {place}, {fault}")
                 struck = fault if event.value.get("asked") else None
                 for node in event.value["nodes"]:
                     self._struck[node], self._lost[node] = struck, []

@@ -15,7 +15,7 @@ def recheck(path: Path, excuses: bool | None = None, watch: Watch = NOBODY) -> d
     """The report on a history file or the history of a run directory.
 
     excuses: overrides the header's, unless it is None. watch: told how far the work is.
-    Raises InputError, in one line, when it cannot be read. An unfinished history is never `valid` but `unknown`.
+    Raises InputError, in one line, when it cannot be read. An unfinished or edited history is never `valid`.
     """
     watch.begin(f"reading {path}")
     history = read_history(history_file(path))
@@ -38,4 +38,6 @@ def _gaps(history: History) -> list[str]:
     missing = events[-1].index + 1 - len(events) if is_recorded and events else 0
     if missing > 0:
         gaps.append(f"the history lacks {count(missing, 'event')}: their indexes are skipped")
+    if is_recorded and not gaps and any(note.startswith("changed since") for note in history.notes):
+        gaps.append("the history was changed after the run: its events do not match the digest in its end line")
     return gaps

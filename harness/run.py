@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fencepost.checkers.conclusion import Conclusion, conclude
+from fencepost.checkers.conclusion import Conclusion, conclude, injected_faults
 from fencepost.checkers.decision import Evidence
 from fencepost.checkers.registry import run_checkers
 from fencepost.checkers.verdict import Result
@@ -33,6 +33,8 @@ if TYPE_CHECKING:
 
 #: Model and checkers are both slower where they take turns at every event.
 _SEEKING_BATCH_EVENTS = 512
+#: How often `injects_no_fault` looks at the history.
+_LOOK_US = 500_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,6 +134,15 @@ def run_until_broken(spec: "RunSpec", rule: str, until_us: int | None = None) ->
         if not any(violation.rule == rule for result in results for violation in result.violations):
             return None
         return _result(execution, results, None, stopper)
+
+
+def injects_no_fault(spec: "RunSpec") -> bool:
+    """Whether every fault of a spec is skipped. It is run up to its first fault. False if the model crashes."""
+    execution = Execution(spec)
+    for until_us in range(_LOOK_US, execution.phases.heal_us + _LOOK_US, _LOOK_US):
+        if _drive(execution, until_us) is not None or injected_faults(execution.recorder.events):
+            return False
+    return True
 
 
 def _run(spec: "RunSpec", until_failure: bool, until_rules: "Collection[str]", watch: Watch) -> RunResult:

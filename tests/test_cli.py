@@ -59,6 +59,7 @@ def test_help_imports_nothing_heavy():
     (["run", "--seed", "1", "--mode", "zk", "--bug", "KAFKA-10661"], "this bug needs --mode kraft, not zk"),
     (["run", "--seed", "1", "--duration", "soon"], "'soon' is not a duration; use a number with a unit"),
     (["run", "--seed", "1", "--duration", "0s"], "--duration: must be at least 1s"),
+    (["soak", "--seeds", "1", "--duration", "10ms"], "--duration: must be at least 1s"),
     (["run", "--seed", "1", "--controllers", "0"], "'0' must be a whole number from 1, such as 3"),
     (["run", "--seed", "1", "--controllers", "8"], "controllers=8: must be a whole number from 1 to 7"),
     (["run", "--seed", "1", "--brokers", "-1"], "'-1' must be a whole number from 1, such as 3"),

@@ -85,7 +85,8 @@ def test_json_says_what_was_checked_and_a_part_of_the_history_is_not_valid(fence
     assert json.loads(fencepost("check", history, "--json")[1])["evidence"] == evidence
     lines = history.read_text().splitlines(keepends=True)
     for kept, reason in (([*lines[:50], lines[-1]], "ended before its final reads"),
-                         ([lines[0], *lines[2:]], "lacks 1 event")):
+                         ([lines[0], *lines[2:]], "lacks 1 event"),
+                         ([line.replace('"raft-vote-granted"', '"vote"') for line in lines], "changed after the run")):
         history.write_text("".join(kept))
         code, out, _ = fencepost("check", history)
         assert (code, reason in out) == (2, True)
@@ -100,6 +101,13 @@ def test_a_fault_whose_failpoint_is_never_hit_makes_the_run_unknown(fencepost: C
     assert fencepost("check", report["run_directory"])[0] == 2
     code, report = run(fencepost, {**never, "asked": False})
     assert (code, report["evidence"]["gaps"]) == (2, [NO_FAULT_INJECTED])
+
+
+def test_a_fault_that_is_undone_as_it_begins_makes_the_run_unknown(fencepost: Command) -> None:
+    pause = {"kind": "pause", "duration": "5s", "target": "active-controller"}
+    code, report = run(fencepost, {**pause, "at": "1s"})
+    assert (code, "when all faults end" in report["evidence"]["gaps"][0]) == (2, True)
+    assert run(fencepost, {**pause, "at": "900ms"})[0] == 0
 
 
 @pytest.mark.parametrize(("kinds", "seeds", "verdict"), [

@@ -5,14 +5,19 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import find, given, settings
+from hypothesis import Phase, find, given, settings
 from hypothesis import strategies as st
 from hypothesis.errors import FailedHealthCheck, Unsatisfiable
 from plugged_pytest import run_pytest
 
 from fencepost.harness import pytest_plugin
+from fencepost.harness.execution import Execution
+from fencepost.harness.property import spec_strategies
 from fencepost.harness.property.marked import specs_of
 from fencepost.harness.property.trial import ClusterFailure, ClusterUnderTest
+from fencepost.harness.property.written_operations import check_fields
+from fencepost.harness.run import run
+from fencepost.harness.spec import MODES, RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.strategies import Fault, Trigger, faults
 from fencepost.testing import (
@@ -89,6 +94,34 @@ def test_an_operation_after_the_end_is_refused(small: ClusterUnderTest) -> None:
         small.run([], [{"at_us": 60_000_000, "client": 0, "f": "describe-topics"}])
 
 
+def test_a_field_that_no_client_reads_is_refused(small: ClusterUnderTest) -> None:
+    with pytest.raises(InputError, match="operation 0: unknown field 'batchs'; did you mean batches"):
+        small.run([], [{"at_us": 1_500_000, "client": 0, "f": "produce", "batchs": 3}])
+    with pytest.raises(InputError, match="unknown field 'colour'; take it out"):
+        ClusterMachine().operate("describe-topics", colour="red")
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_the_fields_of_generated_workloads_are_known(mode: str) -> None:
+    for seed in range(8):
+        check_fields(Execution(RunSpec(seed, mode)).spec.workload or [], "generated")
+
+
+def test_a_property_without_effect_is_reported(small: ClusterUnderTest) -> None:
+    with pytest.warns(UserWarning, match=r"marker: not modelled .*: cleanup\.policy"):
+        specs_of({"topic_config": {"cleanup.policy": "compact"}}, None, "marker")
+    with pytest.warns(UserWarning, match=r"not modelled .*: log\.cleaner\.enable"):
+        trial = small.run([], [], properties={"log.cleaner.enable": False, "min.insync.replicas": 1})
+    assert trial.result.spec.properties == {"min.insync.replicas": "1"}
+
+
+def test_a_generated_spec_has_a_fault_that_is_injected(monkeypatch: pytest.MonkeyPatch) -> None:
+    never = Fault("kill", 1_000, at_point=Trigger("broker.appended", 1_000_000), target="here", draws=0)
+    monkeypatch.setattr(spec_strategies, "schedules", lambda *_: st.sampled_from([[never], [never, KILL]]))
+    spec = find(spec_strategies.specs(), lambda _: True, settings=settings(database=None, phases=[Phase.generate]))
+    assert run(spec).verdict == "valid"
+
+
 def test_a_strategy_refuses_an_unknown_kind() -> None:
     with pytest.raises(InputError, match="unknown kind of fault 'kil'; did you mean kill"):
         find(faults(kinds=["kil"]), lambda _: True)
@@ -132,6 +165,8 @@ WRITE, READ, CRASH = Call(0, "write", 1), Call(1, "read"), Call(2, "crash")
     (Register(write=TimeoutError(), read=TimeoutError()), [CRASH, WRITE, READ], "no operation ever returned"),
     (Register(), [WRITE, WRITE], "add operations that read"),
     (Register(crash=Refused()), [WRITE, CRASH, READ], "the system refused crash"),
+    (Register(crash=FileNotFoundError("server.pid")), [WRITE, CRASH, READ], r"refused crash \(server.pid\)"),
+    (Register(crash=ProcessLookupError()), [WRITE, CRASH, READ], "no fault was injected"),
 ])
 def test_a_plan_that_tests_nothing_fails(system: System, calls: list[Call], reason: str) -> None:
     recording = exercise(system, Interleaving(calls))
@@ -140,7 +175,8 @@ def test_a_plan_that_tests_nothing_fails(system: System, calls: list[Call], reas
         recording.assert_linearizable("register")
 
 
-@pytest.mark.parametrize("system", [Register(), Register(lands=True, write=TimeoutError())])
+@pytest.mark.parametrize("system", [
+    Register(), Register(lands=True, write=TimeoutError()), Register(crash=ConnectionResetError())])
 def test_a_read_of_what_was_written_is_a_test(system: System) -> None:
     recording = exercise(system, Interleaving([READ, WRITE, CRASH, READ])).assert_linearizable("register")
     assert recording.check("register").verdict == "valid"

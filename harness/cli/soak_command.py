@@ -8,7 +8,7 @@ import click
 from fencepost.harness.cli.options import path_type
 from fencepost.harness.cli.plain import say
 from fencepost.harness.cli.values import TIME, Choice, Whole
-from fencepost.histories.errors import EXIT_CODES
+from fencepost.histories.errors import EXIT_CODES, InputError
 
 
 @click.command()
@@ -34,6 +34,8 @@ def soak(
     from fencepost.harness.cli.progress import Progress
     from fencepost.harness.spec import RunSpec
 
+    if duration < 1_000_000:
+        raise InputError("--duration: must be at least 1s; a cluster needs that long to start")
     check_store(store)
     jobs = jobs or available_cpus()
     known = soaks.read_ledger(ledger)

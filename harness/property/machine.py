@@ -41,6 +41,7 @@ from fencepost.harness.property.operation_strategies import framed_from
 from fencepost.harness.property.trial import Trial, try_out
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.property.written_faults import check_written, read_faults
+from fencepost.harness.property.written_operations import check_fields
 from fencepost.harness.spec import RunSpec, check_workload
 from fencepost.harness.words import read_duration
 from fencepost.harness.workload import membership
@@ -157,6 +158,7 @@ class ClusterMachine(RuleBasedStateMachine):
         """A client does an operation, as a workload in `spec.json` holds it. Raises InputError for one that is not."""
         operation = {"at_us": self._now_us, "client": client, "f": f, **fields}
         check_workload([operation], self.clients, type(self).__name__)
+        check_fields([operation], type(self).__name__)
         self._step(self._operations, operation)
 
     def _step(self, steps: list[dict[str, Any]], step: dict[str, Any]) -> None:

@@ -1,5 +1,6 @@
 """From the arguments of `@pytest.mark.fencepost` to specs, one for each seed."""
 
+import warnings
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -7,8 +8,9 @@ from fencepost.harness.property.defaults import DURATION, SHAPE
 from fencepost.harness.spec import MODES, RunSpec, check_spec
 from fencepost.harness.words import read_duration
 from fencepost.histories.errors import FencepostError, InputError
+from fencepost.histories.escaping import printable
 from fencepost.model.bugs.catalogue import composer_with
-from fencepost.model.configuration.checked import read_server_properties, read_topic_properties
+from fencepost.model.configuration.checked import GivenProperties, read_server_properties, read_topic_properties
 from fencepost.model.configuration.effective import PROFILES
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.shape import Shape
@@ -39,6 +41,18 @@ def specs_of(options: Mapping[str, Any], only_seed: int | None, where: str) -> l
         raise InputError(words if words.startswith(where) else f"{where}: {words}") from None
 
 
+def read_properties(properties: Mapping[str, Any], where: str) -> dict[str, str]:
+    """The broker properties that the model uses; warns of the others. Raises InputError for a wrong name or value."""
+    return _modelled(read_server_properties(_named(properties, where)), where)
+
+
+def _modelled(properties: GivenProperties, where: str) -> dict[str, str]:
+    if ignored := [*properties.not_modelled, *properties.plugins]:
+        message = f"{where}: not modelled (accepted, without effect): {', '.join(ignored)}"
+        warnings.warn(printable(message), stacklevel=1)
+    return properties.modelled
+
+
 def _check(given: Mapping[str, Any], where: str) -> None:
     """Refuse what is of a wrong kind."""
     for name, names in (("mode", MODES), ("profile", tuple(PROFILES))):
@@ -67,10 +81,9 @@ def _spec(given: Mapping[str, Any], seed: int, where: str) -> RunSpec:
     if duration_us < 2_000_000:
         raise InputError(f"{where}: duration={given['duration']!r}: must be at least 2s; the cluster needs half "
                          "of it to start")
-    properties = read_server_properties(_named(given["properties"], where))
-    topic_config = read_topic_properties(_named(given["topic_config"], where))
-    spec = RunSpec(
-        seed, mode, given["profile"], shape, duration_us, properties.modelled, topic_config.modelled, bugs=bugs)
+    properties = read_properties(given["properties"], where)
+    topic_config = _modelled(read_topic_properties(_named(given["topic_config"], where)), where)
+    spec = RunSpec(seed, mode, given["profile"], shape, duration_us, properties, topic_config, bugs=bugs)
     check_spec(spec, where)
     composer_with(bugs, mode)
     return spec

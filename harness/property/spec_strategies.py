@@ -2,11 +2,14 @@
 
 from collections.abc import Sequence
 
+from hypothesis import assume
 from hypothesis import strategies as st
 
 from fencepost.harness.property.defaults import DURATION, SHAPE, TOPICS
 from fencepost.harness.property.fault_strategies import schedules
 from fencepost.harness.property.operation_strategies import framed, workloads
+from fencepost.harness.property.untraced import untraced
+from fencepost.harness.run import injects_no_fault
 from fencepost.harness.spec import RunSpec
 from fencepost.harness.words import read_duration
 from fencepost.model.shape import Shape
@@ -57,6 +60,7 @@ def specs(
 ) -> RunSpec:
     """Whole runs of clusters of any small shape and configuration, for `fencepost.run`.
 
+    A spec whose faults would all be skipped is left out, because its verdict would be `unknown`.
     duration: of the time in which faults may strike. bugs: the known bugs that are switched on.
     """
     shape = draw(shapes(mode))
@@ -65,6 +69,10 @@ def specs(
         properties=draw(configurations(shape.brokers)), bugs=tuple(bugs))
     schedule = [fault.to_data() for fault in draw(schedules(mode, duration, topics))]
     operations = framed(draw(workloads(shape.clients, shape.brokers, duration, topics)), spec)
-    return RunSpec(
+    spec = RunSpec(
         spec.seed, mode, shape=shape, duration_us=spec.duration_us, properties=spec.properties, bugs=spec.bugs,
         faults=schedule, workload=operations)
+    with untraced():
+        is_idle = bool(schedule) and injects_no_fault(spec)
+    assume(not is_idle)
+    return spec

@@ -33,6 +33,8 @@ from fencepost.histories.escaping import printable
 
 #: So many operations are shown.
 _SHOWN = 60
+#: A fault that raises one of these has not reached the system: a wrong path, no such process, no right, no listener.
+_NOT_REACHED = (FileNotFoundError, NotADirectoryError, PermissionError, ProcessLookupError, ConnectionRefusedError)
 
 
 class Refused(Exception):
@@ -99,6 +101,7 @@ class Recording:
     disturbed: whether a fault was invoked, and not refused.
     unclear: the last reason why the outcome of a call is unknown.
     refused, refused_faults: the calls that raised `Refused`. refusal: the last reason. system: the name of its class.
+    fault_refusal: the last reason why a fault was not injected.
     """
 
     operations: list[Operation] = field(default_factory=list)
@@ -109,6 +112,7 @@ class Recording:
     refused_faults: list["Call"] = field(default_factory=list)
     refusal: str = ""
     system: str = ""
+    fault_refusal: str = ""
 
     @property
     def is_dead(self) -> bool:
@@ -117,8 +121,11 @@ class Recording:
 
     def keep(self, system: "System", call: "Call", called: int, returned: int, outcome: "Outcome") -> None:
         """Record how a call ended."""
-        if not outcome.kept:
-            (self.refused_faults if call.f in system.faults else self.refused).append(call)
+        if call.f in system.faults and not (outcome.kept and outcome.reached):
+            self.refused_faults.append(call)
+            self.fault_refusal = outcome.why
+        elif not outcome.kept:
+            self.refused.append(call)
             self.refusal = outcome.why
         elif call.f in system.faults:
             self.disturbed = True
@@ -204,7 +211,7 @@ class Recording:
         evidence = Evidence({"plans": 1})
         if self.refused_faults and not self.disturbed:
             functions = ", ".join(sorted({call.f for call in self.refused_faults}))
-            evidence.gap(f"no fault was injected: the system refused {functions}")
+            evidence.gap(f"no fault was injected: the system refused {functions} ({self.fault_refusal})")
         return evidence
 
     def words(self) -> str:
@@ -226,13 +233,14 @@ def _model(model: str | Model, initial: Any) -> Model:
 
 class Outcome(NamedTuple):
     """How a call ended. known: whether anybody knows what it did. kept: whether the history has it. why: it is unknown,
-    or was refused.
+    or was refused. reached: False if the error shows that a fault cannot have been injected.
     """
 
     known: bool
     kept: bool
     result: Any = None
     why: str = ""
+    reached: bool = True
 
 
 def outcome_of(system: System, error: Exception) -> Outcome:
@@ -240,7 +248,7 @@ def outcome_of(system: System, error: Exception) -> Outcome:
     if isinstance(error, Refused):
         return Outcome(True, False, why=str(error) or type(error).__name__)
     if isinstance(error, (Unclear, *system.unclear)):
-        return Outcome(False, True, why=str(error) or type(error).__name__)
+        return Outcome(False, True, why=str(error) or type(error).__name__, reached=not isinstance(error, _NOT_REACHED))
     raise error
 
 

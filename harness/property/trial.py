@@ -13,9 +13,11 @@ from fencepost.checkers.verdict import VALID
 from fencepost.harness.property.examples import defer, note_tested
 from fencepost.harness.property.fault_strategies import GeneratedFaults
 from fencepost.harness.property.keeping import keep
+from fencepost.harness.property.marked import read_properties
 from fencepost.harness.property.operation_strategies import framed
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.property.written_faults import Faults, check_written, read_faults
+from fencepost.harness.property.written_operations import check_fields
 from fencepost.harness.pytest_plugin import given
 from fencepost.harness.run import RunResult, report, run
 from fencepost.harness.skips import skip_line
@@ -147,7 +149,7 @@ class ClusterUnderTest:
     def run(
         self, faults: Faults | None = None,
         workload: Iterable[dict[str, Any]] | None = None, *, seed: int | None = None, shape: Shape | None = None,
-        properties: Mapping[str, str] | None = None,
+        properties: Mapping[str, Any] | None = None,
     ) -> Trial:
         """Run the cluster and judge its history.
 
@@ -159,12 +161,13 @@ class ClusterUnderTest:
         """
         spec = replace(
             self.spec, seed=self.spec.seed if seed is None else seed, shape=shape or self.spec.shape,
-            properties=self.spec.properties if properties is None else dict(properties))
+            properties=self.spec.properties if properties is None else read_properties(properties, _test_name()))
         if faults is not None:
             spec = with_its_quorum(replace(spec, faults=read_faults(faults, spec.mode, _test_name())))
         spec = replace(spec, workload=None if workload is None else list(workload))
         check_written(spec, _test_name())
         if spec.workload is not None:
+            check_fields(spec.workload, _test_name())
             spec = replace(spec, workload=framed(spec.workload, spec))
         test = given.test if seed is None else f"{given.test} seed{seed}"
         return try_out(spec, test, isinstance(faults, GeneratedFaults))
