@@ -43,6 +43,7 @@ soak: $(VENV)/.installed-dev
 	  tests/test_linearizability_near_linear.py \
 	  tests/test_documents_property.py tests/test_advice_guarantees.py
 	$(BIN)/python -m pytest -q -n auto -m soak
+	$(BIN)/python tests/support/isolation_axioms.py 1000
 	FENCEPOST_SOAK_OUTAGE_SEEDS=200 $(BIN)/python -m pytest -q tests/test_outages_against_clients.py
 	for mode in kraft zk; do for duration in 5s 30s 120s; do \
 	  $(BIN)/fencepost soak --mode $$mode --duration $$duration --seeds $$(($(SOAK_SEEDS) / 3 + 1)) || exit 1; \

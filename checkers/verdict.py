@@ -164,11 +164,9 @@ class Findings:
         """Everything that was found."""
         return Result(self.name, self.violations, self.excused, self.notes, self.counts, self.gaps, self.is_applicable)
 
-    def result(self, verdict: str) -> Result:
-        """Everything that was found, by a checker that has to say itself that it is `unknown` or `not-applicable`."""
-        gaps = self.gaps or ((self.notes or ["no reason given"]) if verdict == UNKNOWN else [])
-        return Result(
-            self.name, self.violations, self.excused, self.notes, self.counts, list(gaps), verdict != NOT_APPLICABLE)
+    def not_applicable(self) -> Result:
+        """The result of a checker whose rules do not concern this run."""
+        return Result(self.name, self.violations, self.excused, self.notes, self.counts, self.gaps, is_applicable=False)
 
 
 def evidence(event: Event, others: Iterable[int]) -> tuple[int, ...]:

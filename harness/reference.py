@@ -110,6 +110,8 @@ _HEADER_FIELDS = [
     ("`recovery_us`", "what recovery may wait for, and how long each takes at most: connections, quorum, brokers, "
      "replicas, groups, clients. Without it nothing is demanded during the faults"),
     ("`api_timeout_us`", "how long a client waits for an answer to a read before it gives up"),
+    ("`scheduled_faults`", "how many faults the schedule has; a run in which none was injected is not valid"),
+    ("`requested_faults`", "the places in the schedule of the faults without which the run is not valid"),
     ("`asked`", "the kinds of fault that somebody asked for; left out where nobody did"),
     ("`beyond`", "the kinds of fault that may destroy what the protocol promises to keep; left out where none is"),
 ]

@@ -9,7 +9,7 @@ TOPIC_AUTHORIZATION_FAILED. Operations of a kind of which none succeeded are tol
 
 from typing import Any
 
-from fencepost.checkers.verdict import NOT_APPLICABLE, UNKNOWN, Checker, Findings, Result
+from fencepost.checkers.verdict import Checker, Findings, Result
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, OPERATIONS
 
@@ -43,14 +43,16 @@ class ServedClients(Findings):
         """`unknown` if all was in vain; nothing is said of a history without clients."""
         if not self._tried:
             self.notes.append("no client did anything")
-            return self.result(NOT_APPLICABLE)
+            return self.not_applicable()
         for f, tried in self._tried.items():
             if f not in self._done:
                 errors = self._errors.get(f, {})
                 most = max(errors, key=lambda error: errors[error], default="no answer")
                 self.notes.append(f"none of {tried} {f} succeeded, so nothing is known of what they do; most ended "
                                   f"with {most}")
-        return self.result(UNKNOWN) if not self._done else super().finish()
+        if not self._done:
+            self.gaps += self.notes
+        return super().finish()
 
 
 def build(header: dict[str, Any]) -> list[Checker]:

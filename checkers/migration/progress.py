@@ -27,7 +27,7 @@ from fencepost.checkers.ledgers.disturbances import Disturbances
 from fencepost.checkers.migration.tables import takes_over
 from fencepost.checkers.recovery.during_faults import DuringFaults
 from fencepost.checkers.recovery.remaining_faults import OUTSIDE
-from fencepost.checkers.verdict import NOT_APPLICABLE, Findings, Result, seconds
+from fencepost.checkers.verdict import Findings, Result, seconds
 from fencepost.histories.event import FAULT, Event
 
 COMPLETES, DUAL_WRITE = "MigrationEventuallyCompletes", "DualWriteBoundedTime"
@@ -159,7 +159,7 @@ class MigrationProgress(Findings):
         """What was found; nothing of the end is demanded of a history that stops before it."""
         if not self._ended:
             self.notes.append(f"{COMPLETES} was not judged: the history ends before the quiet phase does")
-        return super().finish() if self._ended or self.counts else self.result(NOT_APPLICABLE)
+        return super().finish() if self._ended or self.counts else self.not_applicable()
 
     def _on_state(self, event: Event) -> None:
         state = event.value["state"]

@@ -16,7 +16,7 @@ itself only if it is one of them; the time begins anew with each change.
 from typing import Any
 
 from fencepost.checkers.ledgers.voters import VOTERS, VoterSets
-from fencepost.checkers.verdict import NOT_APPLICABLE, Checker, Findings, Result, seconds
+from fencepost.checkers.verdict import Checker, Findings, Result, seconds
 from fencepost.histories.event import FAULT, Event
 
 RULE = "StaleLeaderBoundedTime"
@@ -182,7 +182,7 @@ class StaleLeader(Findings):
     def finish(self) -> Result:
         """Judge those that lead to the end."""
         if len(self._voters.known) <= 1 and not self.counts:
-            return self.result(NOT_APPLICABLE)
+            return self.not_applicable()
         if self._last is not None:
             for node, leader in self._leaders.items():
                 self._judge(self._last, node, leader)

@@ -14,7 +14,7 @@ epochs that ran ahead is not an offence; nor is a candidate that a restart takes
 from typing import Any
 
 from fencepost.checkers.ledgers.voters import VOTERS, VoterSets
-from fencepost.checkers.verdict import NOT_APPLICABLE, Checker, Findings, Result, seconds
+from fencepost.checkers.verdict import Checker, Findings, Result, seconds
 from fencepost.histories.event import Event
 
 RULE = "LeaderStability"
@@ -77,7 +77,7 @@ class LeaderStability(Findings):
 
     def finish(self) -> Result:
         """What was found; nothing is promised without PreVote."""
-        return super().finish() if self._promised else self.result(NOT_APPLICABLE)
+        return super().finish() if self._promised else self.not_applicable()
 
 
 def build(header: dict[str, Any]) -> list[Checker]:

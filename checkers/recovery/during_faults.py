@@ -38,7 +38,7 @@ from fencepost.checkers.ledgers.metadata_view import MetadataView, identity
 from fencepost.checkers.ledgers.offline_replicas import FAILURE, OfflineReplicas
 from fencepost.checkers.ledgers.voters import VOTERS, VoterSets
 from fencepost.checkers.recovery.remaining_faults import OFFSETS_TOPIC
-from fencepost.checkers.verdict import NOT_APPLICABLE, Findings, Result, seconds
+from fencepost.checkers.verdict import Findings, Result, seconds
 from fencepost.histories.event import FAIL, FAULT, OK, Event
 
 CONTROLLER, UNFENCED, LEADER = "ControllerBoundedTime", "UnfencedBoundedTime", "LeaderBoundedTime"
@@ -127,7 +127,7 @@ class DuringFaults(Findings):
     def finish(self) -> Result:
         """Judge what is still missing; without bounds nothing is demanded."""
         if not self._bounds:
-            return self.result(NOT_APPLICABLE)
+            return self.not_applicable()
         if self._last is not None:
             self._judge(self._last)
             self._stopped.count(self._last.time_us)

@@ -40,7 +40,7 @@ from fencepost.checkers.ledgers.metadata_view import Changes, MetadataView, Part
 from fencepost.checkers.ledgers.voters import VoterSets
 from fencepost.checkers.recovery.remaining_faults import OFFSETS_TOPIC, OUTSIDE, RemainingFaults
 from fencepost.checkers.recovery.services import SERVICES, LateOperations
-from fencepost.checkers.verdict import NOT_APPLICABLE, Findings, Result, seconds
+from fencepost.checkers.verdict import Findings, Result, seconds
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import group_partition
 
@@ -156,7 +156,7 @@ class Liveness(Findings):
         if not self._ended:
             why = "there was no heal" if self._heal is None else "the history ends before the quiet phase does"
             self.notes.append(f"liveness was not judged: {why}")
-            return self.result(NOT_APPLICABLE)
+            return self.not_applicable()
         return super().finish()
 
     # --- operations -------------------------------------------------------------------------------------------------

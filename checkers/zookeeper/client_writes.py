@@ -15,7 +15,7 @@ from typing import Any
 
 from fencepost.checkers.linearizability import WorkBudget, linearizable
 from fencepost.checkers.linearizability.models import MODELS, make_model
-from fencepost.checkers.verdict import UNKNOWN, Checker, Findings, Result
+from fencepost.checkers.verdict import Checker, Findings, Result
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.operations import HistoryOp
 from fencepost.histories.pairing import pair
@@ -70,8 +70,9 @@ class ClientWrites(Findings):
             shown = sorted({ends[operation.process, operation.call] for operation in (death.operation, *death.related)})
             last = events[max(shown, key=lambda index: events[index].time_us)]
             self.violate(LINEARIZABLE, death.words(part), last, shown, key=str(part))
-        self.notes += [f"{undecided.part}: undecided within {undecided.reason}" for undecided in analysis.undecided]
-        return self.result(UNKNOWN) if analysis.undecided and not self.counts else super().finish()
+        for undecided in analysis.undecided:
+            self.gap(f"{undecided.part}: undecided within {undecided.reason}")
+        return super().finish()
 
 
 def build(header: dict[str, Any]) -> list[Checker]:

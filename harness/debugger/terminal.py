@@ -11,6 +11,7 @@ from prompt_toolkit.completion import CompleteEvent, Completer, Completion
 from prompt_toolkit.document import Document
 from prompt_toolkit.history import FileHistory, History, InMemoryHistory
 
+from fencepost.harness.cli.plain import say
 from fencepost.harness.debugger.session import Session
 from fencepost.histories.errors import EXIT_BAD_ARGUMENTS, EXIT_VALID, InputError
 
@@ -36,7 +37,7 @@ def with_a_pipe(session: Session, lines: Iterable[str]) -> int:
         try:
             session.take(line)
         except InputError as error:
-            click.echo(f"fencepost: line {number}: {error}", err=True)
+            say(f"fencepost: line {number}: {error}", err=True)
             code = EXIT_BAD_ARGUMENTS
         if session.is_over:
             break
@@ -62,9 +63,9 @@ def with_a_person(session: Session) -> None:
         try:
             session.take(line)
         except InputError as error:
-            click.echo(str(error))
+            say(str(error))
         except KeyboardInterrupt:
-            click.echo("interrupted")
+            say("interrupted")
 
 
 def _history() -> History:
