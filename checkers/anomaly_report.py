@@ -120,8 +120,9 @@ class AnomalyModel(NamedTuple):
         """The keyword options of `analyse` that these texts, "name=value", stand for.
 
         Those that may be true or false take "yes", "no", "true" or "false", and "yes" may be left out; those that are
-        numbers take one; the others take names with commas between them. `initial` has an option of its own at the
-        command line. Raises InputError for an unknown option or a value that it cannot have.
+        numbers take one; the others take names with commas between them, and add up if they are repeated. `initial`
+        has an option of its own at the command line.
+        Raises InputError for an unknown option or a value that it cannot have.
         """
         options: dict[str, Any] = {}
         for text in given:
@@ -135,7 +136,8 @@ class AnomalyModel(NamedTuple):
             if parameter.annotation == int | None:
                 options[name] = _whole_number(text, value)
             elif not isinstance(parameter.default, bool):
-                options[name] = tuple(part.strip() for part in value.split(",") if part.strip())
+                names = (part.strip() for part in value.split(",") if part.strip())
+                options[name] = tuple(dict.fromkeys((*options.get(name, ()), *names)))
             elif value.strip().lower() in ("", "yes", "no", "true", "false"):
                 options[name] = value.strip().lower() not in ("no", "false")
             else:

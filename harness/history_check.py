@@ -12,6 +12,7 @@ from fencepost.checkers.linearizability.check import Engine
 from fencepost.harness import budget
 from fencepost.harness.judge import Question, judge
 from fencepost.harness.watch import NOBODY, Watch
+from fencepost.histories.escaping import printable
 from fencepost.histories.names import Names
 
 #: The limits where none is given.
@@ -35,7 +36,7 @@ class HistoryResult:
 
     def words(self) -> str:
         """The reason for the verdict, and the notes."""
-        return "\n".join(dict.fromkeys([*self.data["words"].splitlines(), *self.data["notes"]]))
+        return "\n".join(dict.fromkeys([*self.data["words"].splitlines(), *map(printable, self.data["notes"])]))
 
     def __bool__(self) -> bool:
         """Only a valid history is true, so that `assert check_history(...)` cannot pass by mistake."""
@@ -45,20 +46,22 @@ class HistoryResult:
 def check_history(
     path: Path | str, model: str, *, format: str | None = None, per_key: bool | None = None,  # noqa: A002
     initial: Any = None, only: Iterable[str] = (), fields: Mapping[str, str] | None = None,
-    functions: Mapping[str, str] | None = None, options: Iterable[str] = (), engine: Engine = "auto",
-    timeout_s: float | None = TIMEOUT_S, memory_bytes: int | None = MEMORY_BYTES, explain: bool = False,
-    watch: Watch = NOBODY,
+    functions: Mapping[str, str] | None = None, options: Iterable[str] | Mapping[str, Any] = (),
+    engine: Engine = "auto", timeout_s: float | None = TIMEOUT_S, memory_bytes: int | None = MEMORY_BYTES,
+    explain: bool = False, watch: Watch = NOBODY,
 ) -> HistoryResult:
     """Read a history in any format and check it against a model that `fencepost check --models` lists.
 
     path: a file, gzipped or not, a run directory, or "-" for standard input.
     format, per_key, initial, only, engine, explain: as the command's options; `per_key=False` is `--whole`.
     fields, functions: as `--field` and `--function`, such as {"Payload": "value"}.
-    options: as `--option`, such as ["consistency_models=serializable"].
+    options: as `--option`, such as ["consistency_models=serializable"] or {"linearizable_keys": False}.
     timeout_s, memory_bytes: beyond them the verdict is `unknown`; None for no limit.
     watch: gets the progress.
     Raises InputError, in one line, for arguments or a history that cannot be understood.
     """
+    if isinstance(options, Mapping):
+        options = [f"{name}={_option_text(value)}" for name, value in options.items() if value is not None]
     question = Question(
         path, model, format, per_key, initial, _texts(only), engine, _texts(options), explain, Names(fields, functions))
     started_s = time.monotonic()
@@ -70,6 +73,10 @@ def check_history(
             gc.unfreeze()  # reading freezes all objects, and the caller's garbage must be collected again
     data["elapsed_s"] = round(time.monotonic() - started_s, 3)
     return HistoryResult(data["verdict"], Evidence(**data["evidence"]), data["violations"], data)
+
+
+def _option_text(value: object) -> str:
+    return ",".join(map(str, value)) if isinstance(value, Iterable) and not isinstance(value, str) else str(value)
 
 
 def _texts(given: Iterable[str]) -> tuple[str, ...]:

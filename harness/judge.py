@@ -5,7 +5,7 @@ A model is an object (linearizability) or a kind of history whose anomalies are 
 
 import gc
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
@@ -274,6 +274,9 @@ def _linearizability(
     with _uncollected():
         operations = MODELS[question.model].read.read(calls, reading, question.per_key)
     outcome.evidence = evidence_of(operations, model, operations.failed)
+    if reading.says_not_found and question.model in ("register", "cas-register") and _nil_after_write(operations):
+        outcome.evidence.gap(f"a read found nothing after a write had returned, but in {question.model} a read of nil "
+                             "matches any value; use --model etcd, where nil is a value")
     analysis = linearizable(
         operations, model, per_key=not whole, budget=budget, engine=question.engine, require_evidence=False)
     outcome.violated = analysis.verdict == INVALID
@@ -284,6 +287,16 @@ def _linearizability(
     del data["verdict"]
     outcome.data |= {**data, "words": analysis.explain() if question.explain else analysis.words(),
                      "operations": len(calls), "judged": analysis.operations}
+
+
+def _nil_after_write(operations: Sequence[Operation]) -> bool:
+    """Whether a read that returned nil was called after a write of a value to its key had returned."""
+    written: dict[object, int] = {}
+    for one in operations:
+        if one.f == "write" and one.ret is not None and one.argument is not None:
+            written[one.key] = min(one.ret, written.get(one.key, one.ret))
+    return any(one.f == "read" and one.ret is not None and one.result is None
+               and written.get(one.key, one.call) < one.call for one in operations)
 
 
 def _timed(told: Any, clock: Clock) -> Any:

@@ -16,6 +16,7 @@ class Reading:
     notes: what the user should know of how the history was understood.
     left_out: counts of what is known to prove nothing, by a plural noun.
     gaps: why the history cannot be called valid, even if no violation is found.
+    says_not_found: some read says that it found nothing, by an error or a field; its result is nil.
     """
 
     names: Names = field(default_factory=Names)
@@ -23,6 +24,7 @@ class Reading:
     notes: list[str] = field(default_factory=list)
     left_out: Counter[str] = field(default_factory=Counter)
     gaps: list[str] = field(default_factory=list)
+    says_not_found: bool = False
 
     def note(self, words: str) -> None:
         """Keep a note, once."""

@@ -69,6 +69,7 @@ def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
         return Output(INFO, None, error, fields)
     if error is not None:
         if f in QUERIES and is_not_found(error):
+            lines.reading.says_not_found = True
             return Output(OK, None, None, fields)
         if not is_refusal(error):
             lines.remark("operations with an error that does not prove a failure are read as indeterminate")
@@ -84,6 +85,7 @@ def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
             fields[ANSWER] = value
         value = None
     elif f in QUERIES and _is_no(found):
+        lines.reading.says_not_found = True
         value = None
     return Output(OK, value, None, fields, None if ok is None or found is not None else not _is_no(ok))
 
@@ -129,6 +131,7 @@ def _decided(
         elif plain(op.f) in QUERIES and not op.value:
             lines.remark(f"a {op.f} with Ok false is read as having found nothing; if it failed, add "
                          "--field Ok=applied")
+            lines.reading.says_not_found = True
             ops.append(op._replace(value=None))
         elif op.f in sometimes_true:
             ops.append(op._replace(type=FAIL, value=None))
