@@ -22,8 +22,10 @@ from fencepost.harness.advice.releases import following, release_of
 from fencepost.harness.advice.rows import ROWS
 from fencepost.harness.advice.scenarios import DISK, KINDS, LEADER, STOP, Hit, Scenario, scenarios
 from fencepost.harness.advice.subjects import Subject, subjects
+from fencepost.harness.cluster_files.helm import read_helm
 from fencepost.harness.cluster_files.placement import weak_partitions
 from fencepost.harness.cluster_files.topics import Partition, Topic
+from fencepost.harness.cluster_files.yaml_tree import yaml_documents
 from fencepost.harness.spec import RunSpec
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.cluster import SimulatedCluster
@@ -265,6 +267,44 @@ def test_a_gate_holds_over_all_topics(advise: Advise, tmp_path: Path) -> None:
     assert code == 1, "only the second group stops"
     assert printed.index("Topic logs: 2 replicas") < printed.index("Topic ledger: 3 replicas, min.insync.replicas=3")
     assert "logs-0: only 1 of 2 replicas in sync" in printed
+
+
+@pytest.mark.parametrize(("storage", "replicas", "gate", "code"), [
+    ("persistent-claim", 1, "broker", 0), ("ephemeral", 1, "broker", 2), ("ephemeral", 3, "broker", 0),
+    ("ephemeral", 3, "full-restart", 2)])
+def test_a_restart_on_ephemeral_storage_passes_only_if_the_loss_of_the_disk_does(
+    command: Command, advise: Advise, tmp_path: Path, storage: str, replicas: int, gate: str, code: int
+) -> None:
+    advise(f"{gate},disk", "--help")  # only selects the rows
+    path = written(tmp_path / "kafka.yaml", (
+        "apiVersion: kafka.strimzi.io/v1beta2\nkind: Kafka\nspec:\n  kafka:\n    replicas: 3\n"
+        f"    storage: {{type: {storage}}}\n    config: {{default.replication.factor: {replicas}}}\n"))
+    found, printed, _ = command("advise", "--cluster-file", path, "--must-survive", gate, "--jobs", 1, "--seeds", 1,
+                                "--budget", 0, "--store", tmp_path / "store")
+    assert (found, "ephemeral storage" in " ".join(printed.split())) == (code, storage == "ephemeral")
+
+
+@pytest.mark.parametrize(("values", "is_ephemeral"), [
+    ("controller: {replicaCount: 3, persistence: {enabled: false}}", True),
+    ("controller: {replicaCount: 3, persistence: {enabled: true}}", False),
+    ("broker: {replicaCount: 0, persistence: {enabled: false}}", False),
+    ("broker: {replicaCount: 3, persistence: {enabled: false}}", True),
+    ("{replicaCount: 3, persistence: {enabled: false}}", True),
+    ("{replicaCount: 3, zookeeper: {persistence: {enabled: false}}}", True)])
+def test_helm_values_without_persistence_are_ephemeral(values: str, is_ephemeral: bool) -> None:
+    assert read_helm(yaml_documents(values, "values.yaml"), "values.yaml").is_ephemeral == is_ephemeral
+
+
+def test_the_header_and_the_changes_are_about_the_given_topics(advise: Advise, tmp_path: Path) -> None:
+    topics = written(tmp_path / "topics.txt", (
+        "Topic: logs\tPartitionCount: 1\tReplicationFactor: 2\tConfigs: min.insync.replicas=1,"
+        "unclean.leader.election.enable=true\n\tTopic: logs\tPartition: 0\tLeader: 1\tReplicas: 1,3\tIsr: 1,3\n"))
+    text = " ".join(advise("full-restart,disk-during-maintenance", "--cluster-file", topics, "--brokers", 3,
+                           changes=True, default_replication_factor="1")[1].split())
+    assert [part for part in ("default.replication.factor", "divided by", "at times 1 or 0") if part in text] == []
+    assert "3 replicas for logs (is 2)" in text
+    assert "(is true; a topic's own unclean.leader.election.enable=true overrides" in text
+    assert "default.replication.factor=3" in advise("broker")[1]
 
 
 # --- changes ------------------------------------------------------------------------------------------------------

@@ -1,10 +1,20 @@
 """Folds the outcomes of runs into rows, and decides the verdicts of rows and of CI gates."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from fencepost.checkers.decision import Evidence, decide
+from fencepost.checkers.decision import VALID, Evidence, decide
 from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US, Loss, Outcome
+
+#: Row -> the rows in which the same nodes lose their disks. Other rows that stop nodes have no such counterpart.
+_WITH_DISK_LOSS = {
+    "rolling-restart": ("disk", "controller-disk"), "broker": ("disk",), "power": ("disk",),
+    "controller": ("controller-disk",), "rack": ("rack-disks",),
+    **dict.fromkeys(("crash-during-maintenance", "power-during-maintenance", "disk-during-maintenance", "two-nodes",
+                     "two-nodes-power"), ("two-nodes-disk",))}
+#: These rows stop no node, or have the loss of its disk already.
+_AS_SIMULATED = ("isolation", "log-dir", "disk", "controller-disk", "rack-disks", "two-nodes-disk")
+_EPHEMERAL = "with ephemeral storage a pod that is replaced loses its disk, but these runs kept it"
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,6 +97,20 @@ def merged(tables: Sequence[Table], names: Iterable[str]) -> dict[str, RowResult
     """The named rows with the runs of all tables."""
     return {name: RowResult(tuple(outcome for table in tables if name in table for outcome in table[name].outcomes))
             for name in names if any(name in table for table in tables)}
+
+
+def on_ephemeral_storage(table: Table) -> dict[str, RowResult]:
+    """The table for nodes that can lose their disk at any stop: a row has a gap unless that loss is survived, too."""
+    def holds(name: str) -> bool:
+        if name in _AS_SIMULATED:
+            return True
+        return name in _WITH_DISK_LOSS and all(
+            other in table and table[other].verdict == VALID for other in _WITH_DISK_LOSS[name])
+
+    gap = Evidence(gaps=[_EPHEMERAL])
+    return {name: row if holds(name) else RowResult(tuple(
+        replace(outcome, evidence=Evidence.combined((outcome.evidence, gap))) for outcome in row.outcomes))
+        for name, row in table.items()}
 
 
 def verdict_of(table: Table, must_survive: Iterable[str], must_stay_writable: Iterable[str] = ()) -> str:

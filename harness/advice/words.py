@@ -16,6 +16,7 @@ from fencepost.harness.advice.subjects import Subject
 from fencepost.harness.advice.table import RowResult, Table, verdict_of
 from fencepost.harness.spec import config_of
 from fencepost.harness.words import count, joined
+from fencepost.model.configuration.known import TOPIC_PROPERTIES
 from fencepost.model.configuration.modelled import NEVER
 
 HEADS = ("failure", "records", "offsets", "dups", "writes stop", "groups stop")
@@ -85,7 +86,7 @@ def _summary(group: Assessment) -> Section:
 def _changes(group: Assessment, times: int) -> list[Section]:
     lines = []
     for number, improvement in enumerate(group.improvements, 1):
-        lines += [(f"{number}.", joined(map(change_words, improvement.changes))),
+        lines += [(f"{number}.", joined(change_words(change, group.subject) for change in improvement.changes)),
                   ("  helps", _gains(improvement)), ("  costs", _costs(improvement, times))]
     saved = {name for improvement in group.improvements for name in improvement.saves}
     left = [name for name, row in group.table.items() if row.loss and name not in saved and name != RANDOM]
@@ -95,15 +96,21 @@ def _changes(group: Assessment, times: int) -> list[Section]:
         lines) else []
 
 
-def change_words(change: Change) -> str:
-    """ "min.insync.replicas=2 (is 1)"."""
+def change_words(change: Change, subject: Subject) -> str:
+    """ "min.insync.replicas=2 (is 1)". A default of the brokers does not change a topic that has its own value."""
+    if change.name == "default.replication.factor" and subject.topics:
+        return f"{change.value} replicas for {_some(subject.topics)} (is {change.before})"
     if change.name == PLACEMENT:
         return "replicas spread over all racks"
     if change.name == ELR:
         return "eligible leader replicas (feature eligible.leader.replicas.version=1)"
     before = "never" if change.before == str(NEVER) else change.before
-    return f"{change.name}={change.value} (is {before})" if change.is_setting else (
-        f"{change.value} {change.name} (is {before})")
+    if not change.is_setting:
+        return f"{change.value} {change.name} (is {before})"
+    own = [f"; a topic's own {name}={value} overrides the brokers' setting"
+           for name, value in subject.spec.topic_config.items()
+           if TOPIC_PROPERTIES[name] == change.name and value == change.before]
+    return f"{change.name}={change.value} (is {before}{''.join(own)})"
 
 
 def _gains(improvement: Improvement) -> str:

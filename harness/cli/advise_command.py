@@ -98,6 +98,7 @@ def advise(
 def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     from fencepost.harness.advice import assessment, releases
     from fencepost.harness.advice.subjects import subjects
+    from fencepost.harness.advice.table import on_ephemeral_storage
     from fencepost.harness.campaign import check_store
     from fencepost.harness.cli import advise_output, output, shrink_output
     from fencepost.harness.cli.progress import Progress
@@ -118,9 +119,11 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     check_store(plan.store)
     cluster = replace(cluster_under_test(spec), release=release.name)
     if form == "text":
-        output.print_judged(cluster, asked, names=False)
+        output.print_judged(advise_output.as_shown(cluster, asked), asked, names=False)
     with Progress() as watch:
         advice = assessment.advise(groups, release, plan, watch, shrink_output.telling(watch))
+    for group in advice.groups if asked.is_ephemeral else ():
+        group.table = on_ephemeral_storage(group.table)
     # Without files the timeouts are a tenth of Kafka's defaults, unless the user has asked for exactly those.
     times = SHORTENED_BY if spec.profile == "campaign" and options["profile"] is None else cluster.times_divided_by
     answer = advise_output.Answer(advice, asked, cluster, times)

@@ -1,7 +1,7 @@
 """What `fencepost advise` shows: the answer as text, as Markdown for a ticket, or as JSON."""
 
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +19,7 @@ from fencepost.harness.cli.plain import say
 from fencepost.harness.cluster_files.placement import weak_lines
 from fencepost.harness.cluster_under_test import ClusterUnderTest
 from fencepost.harness.words import count, joined
+from fencepost.model.configuration.explained import OWN_PRODUCERS
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +59,21 @@ class Answer:
                 f"for a loss: {faults}")
 
 
+def as_shown(cluster: ClusterUnderTest, asked: Asked) -> ClusterUnderTest:
+    """The header without what does not hold for the tables.
+
+    They are in the user's own seconds, their producers are listed as an assumption, and given topics have their own
+    replicas.
+    """
+    if not cluster.is_own:
+        return cluster
+    unused = ["default.replication.factor"] if asked.topics and all(topic.replicas for topic in asked.topics) else []
+    return replace(
+        cluster, times_divided_by=1,
+        settings=tuple(one for one in cluster.settings if one.name not in unused and one.source != OWN_PRODUCERS),
+        surprises=tuple(line for line in cluster.surprises if not any(name in line for name in unused)))
+
+
 def print_text(answer: Answer) -> None:
     """For a terminal, below the lines that describe the cluster."""
     page = Page()
@@ -91,7 +107,7 @@ def _print_sections(page: Page, sections: Sequence[Section]) -> None:
 
 def print_markdown(answer: Answer) -> None:
     """For a ticket."""
-    asked, cluster = answer.asked, answer.cluster
+    asked, cluster = answer.asked, as_shown(answer.cluster, answer.asked)
     given = [*cluster.lines(), *cluster.surprises, *output.may_matter(asked), *asked.notes,
              *(f"assumed: {line}" for line in words.assumptions(answer.advice))]
     lines = [f"> {escaped(line)}  " for line in given]

@@ -116,7 +116,7 @@ class Asked(NamedTuple):
     topics: the user's topics, without Kafka's internal ones. weak_partitions: those worse off than their topic's
     settings suggest. release: the user's Kafka release, such as "3.7" or "3.7.1", if the input shows it.
     auto_offset_reset: of the user's consumers, if their file is given. notes: what was assumed or left out.
-    preconditions: what the brokers do not meet for a migration.
+    preconditions: what the brokers do not meet for a migration. is_ephemeral: some nodes have no persistent volume.
     """
 
     spec: "RunSpec"
@@ -129,6 +129,7 @@ class Asked(NamedTuple):
     auto_offset_reset: str | None = None
     notes: tuple[str, ...] = ()
     preconditions: "tuple[Precondition, ...]" = ()
+    is_ephemeral: bool = False
 
 
 def build_spec(
@@ -212,7 +213,7 @@ def _answer(
         tuple(topic for topic in description.topics if topic.name not in INTERNAL_TOPICS),
         weak_partitions(description.topics, real_racks(description), int(spec.properties.get(MIN_ISR, "1"))),
         description.release, None if options["consumer_properties"] is None else reset,
-        tuple(dict.fromkeys([*description.notes, *configuration.remarks])))
+        tuple(dict.fromkeys([*description.notes, *configuration.remarks])), is_ephemeral=description.is_ephemeral)
 
 
 def _with_preconditions(asked: Asked, preconditions: "tuple[Precondition, ...]", are_listed: bool) -> Asked:

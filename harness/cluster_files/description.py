@@ -44,6 +44,7 @@ class Description:
     has_node_files: `nodes` are the files with which nodes start, so Kafka's checks at its start apply in full.
     zookeepers: the number of voting ZooKeeper servers. zookeeper_properties: their settings, by ZooKeeper's names.
     release: Kafka's release, such as "3.7" or "3.7.1". notes: what was assumed or left out, one line each.
+    is_ephemeral: some nodes lose their disk when their pod is replaced.
     """
 
     nodes: list[Node] = field(default_factory=list)
@@ -55,6 +56,13 @@ class Description:
     zookeeper_properties: list[Property] = field(default_factory=list)
     release: str | None = None
     notes: list[str] = field(default_factory=list)
+    is_ephemeral: bool = False
+
+    def note_ephemeral(self, origin: str, whose: str) -> None:
+        """Record that these nodes have no persistent volume."""
+        self.is_ephemeral = True
+        self.notes.append(f"{origin}: {whose} have ephemeral storage, so a pod that is replaced loses its disk; the "
+                          "simulation keeps a disk over a restart")
 
     @property
     def placed_brokers(self) -> tuple[int, ...]:

@@ -114,7 +114,22 @@ def read_helm(documents: Sequence[Any], source: str) -> Description:
     if flag_at(values, "provisioning", "enabled"):
         description.topics = [_topic(topic, values, source) for topic in list_at(values, "provisioning", "topics")]
     _note_unread(values, is_new, description.notes)
+    _note_ephemeral(values, is_new, source, description)
     return description
+
+
+def _note_ephemeral(values: Any, is_new: bool, source: str, description: Description) -> None:
+    """With persistence.enabled=false the chart mounts an emptyDir."""
+    has_zookeepers = description.zookeepers is not None
+    for group, whose, has_nodes in (
+        (values, "the brokers", not is_new),
+        (at(values, "controller"), "the controllers", is_new and not has_zookeepers),
+        (at(values, "broker"), "the brokers", is_new and count_at(values, "broker", "replicaCount")),
+        (at(values, "zookeeper"), "the ZooKeeper servers",
+         has_zookeepers and flag_at(values, "zookeeper", "enabled") is not False),
+    ):
+        if has_nodes and flag_at(group, "persistence", "enabled") is False:
+            description.note_ephemeral(source, whose)
 
 
 def _has_zookeeper(values: Any) -> bool:

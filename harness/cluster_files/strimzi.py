@@ -81,14 +81,14 @@ def _read_cluster(cluster: Any, pools: list[Any], description: Description) -> N
                    for name in ("kraft", "node-pools")}
     on_zookeeper = at(cluster, "spec", "zookeeper") is not None and annotations["kraft"] != "enabled"
     settings = _settings(kafka, description.notes)
-    members = list(_members(pools, settings, on_zookeeper, description.notes)
+    members = list(_members(pools, settings, on_zookeeper, description)
                    ) if annotations["node-pools"] != "disabled" else []
     if not members:
         replicas = count_at(kafka, "replicas", low=1)
         if replicas is None:
             raise PropertyError(f"{_origin(cluster)}: the nodes of {_name(cluster)} are not here; give its "
                                 "KafkaNodePool resources, too")
-        own = [*settings, *_storage(kafka, "the brokers", description.notes)]
+        own = [*settings, *_storage(kafka, "the brokers", description)]
         members = [(node_id, "" if on_zookeeper else "broker,controller", own) for node_id in range(replicas)]
         if not on_zookeeper:
             description.notes.append(f"{source}: neither spec.zookeeper nor a KafkaNodePool is here; {replicas} nodes "
@@ -99,6 +99,7 @@ def _read_cluster(cluster: Any, pools: list[Any], description: Description) -> N
     description.nodes, description.is_whole = counted_nodes(source, members), True
     if on_zookeeper:
         description.zookeepers = count_at(cluster, "spec", "zookeeper", "replicas", low=1)
+        _storage(at(cluster, "spec", "zookeeper"), "the ZooKeeper servers", description)
         given = yaml_properties(mapping_at(cluster, "spec", "zookeeper", "config"))
         description.zookeeper_properties = [item for item in given if item.name in zookeeper_fields()]
     description.release = release_in(text_at(kafka, "version") or text_at(cluster, "status", "kafkaVersion") or "")
@@ -117,7 +118,7 @@ def _settings(kafka: Any, notes: list[str]) -> list[Property]:
 
 
 def _members(
-    pools: list[Any], settings: list[Property], on_zookeeper: bool, notes: list[str]
+    pools: list[Any], settings: list[Property], on_zookeeper: bool, description: Description
 ) -> Iterator[tuple[int, str, list[Property]]]:
     """The nodes of the pools. Those without an id in the status of their pool get the lowest free ones."""
     known = [[count_at({"nodeIds": one}, "nodeIds", high=2**31 - 1) for one in list_at(pool, "status", "nodeIds")]
@@ -131,23 +132,22 @@ def _members(
             raise PropertyError(f"{_origin(pool)}: the KafkaNodePool {_name(pool)} needs spec.replicas, and spec.roles "
                                 "with broker, controller or both")
         if on_zookeeper and "broker" not in roles:
-            notes.append(f"{_origin(pool)}: the cluster is still on ZooKeeper, so the controllers of {_name(pool)} are "
-                         "left out")
+            description.notes.append(f"{_origin(pool)}: the cluster is still on ZooKeeper, so the controllers of "
+                                     f"{_name(pool)} are left out")
             continue
-        storage = _storage(at(pool, "spec"), f"the nodes of {_name(pool)}", notes)
+        storage = _storage(at(pool, "spec"), f"the nodes of {_name(pool)}", description)
         own = [*settings, *(storage if "broker" in roles else ())]
         for index in range(replicas):
             node_id = ids[index] if index < len(ids) else None
             yield next(free) if node_id is None else node_id, "" if on_zookeeper else ",".join(sorted(roles)), own
 
 
-def _storage(spec: Any, whose: str, notes: list[str]) -> list[Property]:
-    """log.dirs, for JBOD."""
+def _storage(spec: Any, whose: str, description: Description) -> list[Property]:
+    """log.dirs, for JBOD. Ephemeral storage is noted."""
     volumes = list_at(spec, "storage", "volumes") or [at(spec, "storage")]
     types = [kind for volume in volumes if (kind := text_at(volume, "type"))]
     for kind in [kind for kind in types if kind.lower() == "ephemeral"][:1]:
-        notes.append(f"{kind.origin}: {whose} have ephemeral storage, so a pod that is replaced loses its disk; the "
-                     "simulation keeps a disk over a restart")
+        description.note_ephemeral(kind.origin, whose)
     directories = ",".join(f"/var/lib/kafka/data-{index}" for index in range(len(types)))
     return [Property("log.dirs", directories, types[0].origin)] if len(types) > 1 else []
 
