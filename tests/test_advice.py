@@ -281,7 +281,12 @@ def test_a_restart_on_ephemeral_storage_passes_only_if_the_loss_of_the_disk_does
         f"    storage: {{type: {storage}}}\n    config: {{default.replication.factor: {replicas}}}\n"))
     found, printed, _ = command("advise", "--cluster-file", path, "--must-survive", gate, "--jobs", 1, "--seeds", 1,
                                 "--budget", 0, "--store", tmp_path / "store")
-    assert (found, "ephemeral storage" in " ".join(printed.split())) == (code, storage == "ephemeral")
+    assert (found, "Use persistent storage" in printed) == (code, storage == "ephemeral")
+
+
+def test_a_survived_loss_of_two_disks_names_the_order_of_the_repair(advise: Advise) -> None:
+    assert "return one at a time" in advise("two-nodes-disk", "--controllers", 5)[1]
+    assert "return one at a time" not in advise("disk")[1]
 
 
 @pytest.mark.parametrize(("values", "is_ephemeral"), [

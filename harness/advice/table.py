@@ -14,7 +14,7 @@ _WITH_DISK_LOSS = {
                      "two-nodes-power"), ("two-nodes-disk",))}
 #: These rows stop no node, or have the loss of its disk already.
 _AS_SIMULATED = ("isolation", "log-dir", "disk", "controller-disk", "rack-disks", "two-nodes-disk")
-_EPHEMERAL = "with ephemeral storage a pod that is replaced loses its disk, but these runs kept it"
+EPHEMERAL = "with ephemeral storage a pod that is replaced loses its disk, but these runs kept it"
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,7 +107,7 @@ def on_ephemeral_storage(table: Table) -> dict[str, RowResult]:
         return name in _WITH_DISK_LOSS and all(
             other in table and table[other].verdict == VALID for other in _WITH_DISK_LOSS[name])
 
-    gap = Evidence(gaps=[_EPHEMERAL])
+    gap = Evidence(gaps=[EPHEMERAL])
     return {name: row if holds(name) else RowResult(tuple(
         replace(outcome, evidence=Evidence.combined((outcome.evidence, gap))) for outcome in row.outcomes))
         for name, row in table.items()}

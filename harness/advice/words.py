@@ -13,7 +13,7 @@ from fencepost.harness.advice.outcome import FOR_GOOD_US, UNTIL_REPAIRED_US, Los
 from fencepost.harness.advice.releases import ELR
 from fencepost.harness.advice.rows import RANDOM, ROWS
 from fencepost.harness.advice.subjects import Subject
-from fencepost.harness.advice.table import RowResult, Table, verdict_of
+from fencepost.harness.advice.table import EPHEMERAL, RowResult, Table, verdict_of
 from fencepost.harness.spec import config_of
 from fencepost.harness.words import count, joined
 from fencepost.model.configuration.known import TOPIC_PROPERTIES
@@ -85,6 +85,8 @@ def _summary(group: Assessment) -> Section:
 
 def _changes(group: Assessment, times: int) -> list[Section]:
     lines = []
+    if any(EPHEMERAL in row.evidence.gaps for row in group.table.values()):
+        lines.append(("first", "Use persistent storage. Any changes below assume it."))
     for number, improvement in enumerate(group.improvements, 1):
         lines += [(f"{number}.", joined(change_words(change, group.subject) for change in improvement.changes)),
                   ("  helps", _gains(improvement)), ("  costs", _costs(improvement, times))]
@@ -159,6 +161,9 @@ def _legend(table: Table, rows: Sequence[Sequence[str]]) -> list[tuple[str, str]
     if "controller" in table and (table["controller"].controller_us or 0) >= UNTIL_REPAIRED_US:
         lines.append(("note", "in the row controller, the cluster has no controller until the node is repaired: no "
                       "failover, and no new topics"))
+    if any(name in table and table[name].verdict == VALID for name in ("rack-disks", "two-nodes-disk")):
+        lines.append(("note", "nodes without their disks return one at a time; if a majority of the controllers or "
+                      "ZooKeeper servers returns empty at once, it can lose all metadata"))
     reasons: dict[str, list[str]] = {}
     for name, row in table.items():
         for reason in row.evidence.reasons:
