@@ -156,6 +156,15 @@ def test_only_retries_without_idempotence_duplicate(producer: dict[str, str], du
     assert outcome_of(Subject(replace(cluster(), producer_properties=producer)), "power").duplicates == duplicates
 
 
+@pytest.mark.parametrize(("minimum", "row", "loss"), [
+    ("2", "power-during-maintenance", Loss.KEPT), ("1", "disk-during-maintenance", Loss.NO_COPY)])
+def test_a_failure_during_maintenance_follows_the_commit_of_a_new_offset(minimum: str, row: str, loss: Loss) -> None:
+    spec = cluster(mode="zk", default_replication_factor="2", min_insync_replicas=minimum,
+                   offsets_topic_replication_factor=str(int(minimum) + 1))
+    outcome = outcome_of(Subject(spec), row)
+    assert (outcome.records, outcome.offsets, outcome.evidence.gaps) == (loss, loss, [])
+
+
 def test_replicas_in_one_rack_do_not_survive_it() -> None:
     spec = cluster(Shape(brokers=6, racks=("a", "b") * 3))
     assert outcome_of(Subject(spec, racks=("b", "b", "b")), "rack-disks").records == Loss.NO_COPY
@@ -370,6 +379,7 @@ def test_flaws_depend_on_the_release_and_the_configuration() -> None:
     assert "LATE-ALTER-PARTITION" not in flaws("4.0", default_replication_factor="1")
     assert (flaws("3.9", "zk")["ZK-STARTED-BROKER"], flaws("0.10", "zk")["KAFKA-1211"]) == (False, True)
     assert flaws("2.8")["KIP-841"]
+    assert ["KAFKA-20634" in flaws(release) for release in ("3.9", "4.0", "4.4")] == [False, True, True]
 
 
 def test_the_answer_fits_80_columns_and_its_loss_replays(

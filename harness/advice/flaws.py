@@ -75,8 +75,8 @@ _FLAWS = (
           _has_several_controllers, fixed=(3, 7)),
     _Flaw("KAFKA-18106", "kraft", "a broker can stay in the ISR after a power loss, and be elected",
           _is_replicated_without_fsync, fixed=(4, 0)),
-    _Flaw("KAFKA-20634", "kraft", "a deposed coordinator acknowledges a commit that is lost (fixed in patch releases "
-          "after June 2026)", _has_replicated_offsets, (4, 0), (4, 4)),
+    _Flaw("KAFKA-20634", "kraft", "a deposed coordinator acknowledges a commit that is lost (a fix exists: see your "
+          "release notes)", _has_replicated_offsets, (4, 0)),
     _Flaw("LATE-ALTER-PARTITION", "kraft", _LATE_ISR, _is_replicated, (3, 3), seen=((3, 9), (4, 0), (4, 1))),
     _Flaw("LATE-ALTER-PARTITION", "zk", _LATE_ISR, _is_replicated, (3, 3), seen=()),
     _Flaw("ELR-CLEARED", "kraft", "a partition without a leader stays offline if min.insync.replicas is changed",

@@ -45,6 +45,8 @@ _SEEDS = 12
 _HANDOVER_WRITES = 200
 #: So many attempts are made to acknowledge data between two flushes.
 _BETWEEN_FLUSHES = 3
+#: So many polls are made for a record whose offset has not been committed yet.
+_POLLS = 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -251,6 +253,17 @@ class _Run:
             driver.sleep(self._waits.step_us)
         return False
 
+    def _commit(self) -> bool:
+        """Whether a commit of a new offset is acknowledged. A poll can return nothing, as after a follower has
+        stopped in ZooKeeper mode. The commit then repeats the last offset, so its loss would not show."""
+        before = self._copies.committed
+        for _ in range(_POLLS):
+            if not _is_ok(self._driver.call(_CONSUMER, self._waits.answer_us, *_consume(_CONSUMER))):
+                break
+            if self._copies.committed != before:
+                return True
+        return False
+
     def _probe(self) -> None:
         """Find out whether writes and commits resume while the nodes are down."""
         driver, limit_us = self._driver, self._waits.resume_us
@@ -312,7 +325,7 @@ class _Run:
         """Commit and write. Returns the fault that holds back an answer, if a retry can cause a duplicate."""
         driver, producer, held = self._driver, self._producer, []
         if self._has_groups and driver.is_idle(_CONSUMER):
-            driver.call(_CONSUMER, self._waits.answer_us, *_consume(_CONSUMER))
+            self._commit()
         if not producer.enable_idempotence and producer.retries and producer.acks != "0" and driver.is_idle(_LATE):
             target = {"role": "node", "id": self._cluster.client_ids[_LATE]}
             held = driver.inject([{"kind": "one-way", "direction": "in", "target": target}])
@@ -329,8 +342,7 @@ class _Run:
             name.startswith("flush.") for name in self._spec.topic_config)
         attempts = range(_BETWEEN_FLUSHES * flushes)
         for _ in attempts if self._has_groups else ():
-            if copies.commit_record in copies.only_in_page_cache(broker) or not _is_ok(
-                    driver.call(_CONSUMER, self._waits.answer_us, *_consume(_CONSUMER))):
+            if copies.commit_record in copies.only_in_page_cache(broker) or not self._commit():
                 break
         if flushes and self._has_groups:
             # The commits have given the followers time to fetch.
