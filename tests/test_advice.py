@@ -165,6 +165,16 @@ def test_a_failure_during_maintenance_follows_the_commit_of_a_new_offset(minimum
     assert (outcome.records, outcome.offsets, outcome.evidence.gaps) == (loss, loss, [])
 
 
+@pytest.mark.parametrize(("row", "loss"), [
+    ("disk-during-maintenance", Loss.COPY_LEFT), ("power-during-maintenance", Loss.KEPT)])
+def test_a_lucky_order_of_repairs_does_not_count_as_kept(row: str, loss: Loss) -> None:
+    """An unclean election saves the records only if the stopped follower returns before the empty leader."""
+    spec = cluster(mode="zk", default_replication_factor="2", min_insync_replicas="2",
+                   unclean_leader_election_enable="true")
+    outcome = outcome_of(Subject(spec), row)
+    assert (outcome.records, outcome.evidence.gaps) == (loss, [])
+
+
 def test_replicas_in_one_rack_do_not_survive_it() -> None:
     spec = cluster(Shape(brokers=6, racks=("a", "b") * 3))
     assert outcome_of(Subject(spec, racks=("b", "b", "b")), "rack-disks").records == Loss.NO_COPY

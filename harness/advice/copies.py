@@ -12,6 +12,7 @@ class Copies:
 
     Truncation does not end a copy: it shows that Kafka discarded a record that the failure had left.
     fewest: the fewest brokers that held a record when it was acknowledged.
+    damaged: the brokers on which a fault has destroyed a record.
     commits: the offsets that the group has tried to commit, each with whether that was acknowledged.
     """
 
@@ -23,6 +24,7 @@ class Copies:
         #: record -> broker -> when it appended the record
         self._held: dict[str, dict[int, int]] = {}
         self.fewest: int | None = None
+        self.damaged: set[int] = set()
         self.commits: list[tuple[int, bool]] = []
         cluster.recorder.subscribe(self._on_event)
 
@@ -80,6 +82,7 @@ class Copies:
         """A fault has hit the broker. before: `on_disk` just before the fault."""
         for record in before - self.on_disk(broker):
             self._held[record].pop(broker, None)
+            self.damaged.add(broker)
 
     def _logs(self, broker: int) -> list[LogFile[Record]]:
         disk = self._cluster.node(broker).disk

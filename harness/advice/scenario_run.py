@@ -84,7 +84,7 @@ def simulate(task: Task) -> Outcome:
     with unhurried_collector():
         for seed in range(spec.seed, spec.seed + _SEEDS):
             try:
-                return _started(replace(spec, seed=seed), task.layout, task.scenario.active).outcome(task.scenario)
+                return _worst_outcome(replace(spec, seed=seed), task.layout, task.scenario)
             except _NotWorstError:
                 continue
             except _NoEvidenceError as error:
@@ -92,6 +92,19 @@ def simulate(task: Task) -> Outcome:
             except Exception as error:  # one broken run must not hide the other rows
                 return unknown(f"the model crashed: {type(error).__name__}: {error}")
     return unknown("no simulated power loss destroyed the page cache")
+
+
+def _worst_outcome(spec: RunSpec, layout: Layout, scenario: Scenario) -> Outcome:
+    """If the order of the repairs may have saved data, a broker that lost data returns first in a second run."""
+    run = _started(spec, layout, scenario.active)
+    first = run.outcome(scenario)
+    if run.overtaken is None or Loss.KEPT not in (first.records, first.offsets):
+        return first
+    second = _started(spec, layout, scenario.active).outcome(scenario, returns_first=run.overtaken)
+    worse, other = (second, first) if second.loss > first.loss else (first, second)
+    worse.evidence.gap(*other.evidence.gaps)
+    return replace(worse, records=max(first.records, second.records),
+                   offsets=max((one.offsets for one in (first, second) if one.offsets is not None), default=None))
 
 
 def _started(spec: RunSpec, layout: Layout, active: int) -> "_Run":
@@ -155,8 +168,10 @@ class _Run:
         self._has_groups = bool(layout.offsets)
         #: Whether writes and commits have resumed after every fault so far.
         self._writes_resume = self._groups_resume = True
+        #: A broker that lost data, and was still down when another one returned and was elected.
+        self.overtaken: int | None = None
 
-    def outcome(self, scenario: Scenario) -> Outcome:
+    def outcome(self, scenario: Scenario, returns_first: int | None = None) -> Outcome:
         driver = self._driver
         began_us = driver.now_us
         losing_power = next((self._ids[hit.position] for hit in scenario.last
@@ -183,7 +198,7 @@ class _Run:
             driver.sleep(self._waits.election_us)
             found = self._outages(began_us)
         writes_us, groups_us = longest_outages_us(found, self._producer.acks)
-        self._repair()
+        self._repair(returns_first)
         outcome = self._read_back(
             writes_us if self._writes_resume else UNTIL_REPAIRED_US,
             (groups_us if self._groups_resume else UNTIL_REPAIRED_US) if self._has_groups else None)
@@ -381,9 +396,10 @@ class _Run:
             self._driver.sleep(self._waits.detect_us)
         self._driver.sleep(self._waits.step_us)
 
-    def _repair(self) -> None:
+    def _repair(self, returns_first: int | None = None) -> None:
         """The quorum returns first. Then each broker has time to be elected before the next one returns."""
-        order = sorted(self._down, key=lambda position: position < self._layout.brokers)
+        order = sorted(self._down, key=lambda position: (position < self._layout.brokers, position != returns_first))
+        had_leader = bool(self._reachable_leaders())
         for position in order:
             before = self._copies.on_disk(self._ids[position])
             for number in self._down.pop(position):
@@ -391,7 +407,10 @@ class _Run:
             # The model empties a failed log directory only when it is replaced.
             self._copies.note_destroyed(self._ids[position], before)
             if self._down and position < self._layout.brokers:
-                self._driver.wait(lambda: bool(self._reachable_leaders()), 2 * self._waits.detect_us)
+                has_leader = self._driver.wait(lambda: bool(self._reachable_leaders()), 2 * self._waits.detect_us)
+                if has_leader and not had_leader:
+                    self.overtaken = next((one for one in self._down if self._ids[one] in self._copies.damaged), None)
+                had_leader = has_leader
 
     def _reachable_leaders(self) -> set[int]:
         return set(self._cluster.leaders_of(PARTITION)).difference(self._ids[position] for position in self._down)
