@@ -15,7 +15,7 @@ help:
 	@echo "make test-latest  all tests with the newest releases of what Fencepost needs, then with the oldest it allows"
 	@echo "make conformance  all other tests that need a JVM: 500 request sequences, all scenarios, runs of real clusters"
 	@echo "make lint       ruff, mypy --strict, import walls, docstrings, determinism"
-	@echo "make soak       $(SOAK_EXAMPLES) small histories judged by every engine, then $(SOAK_SEEDS) seeds of each mode that were never run before, of 5 s, 30 s and 120 s"
+	@echo "make soak       the long tests, $(SOAK_EXAMPLES) small histories judged by every engine, then $(SOAK_SEEDS) seeds of each mode that were never run before, of 5 s, 30 s and 120 s"
 	@echo "make bench      what runs cost, in events of the bare kernel, and the history checker beside others"
 	@echo "make docs       write the generated pages of docs/reference"
 	@echo "make lock       renew requirements/: the releases that the commands above install"
@@ -42,7 +42,7 @@ soak: $(VENV)/.installed-dev
 	FENCEPOST_SOAK_EXAMPLES=$(SOAK_EXAMPLES) $(BIN)/python -m pytest -q tests/test_linearizability_agreement.py \
 	  tests/test_linearizability_near_linear.py \
 	  tests/test_documents_property.py tests/test_advice_guarantees.py
-	$(BIN)/python -m pytest -q -n auto -m soak
+	$(BIN)/python -m pytest -q -n auto --dist loadfile -m soak
 	$(BIN)/python tests/support/isolation_axioms.py 1000
 	FENCEPOST_SOAK_OUTAGE_SEEDS=200 $(BIN)/python -m pytest -q tests/test_outages_against_clients.py
 	for mode in kraft zk; do for duration in 5s 30s 120s; do \

@@ -19,10 +19,12 @@ settings.register_profile(
 settings.load_profile("repeatable")
 
 os.environ.pop("COLUMNS", None)
+# With the default, a tenth of the time goes into walking through thousands of collected tests and their modules.
+gc.set_threshold(50_000, 20, 20)
 
 _LEFT_OUT = {
     "conformance": "needs a JVM; `make conformance` runs it",
-    "soak": "takes long, and a shorter test covers the same code; `make soak` runs it"}
+    "soak": "takes several seconds; `make soak` runs it"}
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -40,8 +42,3 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     left_out = dict.fromkeys(item for item in items if any(map(item.get_closest_marker, markers)))
     config.hook.pytest_deselected(items=list(left_out))
     items[:] = [item for item in items if item not in left_out]
-
-
-def pytest_collection_finish() -> None:
-    # Every full garbage collection would otherwise walk through thousands of collected tests and their modules.
-    gc.freeze()

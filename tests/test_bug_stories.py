@@ -12,6 +12,9 @@ from fencepost.harness.run import RunResult, run
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.guards import guards_of
 
+#: Their runs take several seconds each.
+_LONG = ("KAFKA-16171", "MIG-LOST-ANSWER")
+
 
 def broken(result: RunResult) -> set[str]:
     return {violation.rule for one in result.results for violation in one.violations}
@@ -21,7 +24,8 @@ def test_every_bug_has_its_story() -> None:
     assert sorted(path.stem for path in FOLDER.glob("*.json")) == sorted(all_bugs())
 
 
-@pytest.mark.parametrize("bug_id", all_bugs())
+@pytest.mark.parametrize("bug_id", [
+    pytest.param(bug_id, marks=[pytest.mark.soak] if bug_id in _LONG else []) for bug_id in all_bugs()])
 def test_the_rule_breaks_with_the_bug_and_nothing_without(bug_id: str) -> None:
     story = bug_story(bug_id)
     assert all((story.trigger, story.versions, story.fix))

@@ -177,6 +177,7 @@ def test_the_summary_holds_every_seed(order):
     assert [path.name for path in order.store.iterdir()] == ["campaign-kraft-1-to-4.json"]
 
 
+@pytest.mark.soak
 def test_campaigns_of_other_options_have_summaries_of_their_own(order):
     orders = [order, *(replace(order, **change) for change in (
         {"spec": RunSpec(seed=0, duration_us=2_000_000)}, {"spec": RunSpec(seed=0, draw_from="core")},

@@ -46,7 +46,7 @@ def _stated() -> list[Expected]:
 
 
 @needs_histories
-@pytest.mark.parametrize("engine", ["pure", "auto"])
+@pytest.mark.parametrize("engine", [pytest.param("pure", marks=pytest.mark.soak), "auto"])
 @pytest.mark.parametrize("row", _stated(), ids=lambda row: f"{row.path}-{row.model[:2]}-{row.model[-5:]}")
 def test_the_peers_histories_get_their_verdicts(
     fencepost: Command, monkeypatch: pytest.MonkeyPatch, row: Expected, engine: str

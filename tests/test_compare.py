@@ -44,24 +44,28 @@ def growth(what, figure, since):
 
 
 @pytest.mark.parametrize("figure", ["first_change", "last_writable"])
+@pytest.mark.soak
 def test_a_fail_over_is_linear_in_the_partitions_with_zookeeper_and_flat_with_kraft(figure):
     times = growth("failover", figure, "elected")
     assert 5 < times["zk"] < 12
     assert times["kraft"] < 1.2
 
 
+@pytest.mark.soak
 def test_recovery_from_a_crash_is_linear_with_zookeeper_and_nearly_flat_with_kraft():
     times = growth("broker-crash", "recovered", "detected")
     assert 5 < times["zk"] < 12
     assert times["kraft"] < 1.2
 
 
+@pytest.mark.soak
 def test_controlled_shutdown_is_linear_with_zookeeper_and_bound_to_heartbeats_with_kraft():
     times = growth("controlled-shutdown", "ended", None)
     assert 5 < times["zk"] < 12
     assert times["kraft"] < 1.2
 
 
+@pytest.mark.soak
 def test_a_topic_takes_longer_to_create_with_zookeeper_the_more_topics_there_are():
     few, many = ({mode: measured(mode, partitions)["topic-create"]["create"] for mode in MODES}
                  for partitions in (10, MANY))
@@ -94,6 +98,7 @@ def test_the_same_seed_gives_the_same_figures_whatever_else_is_measured():
     assert measure(Item("zk", 20, ("broker-crash",), 4)) != alone
 
 
+@pytest.mark.soak
 def test_the_documented_results_are_what_compare_measures():
     lines = PAGE.read_text(encoding="utf-8").partition("## Results")[2].partition("\n## ")[0]
     table = [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines.splitlines() if line.startswith("|")]

@@ -5,6 +5,7 @@ import re
 import shutil
 from pathlib import Path
 
+import pytest
 from documents import ROOT, python_files, words
 from plugged_pytest import draw_less, run_pytest
 
@@ -59,6 +60,7 @@ def test_the_readmes_property_test_fails_with_the_bug(tmp_path: Path) -> None:
     assert (tmp_path / replay[1] / "spec.json").is_file()
 
 
+@pytest.mark.soak
 def test_the_how_to_about_property_tests(tmp_path: Path) -> None:
     first, *others = python_files(HOW_TO / "property-tests.md")
     assert len(others) == 2
@@ -69,6 +71,7 @@ def test_the_how_to_about_property_tests(tmp_path: Path) -> None:
     assert len(re.findall(r"^test_\w+\.py \.+ ", output, re.MULTILINE)) == 3, "each file has tests"
 
 
+@pytest.mark.soak
 def test_the_counter_of_the_how_to_loses_an_update(tmp_path: Path) -> None:
     counter, _ = python_files(HOW_TO / "own-system.md")
     assert len(counter.splitlines()) <= 20
@@ -89,6 +92,7 @@ def test_the_counter_of_the_how_to_can_be_mended_as_it_says(tmp_path: Path) -> N
     assert (code, "1 passed" in output) == (0, True), output
 
 
+@pytest.mark.soak
 def test_the_process_of_the_how_to(tmp_path: Path) -> None:
     for name in ("store.py", "server.py"):
         shutil.copy(ROOT / "examples" / "replicated_store" / name, tmp_path / name)

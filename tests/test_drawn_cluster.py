@@ -69,6 +69,7 @@ def test_who_says_something_of_the_cluster_says_all(
     assert bool(told) == drawn
 
 
+@pytest.mark.soak
 def test_a_failure_of_a_campaign_says_its_release_and_what_was_drawn(fencepost: Command, tmp_path: Path) -> None:
     def has_drawn(seed: int) -> bool:
         return "eligible.leader.replicas.enable" in with_drawn_cluster(RunSpec(seed, draws_cluster=True)).properties

@@ -149,6 +149,7 @@ def test_a_table_that_is_too_wide_becomes_paragraphs(capsys, monkeypatch):
         "    1, faults 31 to 1, operations 1580 to 23,", "    nodes 6 to 4"]
 
 
+@pytest.mark.soak
 def test_several_first_seeds_give_the_median_search(fencepost, tmp_path):
     """The bug needs a kind of fault that strikes only where it is named."""
     firsts = [word for first in ("0", "100", "200") for word in ("--first", first)]

@@ -97,6 +97,7 @@ def test_both(cluster, number):
 
 
 @pytest.mark.parametrize("examples", ["", "@example(number=0)\n@example(number=1)\n"], ids=["drawn", "explicit"])
+@pytest.mark.soak
 def test_two_failures_of_one_test_are_kept_beside_each_other(tmp_path: Path, examples: str) -> None:
     done = run_pytest(tmp_path, TWO_FAILURES.replace("EXAMPLES\n", examples), "-q")
     assert done.returncode == 1, done.stdout

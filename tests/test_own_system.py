@@ -352,6 +352,7 @@ def test_the_mended_store_passes(example: Path) -> None:
     assert (code, "3 passed" in output) == (0, True), output
 
 
+@pytest.mark.soak
 def test_turns_find_the_get_that_does_not_write_back(example: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("READS", "majority")
     code, output = run_example(example, "-k", "in_turns")

@@ -21,6 +21,7 @@ OPENINGS = [
 @pytest.mark.parametrize(("bug", "rule"), [
     ("ZOMBIE-CTRL-LEADER-AND-ISR", "EpochFencing"), ("ZOMBIE-CTRL-UPDATE-METADATA", "EpochFencing"),
     ("KIP-380-A", "EpochFencing"), ("KAFKA-6082", "ZkWriteFencing"), ("KAFKA-1096", "SingleControllerPerEpoch")])
+@pytest.mark.soak
 def test_a_missing_fence_is_found_by_a_few_openings_alone(bug, rule):
     found = next((spec for spec in OPENINGS if run_until_broken(replace(spec, bugs=(bug,)), rule, RHYTHM.end_us)), None)
     assert found is not None
