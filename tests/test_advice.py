@@ -197,6 +197,16 @@ def test_only_a_flush_of_every_record_survives_a_power_loss_everywhere(messages:
     assert (outcome.records, outcome.offsets) == (loss, loss)
 
 
+@pytest.mark.parametrize("racks", ["aab", "baa"])
+@pytest.mark.parametrize("row", ["rack-disks", "two-nodes-disk"])
+def test_a_majority_of_voters_that_returns_empty_loses_the_metadata(racks: str, row: str) -> None:
+    spec = cluster(Shape(combined=True, racks=tuple(racks)))
+    layout = layout_of(Subject(spec))
+    scenario = next(one for one in scenarios(layout, only_key=True)[row] if len(one.last) == 2)
+    outcome = scenario_run.simulate(scenario_run.Task(spec, layout, scenario))
+    assert (outcome.records, outcome.offsets, outcome.evidence.gaps) == (Loss.METADATA, Loss.METADATA, [])
+
+
 def test_a_dynamic_quorum_that_loses_two_of_three_disks_is_lost() -> None:
     spec = cluster(Shape(combined=True), fencepost_quorum_dynamic="true")
     assert outcome_of(Subject(spec), "two-nodes-disk").records == Loss.METADATA
@@ -303,9 +313,9 @@ def test_a_restart_on_ephemeral_storage_passes_only_if_the_loss_of_the_disk_does
     assert (found, "Use persistent storage" in printed) == (code, storage == "ephemeral")
 
 
-def test_a_survived_loss_of_two_disks_names_the_order_of_the_repair(advise: Advise) -> None:
-    assert "return one at a time" in advise("two-nodes-disk", "--controllers", 5)[1]
-    assert "return one at a time" not in advise("disk")[1]
+@pytest.mark.parametrize(("controllers", "code"), [(3, 1), (5, 0)])
+def test_two_lost_disks_pass_a_gate_only_as_a_minority_of_voters(advise: Advise, controllers: int, code: int) -> None:
+    assert advise("two-nodes-disk", "--controllers", controllers, "--must-survive", "two-nodes-disk")[0] == code
 
 
 @pytest.mark.parametrize(("values", "is_ephemeral"), [

@@ -1,6 +1,6 @@
 """What one simulated failure did to the data and to the service."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import IntEnum
 
 from fencepost.checkers.decision import Evidence
@@ -51,6 +51,14 @@ class Outcome:
     def loss(self) -> Loss:
         """The worse of records and offsets."""
         return max(self.records, self.offsets or Loss.KEPT)
+
+
+def worse_of(first: Outcome, second: Outcome) -> Outcome:
+    """Two runs of one scenario as one outcome, with the losses and the gaps of both."""
+    worse, other = (second, first) if second.loss > first.loss else (first, second)
+    worse.evidence.gap(*other.evidence.gaps)
+    return replace(worse, records=max(first.records, second.records),
+                   offsets=max((one.offsets for one in (first, second) if one.offsets is not None), default=None))
 
 
 def unknown(reason: str) -> Outcome:

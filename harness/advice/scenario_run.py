@@ -20,7 +20,8 @@ from fencepost.harness.advice.copies import Copies
 from fencepost.harness.advice.downtime import controller_outage_us, longest_outages_us, waits_of
 from fencepost.harness.advice.driver import Driver
 from fencepost.harness.advice.layout import Layout
-from fencepost.harness.advice.outcome import FOR_GOOD_US, UNTIL_REPAIRED_US, Loss, Outcome, unknown
+from fencepost.harness.advice.outcome import FOR_GOOD_US, UNTIL_REPAIRED_US, Loss, Outcome, unknown, worse_of
+from fencepost.harness.advice.quorum import leader_has_topic, return_together
 from fencepost.harness.advice.scenarios import CRASH, DISK, LOG_DIRECTORY, PARTITION, POWER, STOP, Hit, Scenario
 from fencepost.harness.collector import unhurried_collector
 from fencepost.harness.debugger.checkpoints import deep_recursion
@@ -95,16 +96,14 @@ def simulate(task: Task) -> Outcome:
 
 
 def _worst_outcome(spec: RunSpec, layout: Layout, scenario: Scenario) -> Outcome:
-    """If the order of the repairs may have saved data, a broker that lost data returns first in a second run."""
+    """If the order of the repairs may have saved data, further runs try the orders that are worse."""
     run = _started(spec, layout, scenario.active)
-    first = run.outcome(scenario)
-    if run.overtaken is None or Loss.KEPT not in (first.records, first.offsets):
-        return first
-    second = _started(spec, layout, scenario.active).outcome(scenario, returns_first=run.overtaken)
-    worse, other = (second, first) if second.loss > first.loss else (first, second)
-    worse.evidence.gap(*other.evidence.gaps)
-    return replace(worse, records=max(first.records, second.records),
-                   offsets=max((one.offsets for one in (first, second) if one.offsets is not None), default=None))
+    worst = run.outcome(scenario)
+    if run.overtaken is not None and Loss.KEPT in (worst.records, worst.offsets):
+        worst = worse_of(worst, _started(spec, layout, scenario.active).outcome(scenario, returns_first=run.overtaken))
+    if run.empty_majority() and {worst.records, worst.offsets} & {Loss.KEPT, Loss.COPY_LEFT}:
+        worst = worse_of(worst, _started(spec, layout, scenario.active).outcome(scenario, together=True))
+    return worst
 
 
 def _started(spec: RunSpec, layout: Layout, active: int) -> "_Run":
@@ -138,13 +137,6 @@ def _consume(client: int) -> tuple[dict[str, Any], ...]:
     return {"f": "poll", **member}, {"f": "commit-offsets", **member}
 
 
-def _directory(hit: Hit) -> dict[str, Any]:
-    """The fields of a fault that destroys one log directory."""
-    if hit.directory is None:
-        return {}
-    return {"partition" if isinstance(hit.directory, str) else "directory": hit.directory, "wiped": True}
-
-
 def _is_ok(answer: Event | None) -> bool:
     return answer is not None and answer.type == OK
 
@@ -171,7 +163,7 @@ class _Run:
         #: A broker that lost data, and was still down when another one returned and was elected.
         self.overtaken: int | None = None
 
-    def outcome(self, scenario: Scenario, returns_first: int | None = None) -> Outcome:
+    def outcome(self, scenario: Scenario, returns_first: int | None = None, together: bool = False) -> Outcome:
         driver = self._driver
         began_us = driver.now_us
         losing_power = next((self._ids[hit.position] for hit in scenario.last
@@ -198,9 +190,10 @@ class _Run:
             driver.sleep(self._waits.election_us)
             found = self._outages(began_us)
         writes_us, groups_us = longest_outages_us(found, self._producer.acks)
+        had_empty_leader = together and self._repair_empty_majority()
         self._repair(returns_first)
         outcome = self._read_back(
-            writes_us if self._writes_resume else UNTIL_REPAIRED_US,
+            had_empty_leader, writes_us if self._writes_resume else UNTIL_REPAIRED_US,
             (groups_us if self._groups_resume else UNTIL_REPAIRED_US) if self._has_groups else None)
         outcome.evidence.gap(*driver.skipped)
         return replace(outcome, controller_us=controller_outage_us(found), away=Away.of(found),
@@ -377,7 +370,7 @@ class _Run:
 
     def _inject(self, hits: Sequence[Hit]) -> None:
         numbers = self._driver.inject([
-            {"kind": hit.kind, "target": {"role": "node", "id": self._ids[hit.position]}, **_directory(hit)}
+            {"kind": hit.kind, "target": {"role": "node", "id": self._ids[hit.position]}, **hit.directory_fields()}
             for hit in hits])
         self._wiped.update(hit.position for hit in hits if hit.kind in (DISK, LOG_DIRECTORY))
         for hit, number in zip(hits, numbers, strict=True):
@@ -395,6 +388,16 @@ class _Run:
             self._inject([Hit(CRASH, position) for position in positions if cluster.is_running(self._ids[position])])
             self._driver.sleep(self._waits.detect_us)
         self._driver.sleep(self._waits.step_us)
+
+    def empty_majority(self) -> list[int]:
+        """The members of the quorum that have lost their disks, if they are a majority."""
+        wiped = [position for position in self._layout.quorum if position in self._wiped]
+        return wiped if 2 * len(wiped) > len(self._layout.quorum) else []
+
+    def _repair_empty_majority(self) -> bool:
+        running = [self._ids[position] for position in self._layout.quorum if position not in self._down]
+        faults = [number for position in self.empty_majority() for number in self._down.pop(position)]
+        return return_together(self._driver, self._waits, faults, running, TOPIC)
 
     def _repair(self, returns_first: int | None = None) -> None:
         """The quorum returns first. Then each broker has time to be elected before the next one returns."""
@@ -430,16 +433,12 @@ class _Run:
     def _knows_topic(self) -> bool:
         """Whether the leader of the quorum has the topic. With half of the disks lost, there may never be a leader:
         a member with a new directory cannot vote in a dynamic quorum (KIP-853)."""
-        cluster = self._cluster
-        leaders = cluster.roles()["zookeeper-leader" if cluster.zookeepers else "active-controller"]
-        if not leaders:
+        has_topic = leader_has_topic(self._cluster, TOPIC)
+        if has_topic is None:
             return 2 * len(self._wiped.intersection(self._layout.quorum)) < len(self._layout.quorum)
-        servers = [cluster.servers[node] for node in leaders]
-        if cluster.zookeepers:
-            return any(server.peer.tree.get(f"/brokers/topics/{TOPIC}") for server in servers)
-        return any(TOPIC in server.controller.image.topics for server in servers)
+        return has_topic
 
-    def _read_back(self, writes_us: int, groups_us: int | None) -> Outcome:
+    def _read_back(self, had_empty_leader: bool, writes_us: int, groups_us: int | None) -> Outcome:
         driver, copies, evidence = self._driver, self._copies, Evidence()
         driver.sleep(self._waits.step_us)
         is_recovered = self._await_recovery()
@@ -447,7 +446,7 @@ class _Run:
         evidence.check("acknowledged records", len(acknowledged))
         evidence.check("committed offsets", self._has_groups)
         outcome = Outcome(evidence, writes_us=writes_us, groups_us=groups_us, copies=copies.fewest)
-        if not self._knows_topic():
+        if had_empty_leader or not self._knows_topic():
             records, offsets = (max(Loss.METADATA, self._loss(names)) for names in (
                 acknowledged, [copies.commit_record]))
             return replace(

@@ -32,6 +32,12 @@ class Hit(NamedTuple):
     position: int
     directory: int | str | None = None
 
+    def directory_fields(self) -> dict[str, int | str]:
+        """The fields of a fault that destroys one log directory."""
+        if self.directory is None:
+            return {}
+        return {"partition" if isinstance(self.directory, str) else "directory": self.directory, "wiped": True}
+
 
 @dataclass(frozen=True, slots=True)
 class Scenario:

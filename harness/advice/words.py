@@ -161,9 +161,6 @@ def _legend(table: Table, rows: Sequence[Sequence[str]]) -> list[tuple[str, str]
     if "controller" in table and (table["controller"].controller_us or 0) >= UNTIL_REPAIRED_US:
         lines.append(("note", "in the row controller, the cluster has no controller until the node is repaired: no "
                       "failover, and no new topics"))
-    if any(name in table and table[name].verdict == VALID for name in ("rack-disks", "two-nodes-disk")):
-        lines.append(("note", "nodes without their disks return one at a time; if a majority of the controllers or "
-                      "ZooKeeper servers returns empty at once, it can lose all metadata"))
     reasons: dict[str, list[str]] = {}
     for name, row in table.items():
         for reason in row.evidence.reasons:
