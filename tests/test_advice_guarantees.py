@@ -112,6 +112,10 @@ def is_stricter(one: Cluster, other: Cluster) -> bool:
     """Whether one differs from the other in one setting, towards durability. More replicas count only with acks=all
     and clean elections, because otherwise they add leaders that may lack a record."""
     more_replicas = one.replicas > other.replicas and one.acks == "all" and not one.unclean
+    # A rack that holds the minimum of replicas can acknowledge alone. With two racks and a minimum of two, three
+    # replicas can lose a record with one rack while the other is under maintenance; two refuse the write.
+    more_replicas = more_replicas and not (one.racks and ceil(other.replicas / one.racks) < one.minimum <= ceil(
+        one.replicas / one.racks))
     return any(is_safer and one._replace(**{name: getattr(other, name)}) == other for name, is_safer in (
         ("replicas", more_replicas), ("minimum", one.minimum > other.minimum), ("unclean", one.unclean < other.unclean),
         ("acks", ("0", "1", "all").index(one.acks) > ("0", "1", "all").index(other.acks)),
