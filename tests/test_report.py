@@ -54,8 +54,8 @@ def _zombie(key: str = "orders-0") -> list[Event]:
 
 def _results(key: str | None = None) -> dict[str, Any]:
     return {"verdict": "invalid", "mode": "zk", "seed": 1, "violations": [
-        {"rule": "EpochFencing", "message": f"node 1 obeyed node 2 {key}", "time_us": 95, "node": 1, "key": None,
-         "events": [7, 10]}]}
+        {"rule": "EpochFencing", "checker": "epoch-fencing", "message": f"node 1 obeyed node 2 {key}",
+         "time_us": 95, "node": 1, "key": None, "events": [7, 10]}]}
 
 
 @pytest.fixture
