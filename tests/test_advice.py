@@ -17,7 +17,7 @@ from fencepost.harness.advice import assessment, improvements, scenario_run, sim
 from fencepost.harness.advice.changes import changed, needed, possible_changes
 from fencepost.harness.advice.flaws import exposures
 from fencepost.harness.advice.layout import Layout, layout_of
-from fencepost.harness.advice.outcome import Loss, Outcome
+from fencepost.harness.advice.outcome import FOR_GOOD_US, Loss, Outcome
 from fencepost.harness.advice.releases import following, release_of
 from fencepost.harness.advice.rows import ROWS
 from fencepost.harness.advice.scenarios import DISK, KINDS, LEADER, STOP, Hit, Scenario, scenarios
@@ -205,6 +205,12 @@ def test_a_majority_of_voters_that_returns_empty_loses_the_metadata(racks: str, 
     scenario = next(one for one in scenarios(layout, only_key=True)[row] if len(one.last) == 2)
     outcome = scenario_run.simulate(scenario_run.Task(spec, layout, scenario))
     assert (outcome.records, outcome.offsets, outcome.evidence.gaps) == (Loss.METADATA, Loss.METADATA, [])
+
+
+def test_lost_metadata_stops_the_service_for_good_also_if_no_copy_was_left_anyway() -> None:
+    spec = replace(cluster(Shape(combined=True)), producer_properties={"acks": "1"})
+    outcome = outcome_of(Subject(spec), "two-nodes-disk")
+    assert (outcome.records, outcome.writes_us, outcome.groups_us) == (Loss.NO_COPY, FOR_GOOD_US, FOR_GOOD_US)
 
 
 def test_a_dynamic_quorum_that_loses_two_of_three_disks_is_lost() -> None:

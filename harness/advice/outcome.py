@@ -54,11 +54,17 @@ class Outcome:
 
 
 def worse_of(first: Outcome, second: Outcome) -> Outcome:
-    """Two runs of one scenario as one outcome, with the losses and the gaps of both."""
+    """Two runs of one scenario as one outcome, with the losses, downtimes and gaps of both."""
     worse, other = (second, first) if second.loss > first.loss else (first, second)
     worse.evidence.gap(*other.evidence.gaps)
     return replace(worse, records=max(first.records, second.records),
+                   writes_us=_longer(first.writes_us, second.writes_us),
+                   groups_us=_longer(first.groups_us, second.groups_us),
                    offsets=max((one.offsets for one in (first, second) if one.offsets is not None), default=None))
+
+
+def _longer(first_us: int | None, second_us: int | None) -> int | None:
+    return max((time_us for time_us in (first_us, second_us) if time_us is not None), default=None)
 
 
 def unknown(reason: str) -> Outcome:
