@@ -131,6 +131,7 @@ def guided(tmp_path_factory: pytest.TempPathFactory) -> Campaign:
     return run_campaign(order, lambda campaign: None)
 
 
+@pytest.mark.soak
 def test_a_guided_campaign_is_the_same_with_any_number_of_workers(guided: Campaign) -> None:
     other = run_campaign(replace(guided.order, jobs=2, keep="failures"), lambda campaign: None)
     assert other.digest == guided.digest

@@ -363,6 +363,7 @@ def test_turns_find_the_get_that_does_not_write_back(example: Path, monkeypatch:
     assert "what the clients saw:" in output
 
 
+@pytest.mark.soak
 def test_rounds_find_the_get_that_asks_the_nearest_replica(example: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("READS", "nearest")
     code, output = run_example(example, "-k", "threads or process", phases=("generate",))

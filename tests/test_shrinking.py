@@ -95,6 +95,7 @@ def test_a_failure_becomes_smaller_and_still_breaks_the_rule(shrunk):
     assert len(again.spec.faults) == shrunk.after.faults
 
 
+@pytest.mark.soak
 def test_more_processes_find_the_same(failing, shrunk, tmp_path):
     again = shrink_run(failing, tmp_path, None, 600, lambda _: None, jobs=2)
     assert again.result.spec == shrunk.result.spec
