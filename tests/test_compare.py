@@ -161,6 +161,7 @@ def test_a_branch_passes_errors_on_and_tells_of_its_death(capfd):
     assert "ZeroDivisionError" in capfd.readouterr().err
 
 
+@pytest.mark.soak
 def test_json_is_one_object_with_all_that_was_asked_for(fencepost):
     code, out, _ = fencepost(
         "compare", "--partitions", "20,10,20", "--what", "topic-create,failover", "--jobs", 1, "--json")

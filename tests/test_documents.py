@@ -48,6 +48,7 @@ def test_the_zombie_controller_in_the_readme_is_fenced_and_obeyed_as_it_says(tmp
     assert codes == [1, 0]
 
 
+@pytest.mark.soak
 def test_the_session_of_the_debugger_goes_as_the_how_to_shows_it(
     tmp_path: Path, command: Command, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -83,6 +83,7 @@ def test_the_counter_of_the_how_to_loses_an_update(tmp_path: Path) -> None:
     assert "but the counter is at" in output
 
 
+@pytest.mark.soak
 def test_the_counter_of_the_how_to_can_be_mended_as_it_says(tmp_path: Path) -> None:
     counter, _ = python_files(HOW_TO / "own-system.md")
     mend = "self.value += argument"

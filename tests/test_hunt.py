@@ -19,6 +19,7 @@ def fencepost(monkeypatch, capsys):
     return in_process(monkeypatch, capsys)
 
 
+@pytest.mark.soak
 def test_a_bug_is_found_and_its_failure_shrunk(fencepost, monkeypatch, tmp_path):
     """As far as no time allows."""
     monkeypatch.setattr(hunts, "shrink_failures", lambda campaign, _, *more: shrink_failures(campaign, 0, *more))

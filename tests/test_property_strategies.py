@@ -67,6 +67,7 @@ def test_a_schedule_shrinks_to_the_one_fault_that_matters() -> None:
     assert [(fault.kind, fault.duration_us) for fault in found] == [("kill", 50_000)]
 
 
+@pytest.mark.soak
 def test_a_scenario_shrinks_to_the_write_and_the_fault_that_matter() -> None:
     def matters(scenario: Scenario) -> bool:
         written = [one["at_us"] for one in scenario.workload if one["f"] == "produce"]
