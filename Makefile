@@ -14,8 +14,8 @@ help:
 	@echo "make test       lint, then the tests, with one short run each of real Kafka and ZooKeeper"
 	@echo "make test-latest  all tests with the newest releases of what Fencepost needs, then with the oldest it allows"
 	@echo "make conformance  all other tests that need a JVM: 500 request sequences, all scenarios, runs of real clusters"
-	@echo "make lint       ruff, mypy --strict, import walls, docstrings, determinism"
-	@echo "make soak       the long tests, $(SOAK_EXAMPLES) small histories judged by every engine, then $(SOAK_SEEDS) seeds of each mode that were never run before, of 5 s, 30 s and 120 s"
+	@echo "make lint       ruff, mypy --strict, import layers, determinism, generated pages"
+	@echo "make soak       the long tests, $(SOAK_EXAMPLES) small histories checked by every engine, then $(SOAK_SEEDS) seeds of each mode that were never run before, of 5 s, 30 s and 120 s"
 	@echo "make bench      what runs cost, in events of the bare kernel, and the history checker beside others"
 	@echo "make docs       write the generated pages of docs/reference"
 	@echo "make lock       renew requirements/: the releases that the commands above install"
@@ -34,17 +34,16 @@ lint: $(VENV)/.installed-dev
 	$(BIN)/ruff check .
 	$(BIN)/mypy -p fencepost
 	$(BIN)/lint-imports
-	$(BIN)/interrogate -q checkers harness histories model nemesis benchmarks
 	$(BIN)/python tests/support/determinism_lint.py model nemesis checkers
-	$(BIN)/python -m fencepost.harness.reference --check docs/reference
+	$(BIN)/python -m docs.generate --check docs/reference
 
 soak: $(VENV)/.installed-dev
-	FENCEPOST_SOAK_EXAMPLES=$(SOAK_EXAMPLES) $(BIN)/python -m pytest -q tests/test_linearizability_agreement.py \
-	  tests/test_linearizability_near_linear.py \
-	  tests/test_documents_property.py tests/test_advice_guarantees.py
+	FENCEPOST_SOAK_EXAMPLES=$(SOAK_EXAMPLES) $(BIN)/python -m pytest -q tests/checkers/linearizability/test_agreement.py \
+	  tests/checkers/linearizability/test_near_linear.py \
+	  tests/project/test_documents_property.py tests/harness/advice/test_guarantees.py
 	$(BIN)/python -m pytest -q -n auto --dist loadfile -m soak
 	$(BIN)/python tests/support/isolation_axioms.py 1000
-	FENCEPOST_SOAK_OUTAGE_SEEDS=200 $(BIN)/python -m pytest -q tests/test_outages_against_clients.py
+	FENCEPOST_SOAK_OUTAGE_SEEDS=200 $(BIN)/python -m pytest -q tests/harness/analysis/test_outages_against_clients.py
 	for mode in kraft zk; do for duration in 5s 30s 120s; do \
 	  $(BIN)/fencepost soak --mode $$mode --duration $$duration --seeds $$(($(SOAK_SEEDS) / 3 + 1)) || exit 1; \
 	done; done
@@ -53,7 +52,7 @@ bench: $(VENV)/.installed-dev
 	$(BIN)/python -m benchmarks
 
 docs: $(VENV)/.installed-dev
-	$(BIN)/python -m fencepost.harness.reference docs/reference
+	$(BIN)/python -m docs.generate docs/reference
 
 clean:
 	rm -rf $(VENV) build dist store .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache

@@ -17,8 +17,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.campaign import Order, run_seed
-from fencepost.harness.spec import RunSpec
+from fencepost.harness.search.campaign import Order, run_seed
+from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.registry import KnownBug
 

@@ -26,7 +26,7 @@ from typing import Any, NamedTuple
 
 from benchmarks.cases import CASES, Case, porcupine_data
 from fencepost.checkers.linearizability import Operation, compiled, linearizable
-from fencepost.harness.budget import WallBudget
+from fencepost.harness.runtime.budget import WallBudget
 
 _PORCUPINE = Path(__file__).parent / "porcupine" / "main.go"
 #: A judgement is repeated for about so long; one of a small file for less.
@@ -144,7 +144,7 @@ def main(arguments: list[str] | None = None) -> None:
     parser.add_argument("--no-pure", action="store_true", help="leave the engine in plain Python out")
     parser.add_argument("--timeout", type=float, default=60.0, metavar="SECONDS", help="for each judgement (60)")
     options = parser.parse_args(arguments)
-    engines = [name for name, is_in in (("compiled", compiled.is_there()), ("pure", not options.no_pure)) if is_in]
+    engines = [name for name, is_in in (("compiled", compiled.is_available()), ("pure", not options.no_pure)) if is_in]
     with tempfile.TemporaryDirectory() as folder, _process() as for_files:
         judge = build_porcupine(options.porcupine, Path(folder)) if options.porcupine else None
         columns = engines + ["Porcupine"] * (judge is not None)

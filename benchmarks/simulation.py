@@ -7,8 +7,8 @@ import resource
 import time
 from dataclasses import dataclass
 
-from fencepost.harness.run import RunResult, run
-from fencepost.harness.spec import RunSpec
+from fencepost.harness.runs.run import RunResult, run
+from fencepost.harness.simulation.spec import RunSpec
 
 
 @dataclass(frozen=True, slots=True)

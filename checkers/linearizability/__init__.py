@@ -10,9 +10,9 @@ t and one that is called at t overlap.
     'invalid'
 """
 
+from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, WorkBudget
 from fencepost.checkers.linearizability import models
 from fencepost.checkers.linearizability.analysis import Analysis, Findings, Undecided
-from fencepost.checkers.linearizability.budget import Budget, Exhausted, Unlimited, WorkBudget
 from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.counterexample import Death, Frontier
 from fencepost.checkers.linearizability.evidence import evidence_of

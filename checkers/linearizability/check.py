@@ -5,18 +5,18 @@ from dataclasses import replace
 from functools import partial
 from typing import Literal
 
-from fencepost.checkers.decision import Evidence, decide
+from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited
+from fencepost.checkers.core.decision import Evidence, decide
+from fencepost.checkers.core.findings import INVALID, UNKNOWN
+from fencepost.checkers.core.pace import paced
 from fencepost.checkers.linearizability import compiled, pure
 from fencepost.checkers.linearizability.analysis import Analysis, Findings, Undecided
-from fencepost.checkers.linearizability.budget import Budget, Exhausted, Unlimited
 from fencepost.checkers.linearizability.counterexample import Death
 from fencepost.checkers.linearizability.evidence import evidence_of
 from fencepost.checkers.linearizability.operation import Model, Operation, PartOutcome, Recorded
-from fencepost.checkers.linearizability.pace import paced
 from fencepost.checkers.linearizability.portfolio import Portfolio, SearchablePart, SearchEngine, Trial
 from fencepost.checkers.linearizability.postmortem import examine
 from fencepost.checkers.linearizability.searching import Progress
-from fencepost.checkers.verdict import INVALID, UNKNOWN
 
 #: A part with fewer operations is mostly decided before anything else has read it: so much work for each of them is
 #: done first. Asking the model is most of it.
@@ -49,7 +49,7 @@ def linearizable(
         model, per_key = model.as_whole(), True
     given = operations if isinstance(operations, Sequence) else list(operations)
     is_compiled = engine == "compiled" or (engine == "auto" and compiled.is_wanted())
-    if is_compiled and not compiled.is_there():
+    if is_compiled and not compiled.is_available():
         raise ValueError("the compiled engine was not built here: install with a C compiler, or ask for engine='pure'")
     chosen = compiled.ENGINE if is_compiled else pure.ENGINE
     left: list[SearchablePart] = []

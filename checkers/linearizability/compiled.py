@@ -1,6 +1,7 @@
 """The compiled engine: the same searches in C (native/) as those of pure.py.
 
-It is optional: without a compiler the package installs without it, and `is_there` is False. `FENCEPOST_PURE=1` in the
+It is optional: without a compiler the package installs without it, and `is_available` is False.
+`FENCEPOST_PURE=1` in the
 environment makes `auto` leave it aside.
 """
 
@@ -9,10 +10,10 @@ import os
 from operator import methodcaller
 from typing import Any
 
+from fencepost.checkers.core.pace import Spend
 from fencepost.checkers.linearizability.models.base import SequentialModel
 from fencepost.checkers.linearizability.models.effects import EffectModel
 from fencepost.checkers.linearizability.operation import Model
-from fencepost.checkers.linearizability.pace import Spend
 from fencepost.checkers.linearizability.portfolio import SearchablePart, SearchEngine, entrants
 from fencepost.checkers.linearizability.searching import Progress
 
@@ -28,7 +29,7 @@ if getattr(_search, "INTERFACE", None) != _INTERFACE:
     _search = None
 
 
-def is_there() -> bool:
+def is_available() -> bool:
     """Whether the extension was built."""
     return _search is not None
 

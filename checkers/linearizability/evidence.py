@@ -7,7 +7,7 @@ where nil matches every value. Such a history has no violation, and is no eviden
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 
-from fencepost.checkers.decision import Evidence
+from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.linearizability.operation import Model, Operation
 
 _UNTESTED = "nothing was tested: "

@@ -11,9 +11,9 @@ from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 
-from fencepost.checkers.linearizability.budget import Budget, Exhausted
+from fencepost.checkers.core.budget import Budget, Exhausted
+from fencepost.checkers.core.pace import Spend
 from fencepost.checkers.linearizability.operation import Model, Operation
-from fencepost.checkers.linearizability.pace import Spend
 from fencepost.checkers.linearizability.searching import Progress, Search
 
 #: The unit of the first turns, in configurations: so many, and so many for each operation.

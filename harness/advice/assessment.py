@@ -16,10 +16,10 @@ from fencepost.harness.advice.scenarios import scenarios
 from fencepost.harness.advice.simulator import Case, Simulator, work
 from fencepost.harness.advice.subjects import Subject
 from fencepost.harness.advice.table import RowResult, Table, merged, verdict_of
-from fencepost.harness.shrinking import shrink_spec
-from fencepost.harness.shrinking.shrinker import Shrinker, Shrunk
-from fencepost.harness.watch import NOBODY, Watch
-from fencepost.harness.workers import Workers
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.runtime.workers import Workers
+from fencepost.harness.search.shrinking import shrink_spec
+from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
 
@@ -121,7 +121,7 @@ def check_gates(subjects: Sequence[Subject], plan: Plan) -> None:
 
 
 def advise(
-    subjects: Sequence[Subject], release: Release, plan: Plan, watch: Watch = NOBODY,
+    subjects: Sequence[Subject], release: Release, plan: Plan, watch: ProgressListener = NO_PROGRESS,
     shrinking: Callable[[Shrinker], None] = lambda _: None,
 ) -> Advice:
     """Assess each group of topics. No loss is tolerated, whatever permits it. Ctrl-C ends it with what is known."""

@@ -6,7 +6,7 @@ from typing import TypeVar
 
 from fencepost.harness.advice.releases import ELR, Release
 from fencepost.harness.advice.subjects import Subject
-from fencepost.harness.spec import config_of
+from fencepost.harness.simulation.spec import config_of
 from fencepost.model.configuration.known import TOPIC_PROPERTIES
 
 _UNCLEAN, _MIN_ISR, _FLUSH = "unclean.leader.election.enable", "min.insync.replicas", "log.flush.interval.messages"

@@ -5,7 +5,7 @@ auto.offset.reset.
 """
 
 from fencepost.harness.advice.assessment import Advice
-from fencepost.harness.words import count
+from fencepost.harness.text.words import count
 
 _RETENTION = "offsets.retention.minutes"
 _RESETS = {

@@ -2,7 +2,7 @@
 
 from fencepost.histories.event import OK, Event
 from fencepost.model.broker.partition_core import LEADER, record_id
-from fencepost.model.cluster import SimulatedCluster
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.kernel.disk import LogFile
 from fencepost.model.protocol.data import Record
 

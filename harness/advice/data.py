@@ -8,7 +8,7 @@ from fencepost.harness.advice.improvements import Improvement
 from fencepost.harness.advice.outcome import FOR_GOOD_US, UNTIL_REPAIRED_US, Loss
 from fencepost.harness.advice.rows import ROWS
 from fencepost.harness.advice.table import RowResult, Table
-from fencepost.harness.outages.totals import Away
+from fencepost.harness.analysis.outages.totals import OutageStats
 
 _LOSSES = {Loss.KEPT: "kept", Loss.COPY_LEFT: "lost-copy-left", Loss.METADATA: "lost-metadata",
            Loss.NO_COPY: "lost-no-copy"}
@@ -18,7 +18,7 @@ _SINGLE = ("controller", "power", "disk")
 
 def advice_data(advice: Advice, times: int) -> dict[str, Any]:
     """The tables, the gates, and the fields that summarize them. times: by how much times were divided."""
-    table, plan, away = advice.table, advice.plan, Away()
+    table, plan, away = advice.table, advice.plan, OutageStats()
     for name, row in table.items():
         for outcome in row.outcomes if name in _SINGLE else ():
             away.add(outcome.away)

@@ -5,9 +5,9 @@ from typing import NamedTuple
 
 from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US
 from fencepost.harness.advice.scenarios import OFFSETS_PARTITION, PARTITION
-from fencepost.harness.outages.measurement import CONTROLLER, COORDINATOR, LEADER, WRITES, Outage
-from fencepost.harness.spec import RunSpec
-from fencepost.harness.timing import physics
+from fencepost.harness.analysis.outages.measurement import CONTROLLER, COORDINATOR, LEADER, WRITES, Outage
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.timing import physics
 from fencepost.model.configuration.effective import EffectiveConfig
 
 

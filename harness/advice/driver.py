@@ -8,11 +8,11 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from fencepost.harness.execution import Execution
-from fencepost.harness.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import COMPLETIONS, FAULT, Event
-from fencepost.nemesis.faults import fault_from_data
-from fencepost.nemesis.injector import Injector
+from fencepost.nemesis.core.faults import fault_from_data
+from fencepost.nemesis.schedule.injector import Injector
 
 #: The duration of the run and of its faults until the driver ends them.
 _OPEN_END_US = 1 << 50

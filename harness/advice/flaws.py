@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from fencepost.harness.advice.releases import Release, Version
 from fencepost.harness.advice.subjects import Subject
-from fencepost.harness.spec import config_of
+from fencepost.harness.simulation.spec import config_of
 
 _FIRST: Version = (0, 0)
 _OPEN: Version = (99, 0)

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from fencepost.checkers.decision import UNKNOWN
+from fencepost.checkers.core.decision import UNKNOWN
 from fencepost.harness.advice.changes import Change, changed, needed, possible_changes
 from fencepost.harness.advice.layout import layout_of
 from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US, Loss

@@ -13,8 +13,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from fencepost.harness.advice.subjects import Subject
-from fencepost.harness.spec import config_of
-from fencepost.model.shape import Shape
+from fencepost.harness.simulation.spec import config_of
+from fencepost.model.configuration.shape import Shape
 
 
 @dataclass(frozen=True, slots=True)

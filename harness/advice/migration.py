@@ -13,9 +13,9 @@ from fencepost.harness.compare import assumptions
 from fencepost.harness.compare.branch import CAN_BRANCH, in_a_branch
 from fencepost.harness.compare.migration import STEPS, Migration, Plant, timed
 from fencepost.harness.compare.published import FARTHEST
-from fencepost.harness.pool import Pool
-from fencepost.harness.spec import RunSpec, config_of
-from fencepost.harness.watch import NOBODY, Watch
+from fencepost.harness.runtime.pool import Pool
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.errors import FencepostError
 
 MOST_MEASURED = 1_000
@@ -79,7 +79,7 @@ def plant_of(cluster: RunSpec, partitions: int, topics: int) -> Plant:
         partitions, topics, cluster.seed)
 
 
-def advise_migration(plant: Plant, jobs: int, watch: Watch = NOBODY) -> MigrationAdvice:
+def advise_migration(plant: Plant, jobs: int, watch: ProgressListener = NO_PROGRESS) -> MigrationAdvice:
     """Migrate a cluster, and strike it. Raises FencepostError when a migration does not end."""
     sizes = sizes_for(plant.partitions)
     struck = _Item(_of_size(plant, min(_STRUCK, plant.partitions)), True)

@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 from fencepost.harness.advice.migration import MigrationAdvice, Strike
 from fencepost.harness.compare.migration import STEPS
 from fencepost.harness.compare.tables import duration_text
-from fencepost.harness.words import count
+from fencepost.harness.text.words import count
 
 
 class Step(NamedTuple):

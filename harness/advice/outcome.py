@@ -3,9 +3,9 @@
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
 
-from fencepost.checkers.decision import Evidence
-from fencepost.harness.outages.totals import Away
-from fencepost.harness.spec import RunSpec
+from fencepost.checkers.core.decision import Evidence
+from fencepost.harness.analysis.outages.totals import OutageStats
+from fencepost.harness.simulation.spec import RunSpec
 
 #: Downtimes that no timeout ends. They are above every real one, so the maximum of downtimes is the worst.
 UNTIL_REPAIRED_US, FOR_GOOD_US = 1 << 60, 1 << 61
@@ -45,7 +45,7 @@ class Outcome:
     spec: RunSpec | None = None
     rule: str | None = None
     other_rules: tuple[str, ...] = ()
-    away: Away = field(default_factory=Away)
+    away: OutageStats = field(default_factory=OutageStats)
 
     @property
     def loss(self) -> Loss:

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from fencepost.harness.advice.downtime import Waits
 from fencepost.harness.advice.driver import Driver
 from fencepost.harness.advice.scenarios import ISOLATION
-from fencepost.model.cluster import SimulatedCluster
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 
 
 def _leaders(cluster: SimulatedCluster) -> list[int]:

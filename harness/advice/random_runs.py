@@ -2,16 +2,16 @@
 
 from dataclasses import replace
 
-from fencepost.checkers.decision import Evidence
-from fencepost.checkers.replication.committed_records import ACKED, COMPLETENESS, NOWHERE
-from fencepost.checkers.verdict import Violation
+from fencepost.checkers.core.decision import Evidence
+from fencepost.checkers.core.findings import Violation
+from fencepost.checkers.kafka.replication.committed_records import ACKED, COMPLETENESS, NOWHERE
 from fencepost.harness.advice.layout import layout_of
 from fencepost.harness.advice.outcome import Loss, Outcome
 from fencepost.harness.advice.scenario_run import reduced
 from fencepost.harness.advice.subjects import Subject
-from fencepost.harness.outages.measurement import OFFSETS_TOPIC
-from fencepost.harness.run import RunResult, run
-from fencepost.harness.spec import RunSpec, config_of
+from fencepost.harness.analysis.outages.measurement import OFFSETS_TOPIC
+from fencepost.harness.runs.run import RunResult, run
+from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.event import OK
 
 _OFFSETS, _METADATA = "CommittedOffsetReadable", "ConsistentCommittedData"

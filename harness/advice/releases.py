@@ -3,7 +3,7 @@
 import re
 from dataclasses import dataclass, replace
 
-from fencepost.harness.spec import RunSpec
+from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.known import RELEASE_OF_MODE
 

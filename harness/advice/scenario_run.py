@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Any
 
-from fencepost.checkers.decision import Evidence
+from fencepost.checkers.core.decision import Evidence
 from fencepost.harness.advice.copies import Copies
 from fencepost.harness.advice.downtime import controller_outage_us, longest_outages_us, waits_of
 from fencepost.harness.advice.driver import Driver
@@ -23,16 +23,16 @@ from fencepost.harness.advice.layout import Layout
 from fencepost.harness.advice.outcome import FOR_GOOD_US, UNTIL_REPAIRED_US, Loss, Outcome, unknown, worse_of
 from fencepost.harness.advice.quorum import leader_has_topic, return_together
 from fencepost.harness.advice.scenarios import CRASH, DISK, LOG_DIRECTORY, PARTITION, POWER, STOP, Hit, Scenario
-from fencepost.harness.collector import unhurried_collector
+from fencepost.harness.analysis.outages.measurement import OFFSETS_TOPIC, Outage, outages
+from fencepost.harness.analysis.outages.totals import OutageStats
 from fencepost.harness.debugger.checkpoints import deep_recursion
-from fencepost.harness.outages.measurement import OFFSETS_TOPIC, Outage, outages
-from fencepost.harness.outages.totals import Away
-from fencepost.harness.recovered import has_recovered
-from fencepost.harness.spec import RunSpec, config_of
-from fencepost.harness.workload import GROUPS, TOPICS
+from fencepost.harness.runtime.gc_tuning import unhurried_collector
+from fencepost.harness.simulation.recovered import has_recovered
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.workload import GROUPS, TOPICS
 from fencepost.histories.event import OK, Event
 from fencepost.model.configuration.modelled import NEVER
-from fencepost.model.shape import Shape
+from fencepost.model.configuration.shape import Shape
 
 TOPIC = TOPICS[0]
 #: The clients: two producers, one whose answers come late, the consumer whose commits are checked, the consumer that
@@ -196,7 +196,7 @@ class _Run:
             had_empty_leader, writes_us if self._writes_resume else UNTIL_REPAIRED_US,
             (groups_us if self._groups_resume else UNTIL_REPAIRED_US) if self._has_groups else None)
         outcome.evidence.gap(*driver.skipped)
-        return replace(outcome, controller_us=controller_outage_us(found), away=Away.of(found),
+        return replace(outcome, controller_us=controller_outage_us(found), away=OutageStats.of(found),
                        spec=driver.spec() if outcome.loss else None)
 
     def _outages(self, from_us: int) -> list[Outage]:

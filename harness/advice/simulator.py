@@ -11,9 +11,9 @@ from fencepost.harness.advice.scenario_run import Task, simulate
 from fencepost.harness.advice.scenarios import Scenario
 from fencepost.harness.advice.subjects import Subject
 from fencepost.harness.advice.table import RowResult
-from fencepost.harness.spec import RunSpec
-from fencepost.harness.watch import Watch
-from fencepost.harness.workers import Workers
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.runtime.workers import Workers
+from fencepost.harness.simulation.spec import RunSpec
 
 #: A scenario, or the seed of a run with random faults.
 Case = Scenario | int
@@ -28,7 +28,7 @@ def work(task: Task | RunSpec) -> Outcome:
 class Simulator:
     """After Ctrl-C, `interrupted` is set and every run that is not done has a gap in its evidence."""
 
-    def __init__(self, workers: "Workers[Task | RunSpec, Outcome]", watch: Watch) -> None:
+    def __init__(self, workers: "Workers[Task | RunSpec, Outcome]", watch: ProgressListener) -> None:
         self._workers = workers
         self._watch = watch
         self._done: dict[tuple[object, Case], Outcome] = {}

@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 
 from fencepost.harness.cluster_files.placement import WeakPartitions
 from fencepost.harness.cluster_files.topics import OFFSETS_TOPIC, Topic, with_topic
-from fencepost.harness.spec import RunSpec, config_of
-from fencepost.model.shape import Shape
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.model.configuration.shape import Shape
 
 #: The kinds of weak partition that have too many replicas in one rack, worst first.
 _CROWDED = ("one-rack", "rack-below-min-isr")

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from fencepost.checkers.decision import VALID, Evidence, decide
+from fencepost.checkers.core.decision import VALID, Evidence, decide
 from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US, Loss, Outcome
 
 #: Row -> the rows in which the same nodes lose their disks. Other rows that stop nodes have no such counterpart.

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from fencepost.checkers.decision import INVALID, UNKNOWN, VALID
+from fencepost.checkers.core.decision import INVALID, UNKNOWN, VALID
 from fencepost.harness.advice.assessment import Advice, Assessment
 from fencepost.harness.advice.changes import PLACEMENT, PRICES, Change
 from fencepost.harness.advice.flaws import exposures
@@ -14,8 +14,8 @@ from fencepost.harness.advice.releases import ELR
 from fencepost.harness.advice.rows import RANDOM, ROWS
 from fencepost.harness.advice.subjects import Subject
 from fencepost.harness.advice.table import EPHEMERAL, RowResult, Table, verdict_of
-from fencepost.harness.spec import config_of
-from fencepost.harness.words import count, joined
+from fencepost.harness.simulation.spec import config_of
+from fencepost.harness.text.words import count, joined
 from fencepost.model.configuration.known import TOPIC_PROPERTIES
 from fencepost.model.configuration.modelled import NEVER
 

@@ -19,23 +19,23 @@ def bug_ids(context: click.Context) -> Iterable[str]:
 
 def fault_kinds(context: click.Context) -> Iterable[str]:
     """What schedules may be drawn from."""
-    from fencepost.nemesis.beyond import BEYOND
-    from fencepost.nemesis.faults import kinds_of
-    from fencepost.nemesis.selection import ALL, CORE
+    from fencepost.nemesis.core.faults import kinds_of
+    from fencepost.nemesis.generators.selection import ALL, CORE
+    from fencepost.nemesis.sequences.beyond import BEYOND
 
     return [ALL, CORE, BEYOND, *kinds_of(context.params.get("mode") or "kraft")]
 
 
 def schedules(context: click.Context) -> Iterable[str]:
     """The examples."""
-    from fencepost.harness.example_schedules import examples
+    from fencepost.harness.schedules.example_schedules import examples
 
     return examples()
 
 
 def contracts(context: click.Context) -> Iterable[str]:
     """What histories can be judged by."""
-    from fencepost.harness.judge import contracts
+    from fencepost.harness.checking.check import contracts
 
     return [name for name, _ in contracts()]
 
@@ -65,15 +65,15 @@ def topic_properties(context: click.Context) -> Iterable[str]:
 
 def run_directories(context: click.Context) -> Iterable[str]:
     """The stored runs, the latest first."""
-    from fencepost.harness.latest_run import stored_runs
+    from fencepost.harness.runs.latest_run import stored_runs
 
     return [str(run) for run in stored_runs(_store(context))]
 
 
 def broken_rules(context: click.Context) -> Iterable[str]:
     """The rules that the run broke."""
-    from fencepost.harness.latest_run import latest_run
-    from fencepost.harness.replay import stored_results
+    from fencepost.harness.runs.latest_run import latest_run
+    from fencepost.harness.runs.replay import stored_results
 
     with contextlib.suppress(InputError):
         results = stored_results(context.params.get("run_dir") or latest_run(_store(context)))

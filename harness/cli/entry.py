@@ -8,23 +8,23 @@ from typing import NoReturn
 import click
 
 from fencepost import __version__
-from fencepost.harness.cli.advise_command import advise
-from fencepost.harness.cli.bugs_command import bugs
-from fencepost.harness.cli.check_command import check
-from fencepost.harness.cli.commands import campaign, replay, run, shrink
-from fencepost.harness.cli.compare_command import compare
-from fencepost.harness.cli.conform_command import conform
-from fencepost.harness.cli.convert_command import convert
-from fencepost.harness.cli.debug_command import debug
-from fencepost.harness.cli.faults_command import faults
-from fencepost.harness.cli.plain import say
-from fencepost.harness.cli.program import runnable
-from fencepost.harness.cli.real_command import real
-from fencepost.harness.cli.real_kafka_command import kafka
-from fencepost.harness.cli.report_command import report
-from fencepost.harness.cli.serve_command import serve
-from fencepost.harness.cli.soak_command import soak
+from fencepost.harness.cli.commands.advise import advise
+from fencepost.harness.cli.commands.bugs import bugs
+from fencepost.harness.cli.commands.check import check
+from fencepost.harness.cli.commands.compare import compare
+from fencepost.harness.cli.commands.conform import conform
+from fencepost.harness.cli.commands.convert import convert
+from fencepost.harness.cli.commands.debug import debug
+from fencepost.harness.cli.commands.faults import faults
+from fencepost.harness.cli.commands.real import real
+from fencepost.harness.cli.commands.real_kafka import kafka
+from fencepost.harness.cli.commands.report import report
+from fencepost.harness.cli.commands.runs import campaign, replay, run, shrink
+from fencepost.harness.cli.commands.serve import serve
+from fencepost.harness.cli.commands.soak import soak
 from fencepost.harness.cli.values import example_for
+from fencepost.harness.text.plain import say
+from fencepost.harness.text.program import runnable
 from fencepost.histories.errors import (
     EXIT_BAD_ARGUMENTS,
     EXIT_CLOSED_PIPE,

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import click
 
 from fencepost.harness.cli import completion
-from fencepost.harness.cli.plain import say
-from fencepost.harness.cli.values import TIME, Choice, FileOrName, Name, Whole
+from fencepost.harness.cli.values import TIME, Choice, FileOrName, IntRange, Name
+from fencepost.harness.text.plain import say
 from fencepost.histories.errors import InputError
 
 if TYPE_CHECKING:
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from fencepost.harness.cluster_files.description import Description
     from fencepost.harness.cluster_files.placement import WeakPartitions
     from fencepost.harness.cluster_files.topics import Topic
-    from fencepost.harness.spec import RunSpec
+    from fencepost.harness.simulation.spec import RunSpec
     from fencepost.model.configuration.migration import Precondition
 
 PROFILES = ("campaign", "kafka-defaults")
@@ -35,13 +35,13 @@ _SPEC_OPTIONS = (
     click.option("--mode", type=Choice(["kraft", "zk", "migration"]),
                  help="What keeps the metadata: a quorum of controllers, ZooKeeper, or first one, then the other.  "
                  "[default: the schedule's, or kraft]"),
-    click.option("--controllers", type=Whole(1, 3), help="How many controllers, 1 to 7.  [default: 3]"),
-    click.option("--zookeepers", type=Whole(1, 3),
+    click.option("--controllers", type=IntRange(1, 3), help="How many controllers, 1 to 7.  [default: 3]"),
+    click.option("--zookeepers", type=IntRange(1, 3),
                  help="How many ZooKeeper servers, 1 to 7, with --mode zk or migration.  [default: 3]"),
-    click.option("--brokers", type=Whole(1, 3),
+    click.option("--brokers", type=IntRange(1, 3),
                  help="How many brokers.  [default: 3 to 6, by the seed; 3 with a schedule or any option about the "
                  "cluster]"),
-    click.option("--clients", type=Whole(1, 6), default=_CLIENTS, show_default=True, help="How many clients."),
+    click.option("--clients", type=IntRange(1, 6), default=_CLIENTS, show_default=True, help="How many clients."),
     click.option("--combined", is_flag=True, help="Each controller is a broker too."),
     click.option("--duration", type=TIME,
                  help="Virtual time in which faults strike; the quiet phase comes on top.  [default: 15s; 30s with a "
@@ -108,7 +108,7 @@ def live_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return address(security(command))
 
 
-class Asked(NamedTuple):
+class RunOptions(NamedTuple):
     """What the options ask for.
 
     not_modelled: the properties given that have no effect. may_decide: those of them that might change the verdict if
@@ -135,18 +135,19 @@ class Asked(NamedTuple):
 def build_spec(
     seed: int, options: dict[str, Any], has_seed: bool = True, each_topic: bool = False,
     lists_preconditions: bool = False,
-) -> Asked:
+) -> RunOptions:
     """The spec that the options ask for, and what of them has no effect.
 
     has_seed: False if the seed is only a default, so that the seed of a stored run comes first.
-    each_topic: the caller simulates each of `Asked.topics` itself; otherwise the spec has the weakest one's settings.
+    each_topic: the caller simulates each of `RunOptions.topics` itself; otherwise the spec has the weakest
+    one's settings.
     lists_preconditions: the caller lists them itself; otherwise a migration that Kafka refuses is refused.
     Raises InputError, in one line, for anything that cannot be.
     """
     from fencepost.harness.cli.configuration_files import describe_cluster, read_configuration
-    from fencepost.harness.example_schedules import schedule_file
-    from fencepost.harness.schedule_file import asked, is_spec, mode_for, read_schedule
-    from fencepost.harness.spec import RunSpec, check_faults, check_shape, check_spec
+    from fencepost.harness.schedules.example_schedules import schedule_file
+    from fencepost.harness.schedules.schedule_file import asked, is_spec, mode_for, read_schedule
+    from fencepost.harness.simulation.spec import RunSpec, check_faults, check_shape, check_spec
     from fencepost.histories.store import read_json
     from fencepost.model.bugs.catalogue import composer_with
 
@@ -195,7 +196,7 @@ def build_spec(
 
 def _answer(
     spec: "RunSpec", configuration: "Configuration", description: "Description", options: dict[str, Any]
-) -> Asked:
+) -> RunOptions:
     """The spec with all else that the files and the cluster said."""
     from fencepost.harness.cluster_files.fitted import real_racks
     from fencepost.harness.cluster_files.placement import weak_partitions
@@ -208,7 +209,7 @@ def _answer(
                 for name, does in may_decide(properties.items.values(), spec.mode, scope).items()
                 if name in properties.without_effect}
     reset = consumers.items["auto.offset.reset"].value.lower() if "auto.offset.reset" in consumers.items else "latest"
-    return Asked(
+    return RunOptions(
         spec, configuration.without_effect, deciding, brokers.plugins,
         tuple(topic for topic in description.topics if topic.name not in INTERNAL_TOPICS),
         weak_partitions(description.topics, real_racks(description), int(spec.properties.get(MIN_ISR, "1"))),
@@ -216,7 +217,7 @@ def _answer(
         tuple(dict.fromkeys([*description.notes, *configuration.remarks])), is_ephemeral=description.is_ephemeral)
 
 
-def _with_preconditions(asked: Asked, preconditions: "tuple[Precondition, ...]", are_listed: bool) -> Asked:
+def _with_preconditions(asked: RunOptions, preconditions: "tuple[Precondition, ...]", are_listed: bool) -> RunOptions:
     """Raises InputError for a setting that blocks the migration, unless the caller lists it."""
     from fencepost.model.configuration.properties_file import PropertyError
 
@@ -227,7 +228,7 @@ def _with_preconditions(asked: Asked, preconditions: "tuple[Precondition, ...]",
     return asked._replace(preconditions=preconditions, notes=(*asked.notes, *(each.line for each in preconditions)))
 
 
-def _with_weakest_topic(asked: Asked) -> Asked:
+def _with_weakest_topic(asked: RunOptions) -> RunOptions:
     """A run has one setting for all its topics."""
     from fencepost.harness.cluster_files.topics import weakest, with_topic
 
@@ -244,8 +245,8 @@ def _with_stored(
     spec: "RunSpec", schedule: Any, source: str, options: dict[str, Any], has_seed: bool
 ) -> "tuple[RunSpec, list[str]]":
     """The spec with the rest of the run that its schedule comes from, and a line for each way in which it differs."""
-    from fencepost.harness.schedule_file import is_spec
-    from fencepost.harness.stored_schedule import is_generated, with_generated_faults, with_stored_run
+    from fencepost.harness.schedules.schedule_file import is_spec
+    from fencepost.harness.schedules.stored_schedule import is_generated, with_generated_faults, with_stored_run
 
     has_cluster = _describes_cluster(options)
     if is_spec(schedule):
@@ -292,8 +293,8 @@ def _profile(options: dict[str, Any]) -> str:
 
 def _check_selection(options: dict[str, Any]) -> None:
     """Kinds to draw from must be known, and of use."""
-    from fencepost.nemesis.fields import FaultError
-    from fencepost.nemesis.selection import ALL, selected_kinds
+    from fencepost.nemesis.core.fields import FaultError
+    from fencepost.nemesis.generators.selection import ALL, selected_kinds
 
     try:
         selected_kinds(options["faults"], options["mode"])
@@ -305,7 +306,7 @@ def _check_selection(options: dict[str, Any]) -> None:
 
 def _shape(options: dict[str, Any], configuration: "Configuration") -> Any:
     """The options' numbers, or else what the files say; they must not contradict each other."""
-    from fencepost.model.shape import Shape
+    from fencepost.model.configuration.shape import Shape
 
     said, source, ensemble = configuration.cluster, configuration.source, configuration.ensemble
     if None not in (options["brokers"], said.brokers) and options["brokers"] != said.brokers:

@@ -5,8 +5,8 @@ from pathlib import Path
 import click
 
 from fencepost.harness.cli import completion
-from fencepost.harness.cli.plain import say
 from fencepost.harness.cli.values import FileOrName
+from fencepost.harness.text.plain import say
 
 DEFAULT_STORE = Path("store")
 
@@ -21,7 +21,7 @@ def chosen_run(given: Path | None, store: Path) -> Path:
     """The run that was named, or else the latest of the store; then says which. Raises InputError."""
     if given is not None:
         return given
-    from fencepost.harness.latest_run import latest_run
+    from fencepost.harness.runs.latest_run import latest_run
 
     run = latest_run(store)
     say(f"fencepost: the latest run is {run}", err=True)

@@ -6,7 +6,7 @@ from collections.abc import Collection
 import click
 from click.core import ParameterSource
 
-from fencepost.harness.words import duration
+from fencepost.harness.text.words import duration
 
 
 def typed_options(names: Collection[str]) -> str:

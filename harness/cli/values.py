@@ -7,7 +7,7 @@ from typing import Any
 import click
 from click.shell_completion import CompletionItem
 
-from fencepost.harness.words import read_duration, read_size
+from fencepost.harness.text.words import read_duration, read_size
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
 
@@ -38,7 +38,7 @@ class _Measured(_Value):
             self.fail(str(error), param, ctx)
 
 
-class Whole(_Value):
+class IntRange(_Value):
     """A whole number, `low` or more."""
 
     def __init__(self, low: int, example: int, name: str = "n") -> None:

@@ -12,12 +12,12 @@ from fencepost.harness.cluster_files.description import (
     values_of,
 )
 from fencepost.harness.cluster_files.topics import OFFSETS_TOPIC
-from fencepost.harness.spec import MAX_BROKERS, MAX_CONTROLLERS
+from fencepost.harness.simulation.spec import MAX_BROKERS, MAX_CONTROLLERS
 from fencepost.model.configuration.cluster import GivenCluster, read_cluster
 from fencepost.model.configuration.known import server_fields
 from fencepost.model.configuration.properties_file import Property
+from fencepost.model.configuration.shape import FIRST_CONTROLLER_ID
 from fencepost.model.configuration.values import whole_number
-from fencepost.model.shape import FIRST_CONTROLLER_ID
 
 _REPLICATION, _OFFSETS_REPLICATION = "default.replication.factor", "offsets.topic.replication.factor"
 _DEFAULT_OFFSETS_REPLICATION = 3

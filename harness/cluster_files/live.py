@@ -22,7 +22,7 @@ from fencepost.harness.real.deadlines import within
 from fencepost.harness.real.kafka.access import connect
 from fencepost.harness.real.kafka.answers import FAILURES, name_of
 from fencepost.harness.real.kafka.connector import Connector, api_keys, send
-from fencepost.harness.watch import NOBODY, Watch
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, TOPIC_PROPERTIES
 from fencepost.model.configuration.modelled import ClientConfig
@@ -40,7 +40,8 @@ _FEATURES = {"eligible.leader.replicas.version": "eligible.leader.replicas.enabl
 
 
 def read_running_cluster(
-    bootstrap: Sequence[str], security: Mapping[str, Any], watch: Watch = NOBODY, timeout_s: float = TIMEOUT_S
+    bootstrap: Sequence[str], security: Mapping[str, Any], watch: ProgressListener = NO_PROGRESS,
+        timeout_s: float = TIMEOUT_S
 ) -> Description:
     """Read the cluster. bootstrap: HOST:PORT each. security: see `command_config`.
 
@@ -60,7 +61,7 @@ def read_running_cluster(
 class _Reader:
     """Asks one cluster. source: what messages and origins call it."""
 
-    def __init__(self, client: KafkaAdminClient, source: str, watch: Watch, timeout_s: float) -> None:
+    def __init__(self, client: KafkaAdminClient, source: str, watch: ProgressListener, timeout_s: float) -> None:
         self._client = client
         self._source = source
         self._watch = watch

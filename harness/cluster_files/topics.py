@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from fencepost.harness.spec import RunSpec
+    from fencepost.harness.simulation.spec import RunSpec
 
 OFFSETS_TOPIC = "__consumer_offsets"
 #: Topics that only Kafka's coordinators write to.
@@ -56,7 +56,7 @@ def with_topic(spec: "RunSpec", topic: Topic) -> "RunSpec":
 
     A minimum above the number of replicas is lowered to it, as Kafka does since 3.7 (KIP-966).
     """
-    from fencepost.harness.spec import config_of
+    from fencepost.harness.simulation.spec import config_of
 
     if topic.replicas is not None:
         spec = replace(spec, properties={**spec.properties, _REPLICATION: str(topic.replicas)},
@@ -72,7 +72,7 @@ def weakest(spec: "RunSpec", topics: Sequence[Topic]) -> Topic:
 
     One replica is weakest. Then the lower minimum counts, then unclean elections, then fewer replicas, then no flushes.
     """
-    from fencepost.harness.spec import config_of
+    from fencepost.harness.simulation.spec import config_of
 
     kafka = config_of(spec).kafka
 

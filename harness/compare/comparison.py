@@ -19,7 +19,7 @@ from fencepost.harness.compare.branch import CAN_BRANCH, in_a_branch
 from fencepost.harness.compare.measurements import MEASUREMENTS, Figures
 from fencepost.harness.compare.migration import compared, timed
 from fencepost.harness.compare.scene import MIGRATION, MODES, Scene, modes_of
-from fencepost.harness.pool import Pool, report
+from fencepost.harness.runtime.pool import Pool, report
 from fencepost.histories.errors import FencepostError
 
 #: Each trial begins so much later than the one before. Together five cover the six seconds between a ZooKeeper client's

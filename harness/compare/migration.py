@@ -15,14 +15,14 @@ from typing import Any
 from fencepost.harness.compare import assumptions
 from fencepost.harness.compare.scene import PATIENCE_US, SECOND_US, Watch
 from fencepost.histories.errors import FencepostError
-from fencepost.model.composition import Composer
+from fencepost.model.cluster.initial_topics.ensemble import plant_in_ensemble
+from fencepost.model.cluster.initial_topics.topics import striped_topics
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig, OldConsumerConfig, ZooKeeperConfig
-from fencepost.model.initial_topics.ensemble import plant_in_ensemble
-from fencepost.model.initial_topics.topics import striped_topics
+from fencepost.model.configuration.shape import Shape
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.migration.driver import BECOME_CONTROLLER, DUAL_WRITE
+from fencepost.model.migration.migration_cluster import MigrationCluster
 from fencepost.model.migration.steps import FINALISE, HYBRID, KRAFT, START
-from fencepost.model.migration_cluster import MigrationCluster
-from fencepost.model.shape import Shape
 
 STEPS = ("start", "enable", "take-over", "restart", "finalise")
 #: What the operator begins -> the step. The take-over begins by itself.

@@ -7,17 +7,17 @@ from fencepost.harness.compare import assumptions
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.recorder import Recorder
 from fencepost.model.broker.partition_core import LEADER
-from fencepost.model.cluster import SimulatedCluster
-from fencepost.model.composition import Composer
+from fencepost.model.cluster.initial_topics.ensemble import plant_in_ensemble
+from fencepost.model.cluster.initial_topics.quorum import plant_in_quorum
+from fencepost.model.cluster.initial_topics.topics import striped_topics
+from fencepost.model.cluster.kraft_cluster import KRaftCluster
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.configuration.modelled import ClientConfig, OldConsumerConfig
-from fencepost.model.initial_topics.ensemble import plant_in_ensemble
-from fencepost.model.initial_topics.quorum import plant_in_quorum
-from fencepost.model.initial_topics.topics import striped_topics
+from fencepost.model.configuration.shape import Shape
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
-from fencepost.model.kraft_cluster import KRaftCluster
 from fencepost.model.protocol.controller import AdminRequest
-from fencepost.model.shape import Shape
-from fencepost.model.zk_cluster import ZkCluster
 
 MODES = ("zk", "kraft")
 #: The way from the one to the other: a measurement and a mode of its own.

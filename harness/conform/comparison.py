@@ -19,10 +19,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import chain
 
-from fencepost.checkers.verdict import INVALID, UNKNOWN, VALID
+from fencepost.checkers.core.findings import INVALID, UNKNOWN, VALID
 from fencepost.harness.conform.facts import UNSEEN_US, After, Course, Facts, answer_of
 from fencepost.harness.conform.real_run import REPEATED, RealRun, absences
-from fencepost.harness.words import seconds
+from fencepost.harness.text.words import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 
 OFTEN, FEW = 3, 5

@@ -19,10 +19,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from fencepost.harness.workload import TOPICS
+from fencepost.harness.simulation.workload import TOPICS
 from fencepost.histories.event import COMPLETIONS, FAIL, INVOKE, OK, Event
-from fencepost.model import errors
-from fencepost.model.cluster import OPERATORS_PROCESS
+from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
+from fencepost.model.protocol import errors
 
 _NOT_SERVED = (errors.TIMED_OUT, errors.REQUEST_TIMED_OUT, errors.DISCONNECTED, errors.NEVER_SENT)
 UNSEEN_US = 1_000_000

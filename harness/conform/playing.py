@@ -3,16 +3,16 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from fencepost.harness.collector import unhurried_collector
 from fencepost.harness.conform.facts import Facts, facts
-from fencepost.harness.execution import Execution
-from fencepost.harness.spec import RunSpec
-from fencepost.harness.watch import Watch
-from fencepost.harness.workers import Workers
+from fencepost.harness.runtime.gc_tuning import unhurried_collector
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.runtime.workers import Workers
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import FAULT
 
 
-def play(spec: RunSpec, seeds: int, jobs: int, watch: Watch) -> list[Facts]:
+def play(spec: RunSpec, seeds: int, jobs: int, watch: ProgressListener) -> list[Facts]:
     """What came of the spec under each seed; those with which the model itself has failed are left out."""
     watch.begin("playing", "seeds", seeds)
     with Workers(play_seed, jobs) as workers:
@@ -20,7 +20,7 @@ def play(spec: RunSpec, seeds: int, jobs: int, watch: Watch) -> list[Facts]:
         return [one for one in _told(played, watch) if one is not None]
 
 
-def _told(played: Iterator[Facts | None], watch: Watch) -> Iterator[Facts | None]:
+def _told(played: Iterator[Facts | None], watch: ProgressListener) -> Iterator[Facts | None]:
     for number, one in enumerate(played, start=1):
         watch.at(number)
         yield one

@@ -15,21 +15,21 @@ from pathlib import Path
 from statistics import median_low
 from typing import Any
 
-from fencepost.checkers.outside.gaps import is_recovery_checked
+from fencepost.checkers.kafka.black_box.gaps import is_recovery_checked
 from fencepost.harness.conform.facts import CONTROLLER, ENSEMBLE, Roles, holder_at, roles_in
 from fencepost.harness.real.kafka.target import CLIENTS, known
 from fencepost.harness.real.zookeeper.ensemble import CONFIGURATION
-from fencepost.harness.spec import RunSpec, check_faults, check_spec
-from fencepost.harness.workload import TOPICS, Operations, membership
+from fencepost.harness.simulation.spec import RunSpec, check_faults, check_spec
+from fencepost.harness.simulation.workload import TOPICS, Operations, membership
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, INVOKE, Event
 from fencepost.histories.history import read_history
 from fencepost.histories.store import HISTORY, SPEC, read_json, run_file
-from fencepost.model.cluster import OPERATORS_PROCESS
+from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import client_fields, modelled_fields, zookeeper_fields
-from fencepost.model.shape import Shape
-from fencepost.nemesis.faults import Fault
+from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.core.faults import Fault
 
 STARTED_US = 10_000_000
 #: A server, when its process ended, and when it was heard of again.

@@ -4,17 +4,17 @@ import itertools
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.harness.cli.page import Page
+from fencepost.harness.analysis.sentences import brief, event_sentence
 from fencepost.harness.debugger.causes import Causes
 from fencepost.harness.debugger.cluster_state import ClusterState
 from fencepost.harness.debugger.differences import differences
 from fencepost.harness.debugger.places import Place, Places, has_words
-from fencepost.harness.debugger.sentences import brief, event_sentence
 from fencepost.harness.debugger.stored_run import StoredRun
 from fencepost.harness.debugger.trace import Message
 from fencepost.harness.debugger.views import print_messages
 from fencepost.harness.debugger.what_if import Outcome
-from fencepost.harness.words import seconds
+from fencepost.harness.text.printer import Printer
+from fencepost.harness.text.words import seconds
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
 
@@ -25,7 +25,7 @@ _MESSAGES, _DIFFERENCES = 12, 30
 class Answers:
     """Answers about one run."""
 
-    def __init__(self, run: StoredRun, page: Page, places: Places) -> None:
+    def __init__(self, run: StoredRun, page: Printer, places: Places) -> None:
         self._run = run
         self._page = page
         self._places = places

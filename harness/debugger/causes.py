@@ -8,10 +8,10 @@ metadata) are counted, not told.
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
-from fencepost.harness.debugger.sentences import event_sentence
+from fencepost.harness.analysis.explain import Explainer
+from fencepost.harness.analysis.sentences import event_sentence
 from fencepost.harness.debugger.trace import START, Message, Trace
-from fencepost.harness.explain import Explainer
-from fencepost.harness.words import count, seconds
+from fencepost.harness.text.words import count, seconds
 from fencepost.histories.event import FAULT, INVOKE, Event
 from fencepost.model.broker.group_records import OFFSETS_TOPIC
 from fencepost.model.metadata.records import NO_LEADER_CHANGE

@@ -17,10 +17,10 @@ from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from fencepost.harness.debugger.trace import Trace
-from fencepost.harness.execution import Execution
+from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
-from fencepost.model.composition import Composer
+from fencepost.model.kernel.composition import Composer
 
 #: How many copies are kept; then every second one goes, and the next are taken half as often.
 MOST = 64

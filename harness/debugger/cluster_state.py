@@ -8,11 +8,11 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
-from fencepost.harness.execution import Execution
+from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
-from fencepost.model.cluster import SimulatedCluster
-from fencepost.model.kraft_cluster import KRaftCluster
+from fencepost.model.cluster.kraft_cluster import KRaftCluster
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zookeeper.data_tree import DataTree

@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 from typing import Any
 
-from fencepost.harness.cli.replay_output import plain
 from fencepost.harness.debugger.cluster_state import ClusterState
-from fencepost.harness.words import NodeNames
+from fencepost.harness.terminal.replay_output import plain
+from fencepost.harness.text.words import NodeNames
 
 _DECIDED = ("leader", "leader_epoch", "isr", "replicas")
 #: Follow from others, or say nothing to people.

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 
 from fencepost.harness.debugger.cluster_state import ClusterState, topic_in
 from fencepost.histories.errors import InputError
-from fencepost.model.kraft_cluster import KRaftCluster
+from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.protocol.group import partition_name
 from fencepost.model.raft.metadata_log import LOG_FILE
 

@@ -5,10 +5,10 @@ from bisect import bisect_right
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from fencepost.harness.debugger.sentences import event_sentence, message_sentence
+from fencepost.harness.analysis.explain import Explainer
+from fencepost.harness.analysis.sentences import event_sentence, message_sentence
 from fencepost.harness.debugger.stored_run import StoredRun
 from fencepost.harness.debugger.trace import Message
-from fencepost.harness.explain import Explainer
 from fencepost.histories.event import FAULT, Event
 
 _PARTITION_CHANGES = (

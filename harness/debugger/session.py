@@ -6,17 +6,17 @@ from contextlib import AbstractContextManager
 from functools import partial
 from typing import NamedTuple
 
-from fencepost.harness.cli.page import Page
+from fencepost.harness.analysis.sentences import event_sentence
 from fencepost.harness.debugger.answers import Answers
 from fencepost.harness.debugger.cluster_state import ClusterState
 from fencepost.harness.debugger.kafka_tools import TOOLS, ask
 from fencepost.harness.debugger.places import KINDS, MESSAGE, Place, Places
-from fencepost.harness.debugger.sentences import event_sentence
 from fencepost.harness.debugger.stored_run import StoredRun
 from fencepost.harness.debugger.views import print_cluster, print_node, print_partition
 from fencepost.harness.debugger.what_if import with_setting, without_fault
-from fencepost.harness.watch import Watch
-from fencepost.harness.words import count, seconds
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.text.printer import Printer
+from fencepost.harness.text.words import count, seconds
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.suggestions import did_you_mean
@@ -42,7 +42,8 @@ class Session:
     watching: gives a context that shows how far long work is.
     """
 
-    def __init__(self, run: StoredRun, page: Page, watching: Callable[[], AbstractContextManager[Watch]]) -> None:
+    def __init__(self, run: StoredRun, page: Printer, watching: Callable[[],
+        AbstractContextManager[ProgressListener]]) -> None:
         self.run = run
         self.is_over = False
         self._page = page

@@ -4,12 +4,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from fencepost.checkers.verdict import UNKNOWN
+from fencepost.checkers.core.findings import UNKNOWN
 from fencepost.harness.debugger.checkpoints import Checkpoints
 from fencepost.harness.debugger.cluster_state import ClusterState
 from fencepost.harness.debugger.trace import Trace
-from fencepost.harness.execution import Execution
-from fencepost.harness.replay import (
+from fencepost.harness.runs.replay import (
     SAME,
     SINCE,
     first_difference,
@@ -18,9 +17,10 @@ from fencepost.harness.replay import (
     stored_results,
     stored_spec,
 )
-from fencepost.harness.spec import RunSpec
-from fencepost.harness.watch import NOBODY, Watch
-from fencepost.harness.words import read_duration
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.text.words import read_duration
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.event import Event
 from fencepost.histories.history import read_history
@@ -38,7 +38,7 @@ class StoredRun:
     notes: what is odd about the files, in words. end_us: when the run ended.
     """
 
-    def __init__(self, run_directory: Path, watch: Watch) -> None:
+    def __init__(self, run_directory: Path, watch: ProgressListener) -> None:
         watch.begin(f"reading {run_directory}")
         results = stored_results(run_directory)
         self.run_directory = run_directory
@@ -77,7 +77,7 @@ class StoredRun:
             raise InputError(f"{run_directory}: its results were changed: they name event {missing[0]} of "
                              f"{len(self.events)}; `fencepost check {run_directory}` judges the history again")
 
-    def _run_whole(self, execution: Execution, results: dict[str, Any], watch: Watch) -> None:
+    def _run_whole(self, execution: Execution, results: dict[str, Any], watch: ProgressListener) -> None:
         for event in execution.recorder.events:
             self.trace.feed(event)
         execution.cluster.simulation.scheduler.tracer = self.trace
@@ -118,7 +118,7 @@ class StoredRun:
         return max(0, min(time_us, self.end_us))
 
 
-def open_run(run_directory: Path | str, watch: Watch = NOBODY) -> StoredRun:
+def open_run(run_directory: Path | str, watch: ProgressListener = NO_PROGRESS) -> StoredRun:
     """Open a stored run, to look at any moment of it: `open_run("store/zk-7").at("12.5s").partition("orders-0").isr`.
 
     The run is run again once, which takes about as long as it took; then each look takes a part of a second.

@@ -11,8 +11,8 @@ from prompt_toolkit.completion import CompleteEvent, Completer, Completion
 from prompt_toolkit.document import Document
 from prompt_toolkit.history import FileHistory, History, InMemoryHistory
 
-from fencepost.harness.cli.plain import say
 from fencepost.harness.debugger.session import Session
+from fencepost.harness.text.plain import say
 from fencepost.histories.errors import EXIT_BAD_ARGUMENTS, EXIT_VALID, InputError
 
 #: What an empty line does once more.

@@ -3,12 +3,12 @@
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.harness.cli.page import Page
-from fencepost.harness.cli.replay_output import facts
 from fencepost.harness.debugger.cluster_state import ClusterState, PartitionState
 from fencepost.harness.debugger.places import Places
 from fencepost.harness.debugger.trace import Message
-from fencepost.harness.words import NodeNames, count, seconds
+from fencepost.harness.terminal.replay_output import facts
+from fencepost.harness.text.printer import Printer
+from fencepost.harness.text.words import NodeNames, count, seconds
 from fencepost.model.broker.kafka_apis import KafkaApis
 
 _COLUMNS = ("role", "leader", "epoch", "ISR", "high watermark", "log end", "on disk")
@@ -16,7 +16,7 @@ _COLUMNS = ("role", "leader", "epoch", "ISR", "high watermark", "log end", "on d
 _MOST_MESSAGES = 6
 
 
-def print_cluster(page: Page, state: ClusterState, names: NodeNames) -> None:
+def print_cluster(page: Printer, state: ClusterState, names: NodeNames) -> None:
     """A line for each node and each partition: what is decided, and who believes something else."""
     rows = []
     for node, told in state.nodes.items():
@@ -38,7 +38,7 @@ def print_cluster(page: Page, state: ClusterState, names: NodeNames) -> None:
             for one in decided], 2)
 
 
-def print_partition(page: Page, state: ClusterState, names: NodeNames, name: str) -> None:
+def print_partition(page: Printer, state: ClusterState, names: NodeNames, name: str) -> None:
     """A partition as it is decided, and each replica as its broker sees it."""
     partition = state.partition(name)
     leader = names(partition.leader) if partition.leader >= 0 else "nobody"
@@ -53,7 +53,7 @@ def print_partition(page: Page, state: ClusterState, names: NodeNames, name: str
             page.line(f"  {names(node)} {'does not host it' if state.cluster.is_running(node) else 'is down'}")
 
 
-def print_node(page: Page, state: ClusterState, names: NodeNames, places: Places, node: int) -> None:
+def print_node(page: Printer, state: ClusterState, names: NodeNames, places: Places, node: int) -> None:
     """What a node is and believes, what it has not synced, and what is on its way."""
     process = state.cluster.node(node)
     told = state.nodes.get(node, {})
@@ -83,7 +83,7 @@ def print_node(page: Page, state: ClusterState, names: NodeNames, places: Places
     print_messages(page, places, near[-_MOST_MESSAGES:], "on its way")
 
 
-def print_messages(page: Page, places: Places, messages: Sequence[Message], label: str) -> None:
+def print_messages(page: Printer, places: Places, messages: Sequence[Message], label: str) -> None:
     """Messages under a heading: when each was sent, how long it took or takes, and what it says."""
     if messages:
         page.line((f"  {label}", "bold"))

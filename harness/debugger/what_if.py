@@ -9,10 +9,10 @@ from dataclasses import fields, replace
 from typing import Any, NamedTuple
 
 from fencepost.harness.debugger.stored_run import StoredRun
-from fencepost.harness.execution import Execution
-from fencepost.harness.run import judged
-from fencepost.harness.spec import config_of
-from fencepost.harness.watch import Watch
+from fencepost.harness.runs.run import judged
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
 from fencepost.histories.suggestions import did_you_mean
@@ -31,7 +31,7 @@ class Outcome(NamedTuple):
     first: tuple[Event | None, Event | None]
 
 
-def without_fault(run: StoredRun, time_us: int, index: int, watch: Watch) -> Outcome:
+def without_fault(run: StoredRun, time_us: int, index: int, watch: ProgressListener) -> Outcome:
     """Without a fault, by its index in the schedule, from a time on. Raises InputError if it is over by then."""
     copy = _copy(run, time_us)
     if not copy.injector.leave_out(index):
@@ -39,7 +39,7 @@ def without_fault(run: StoredRun, time_us: int, index: int, watch: Watch) -> Out
     return _gone_on(run, time_us, copy, copy.header, watch)
 
 
-def with_setting(run: StoredRun, time_us: int, name: str, value: str, watch: Watch) -> Outcome:
+def with_setting(run: StoredRun, time_us: int, name: str, value: str, watch: ProgressListener) -> Outcome:
     """With another value of a property of Kafka's from a time on. Raises InputError for what is none."""
     if name not in modelled_fields():
         raise InputError(f"{name}: the model knows no such property; "
@@ -58,7 +58,7 @@ def _copy(run: StoredRun, time_us: int) -> Execution:
     return copy
 
 
-def _gone_on(run: StoredRun, time_us: int, copy: Execution, header: dict[str, Any], watch: Watch) -> Outcome:
+def _gone_on(run: StoredRun, time_us: int, copy: Execution, header: dict[str, Any], watch: ProgressListener) -> Outcome:
     copy.watched(watch).run_to_end()
     events = copy.recorder.events
     found = [violation for result in judged(header, events, watch) for violation in result.violations]

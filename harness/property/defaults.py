@@ -1,7 +1,7 @@
 """What a property test's cluster is like unless it says otherwise: small and short, for it is run hundreds of times."""
 
-from fencepost.harness.workload import PARTITIONS
-from fencepost.model.shape import Shape
+from fencepost.harness.simulation.workload import PARTITIONS
+from fencepost.model.configuration.shape import Shape
 
 #: Long enough for a broker to be fenced, a leader to move, and everybody to come back, twice.
 DURATION = "4s"

@@ -11,7 +11,7 @@ _MILLISECOND = 1_000
 
 
 class HypothesisDraws:
-    """Matches the `Draws` of the nemesis and of the workload. `draw` is that of `strategies.composite`.
+    """Matches the `RandomSource` of the nemesis and of the workload. `draw` is that of `strategies.composite`.
 
     Weights are not kept: Hypothesis looks for what breaks, not for what is usual, and shrinks to the first item.
     """

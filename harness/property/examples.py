@@ -11,8 +11,8 @@ from collections.abc import Hashable
 
 from hypothesis import currently_in_test_context, event, reject
 
-from fencepost.checkers.decision import Evidence
-from fencepost.harness.pytest_plugin import given
+from fencepost.checkers.core.decision import Evidence
+from fencepost.harness.property.pytest_plugin import given
 
 
 def note_tested(subject: Hashable) -> None:

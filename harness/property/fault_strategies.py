@@ -14,21 +14,21 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from fencepost.harness.execution import rhythm_of
 from fencepost.harness.property.defaults import BEGIN_US, DURATION, SHAPE, TOPICS, partition_names
 from fencepost.harness.property.draws import HypothesisDraws
-from fencepost.harness.spec import RunSpec, config_of
-from fencepost.harness.timing import phases
-from fencepost.harness.words import read_duration
+from fencepost.harness.simulation.execution import rhythm_of
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.timing import phases
+from fencepost.harness.text.words import read_duration
 from fencepost.histories.errors import InputError
-from fencepost.nemesis.drawing import in_order
-from fencepost.nemesis.faults import Fault, Trigger, kinds_of, unknown_kind, without_dangling
-from fencepost.nemesis.fields import FIELDS
+from fencepost.nemesis.core.failpoints import PARTITION_POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.faults import Fault, Trigger, kinds_of, unknown_kind, without_dangling
+from fencepost.nemesis.core.fields import FIELDS
+from fencepost.nemesis.generators.core_faults import in_order
 from fencepost.nemesis.kinds import KINDS
-from fencepost.nemesis.points import PARTITION_POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS
-from fencepost.nemesis.rhythm import Rhythm
-from fencepost.nemesis.storylines import STORYLINES
-from fencepost.nemesis.zk_storylines import ZK_STORYLINES
+from fencepost.nemesis.sequences.kraft import STORYLINES
+from fencepost.nemesis.sequences.zookeeper import ZK_STORYLINES
 
 #: Times are drawn on these grids.
 _AT_US, _DURATION_US = 10_000, 50_000
@@ -178,7 +178,7 @@ def _grid(low: int, high: int, step: int) -> st.SearchStrategy[int]:
     return st.integers(0, max(0, high - low) // step).map(lambda steps: low + steps * step)
 
 
-def _rhythm(mode: str, duration_us: int) -> Rhythm:
+def _rhythm(mode: str, duration_us: int) -> FaultTiming:
     spec = RunSpec(seed=0, mode=mode, shape=SHAPE, duration_us=duration_us)
     config = config_of(spec)
     return rhythm_of(spec, config, phases(mode, duration_us, config))

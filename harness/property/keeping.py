@@ -13,9 +13,9 @@ from typing import Any
 from hypothesis import currently_in_test_context
 from hypothesis.control import current_build_context
 
-from fencepost.harness.pytest_plugin import given
+from fencepost.harness.property.pytest_plugin import given
 from fencepost.harness.report.writing import report_failure
-from fencepost.harness.run import RunResult, report, store_run
+from fencepost.harness.runs.run import RunResult, report, store_run
 
 #: Longer names are cut; a number tells those apart that are then the same.
 _LONGEST = 120

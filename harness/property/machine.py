@@ -31,8 +31,7 @@ from hypothesis import strategies as st
 from hypothesis.errors import HypothesisException
 from hypothesis.stateful import RuleBasedStateMachine, rule
 
-from fencepost.harness import pytest_plugin
-from fencepost.harness.execution import Execution
+from fencepost.harness.property import pytest_plugin
 from fencepost.harness.property.defaults import BEGIN_US, DURATION, SHAPE, TOPICS, partition_names
 from fencepost.harness.property.examples import expect, note_tested
 from fencepost.harness.property.fault_strategies import fault_at, later
@@ -42,12 +41,13 @@ from fencepost.harness.property.trial import Trial, try_out
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.property.written_faults import check_written, read_faults
 from fencepost.harness.property.written_operations import check_fields
-from fencepost.harness.spec import RunSpec, check_workload
-from fencepost.harness.words import read_duration
-from fencepost.harness.workload import membership
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec, check_workload
+from fencepost.harness.simulation.workload import membership
+from fencepost.harness.text.words import read_duration
 from fencepost.histories.event import COMPLETIONS, Event
-from fencepost.model.cluster import SimulatedCluster
-from fencepost.nemesis.faults import Fault, fault_from_data
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.nemesis.core.faults import Fault, fault_from_data
 
 #: Each step takes so long; a run has at least so many microseconds in which steps may fall.
 STEP_US, _SHORTEST_US = 10_000, 2_000_000

@@ -5,15 +5,15 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from fencepost.harness.property.defaults import DURATION, SHAPE
-from fencepost.harness.spec import MODES, RunSpec, check_spec
-from fencepost.harness.words import read_duration
+from fencepost.harness.simulation.spec import MODES, RunSpec, check_spec
+from fencepost.harness.text.words import read_duration
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.escaping import printable
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.configuration.checked import GivenProperties, read_server_properties, read_topic_properties
 from fencepost.model.configuration.effective import PROFILES
 from fencepost.model.configuration.properties_file import Property
-from fencepost.model.shape import Shape
+from fencepost.model.configuration.shape import Shape
 
 #: The arguments that the marker takes, and the attributes that a ClusterMachine has.
 OPTIONS: Mapping[str, Any] = {

@@ -11,10 +11,9 @@ from typing import Any
 from hypothesis import strategies as st
 
 from fencepost.harness.property.defaults import BEGIN_US, DURATION, SHAPE, TOPICS, partition_names
-from fencepost.harness.spec import RunSpec, config_of
-from fencepost.harness.timing import phases
-from fencepost.harness.words import read_duration, seconds
-from fencepost.harness.workload import (
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.timing import phases
+from fencepost.harness.simulation.workload import (
     GROUPS,
     PARTITIONS,
     Operations,
@@ -24,6 +23,7 @@ from fencepost.harness.workload import (
     partitions_of,
     topic_creations,
 )
+from fencepost.harness.text.words import read_duration, seconds
 from fencepost.histories.errors import InputError
 
 _AT_US = 10_000

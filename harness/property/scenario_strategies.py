@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 from fencepost.harness.property.defaults import BEGIN_US, DURATION, SHAPE, TOPICS
 from fencepost.harness.property.fault_strategies import fault_at, later, numbered
 from fencepost.harness.property.operation_strategies import USUAL, ClientOperation, bursts, operation_at
-from fencepost.harness.words import read_duration
-from fencepost.nemesis.faults import Fault
+from fencepost.harness.text.words import read_duration
+from fencepost.nemesis.core.faults import Fault
 
 #: How a step begins: whether it is a fault, and how long after the one before.
 _BEGINNINGS = [(strikes, pause_us) for pause_us in (10_000, 0, 30_000, 100_000, 300_000) for strikes in (False, True)]

@@ -16,7 +16,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
-from fencepost.checkers.decision import VALID, Evidence, decide
+from fencepost.checkers.core.decision import VALID, Evidence, decide
 from fencepost.checkers.linearizability import (
     Analysis,
     Findings,

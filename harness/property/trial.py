@@ -8,26 +8,26 @@ from dataclasses import dataclass, replace
 from io import StringIO
 from typing import Any
 
-from fencepost.checkers.conclusion import NO_FAULT_INJECTED
-from fencepost.checkers.verdict import VALID
+from fencepost.checkers.core.findings import VALID
+from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
+from fencepost.harness.analysis.skips import skip_line
 from fencepost.harness.property.examples import defer, note_tested
 from fencepost.harness.property.fault_strategies import GeneratedFaults
 from fencepost.harness.property.keeping import keep
 from fencepost.harness.property.marked import read_properties
 from fencepost.harness.property.operation_strategies import framed
+from fencepost.harness.property.pytest_plugin import given
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.property.written_faults import Faults, check_written, read_faults
 from fencepost.harness.property.written_operations import check_fields
-from fencepost.harness.pytest_plugin import given
-from fencepost.harness.run import RunResult, report, run
-from fencepost.harness.skips import skip_line
-from fencepost.harness.spec import RunSpec, with_its_quorum
-from fencepost.harness.words import count
+from fencepost.harness.runs.run import RunResult, report, run
+from fencepost.harness.simulation.spec import RunSpec, with_its_quorum
+from fencepost.harness.text.words import count
 from fencepost.histories.errors import StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import event_line
-from fencepost.model.shape import Shape
-from fencepost.nemesis.faults import fault_from_data
+from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.core.faults import fault_from_data
 
 #: How many faults, operations and events an assertion shows, and how much of a line.
 _SHOWN, _LINE = 8, 200
@@ -92,7 +92,7 @@ class Trial:
 
     def kept(self) -> str:
         """Store the run, and return the command that replays it. Raises StoreError."""
-        from fencepost.harness.cli.output import replay_line
+        from fencepost.harness.terminal.output import replay_line
 
         return replay_line(str(keep(self.result, self.test)))
 
@@ -105,14 +105,14 @@ class Trial:
 
     def _words(self) -> str:
         """What the assertion says: as `fencepost run` prints it, with what was done to the cluster."""
-        from fencepost.harness.cli.output import print_replay_lines, print_report_line, print_verdict
-        from fencepost.harness.cli.page import Page
-        from fencepost.harness.pytest_plugin import given
+        from fencepost.harness.property.pytest_plugin import given
+        from fencepost.harness.terminal.output import print_replay_lines, print_report_line, print_verdict
+        from fencepost.harness.text.printer import Printer
 
         spec, data = self.result.spec, report(self.result)
         replay, is_stored = self.replay()
         text = StringIO()
-        page = Page(text, given.width)
+        page = Printer(text, given.width)
         print_verdict(page, data)
         if not data["violations"]:
             page.listed("skipped", [skip_line(skip) for skip in data["skipped"][:_SHOWN]], 2)

@@ -5,10 +5,10 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.harness.property.fault_strategies import GeneratedTarget
-from fencepost.harness.schedule_file import asked, mode_for, read_schedule
-from fencepost.harness.spec import RunSpec, check_faults, check_spec
+from fencepost.harness.schedules.schedule_file import asked, mode_for, read_schedule
+from fencepost.harness.simulation.spec import RunSpec, check_faults, check_spec
 from fencepost.histories.errors import InputError
-from fencepost.nemesis.faults import Fault
+from fencepost.nemesis.core.faults import Fault
 
 #: A list of faults, or the object of a schedule file.
 Faults = Iterable[Fault | Mapping[str, Any]] | Mapping[str, Any]

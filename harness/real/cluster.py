@@ -1,4 +1,4 @@
-"""Real servers as the nemesis sees a cluster: `fencepost.nemesis.cluster.Cluster` over the hosts of a site.
+"""Real servers as the nemesis sees a cluster: `fencepost.nemesis.core.cluster.Cluster` over the hosts of a site.
 
 A subclass says what Kafka's or ZooKeeper's own is: which nodes there are, how one is started (`command`), who leads
 what, and what can be seen of them from outside (`look`). What cannot be done to real servers is said by `cannot`, and

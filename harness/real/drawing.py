@@ -5,12 +5,12 @@ from dataclasses import replace
 
 from fencepost.harness.real.cluster import RealCluster
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.beyond import BEYOND
-from fencepost.nemesis.drawing import in_order
-from fencepost.nemesis.faults import Fault
-from fencepost.nemesis.fields import FaultError
-from fencepost.nemesis.rhythm import Rhythm
-from fencepost.nemesis.selection import Additions, selected_kinds
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.fields import FaultError
+from fencepost.nemesis.generators.core_faults import in_order
+from fencepost.nemesis.generators.selection import ExtraFaultGenerator, selected_kinds
+from fencepost.nemesis.sequences.beyond import BEYOND
 
 #: One episode of faults begins in each such time.
 _EPISODE_US = 6_000_000
@@ -33,10 +33,10 @@ def kinds_for(cluster: RealCluster, selection: str, mode: str) -> tuple[str, ...
         kind == "wiped-disk" and cluster.last_copy_on(server, None)))
 
 
-def draw_schedule(seed: int, rhythm: Rhythm, kinds: Sequence[str]) -> list[Fault]:
+def draw_schedule(seed: int, rhythm: FaultTiming, kinds: Sequence[str]) -> list[Fault]:
     """Episodes of these kinds from the rhythm's beginning to its end, each fault with the number of its own stream."""
     draws = Stream(seed, "schedule")
-    drawing = Additions(draws, rhythm.in_order(), kinds)
+    drawing = ExtraFaultGenerator(draws, rhythm.in_order(), kinds)
     for begin_us in range(rhythm.begin_us, rhythm.end_us, _EPISODE_US):
         drawing.episode(draws.between(begin_us, min(begin_us + _EPISODE_US, rhythm.end_us) - 1))
     return in_order([replace(_timed(fault), draws=place) for place, fault in enumerate(drawing.faults)

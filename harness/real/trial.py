@@ -7,21 +7,21 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol
 
-from fencepost.checkers.conclusion import conclude
-from fencepost.harness.coverage import coverage
+from fencepost.checkers.suite.conclusion import conclude
+from fencepost.harness.analysis.coverage import coverage
 from fencepost.harness.real.cluster import RealCluster
 from fencepost.harness.real.deadlines import still_running
 from fencepost.harness.real.redaction import redacted
 from fencepost.harness.real.spec import TrialSpec
-from fencepost.harness.run import RunResult, judged
-from fencepost.harness.spec import asked_in_header
-from fencepost.harness.watch import Watch
-from fencepost.harness.words import seconds
+from fencepost.harness.runs.run import RunResult, judged
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.simulation.spec import asked_in_header
+from fencepost.harness.text.words import seconds
 from fencepost.histories.errors import StoreError
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.faults import Fault, fault_from_data
-from fencepost.nemesis.injector import Injector
+from fencepost.nemesis.core.faults import Fault, fault_from_data
 from fencepost.nemesis.kinds.kind import servers
+from fencepost.nemesis.schedule.injector import Injector
 
 _LOOK_S = 0.25
 #: How long clients get to end what is under way: longer than the timeouts of any of their operations.
@@ -68,7 +68,7 @@ class Clients(Protocol):
 
 
 def play(
-    cluster: RealCluster, clients: Clients, spec: TrialSpec, recovery_us: int, watch: Watch,
+    cluster: RealCluster, clients: Clients, spec: TrialSpec, recovery_us: int, watch: ProgressListener,
     interrupted: threading.Event,
 ) -> None:
     """Play the trial on servers that run; the cluster's recorder then has its history, and the cluster its gaps.
@@ -152,7 +152,7 @@ def _look(cluster: RealCluster) -> None:
         cluster.gaps.append(f"the observer of the servers failed: {type(error).__name__}: {error}")
 
 
-def judge(cluster: RealCluster, spec: TrialSpec, header: dict[str, Any], watch: Watch) -> TrialResult:
+def judge(cluster: RealCluster, spec: TrialSpec, header: dict[str, Any], watch: ProgressListener) -> TrialResult:
     """What the checkers find in the trial's history. header: what the target has to tell them of itself.
 
     The servers have done their part: they are killed first, so that judging has the machine for itself.

@@ -13,7 +13,7 @@ from typing import Any
 
 from fencepost.harness.report.page import packed, page
 from fencepost.harness.report.writing import MOST_BYTES, write_page
-from fencepost.harness.words import count
+from fencepost.harness.text.words import count
 from fencepost.histories.event import INVOKE
 from fencepost.histories.operations import NEMESIS, HistoryOp
 from fencepost.histories.pairing import Call, pair

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import Any
 
-from fencepost.harness.explain import Explainer
+from fencepost.harness.analysis.explain import Explainer
 from fencepost.histories.event import OBSERVE, Event
 
 #: What a process is once one of these is observed.

@@ -7,8 +7,8 @@ operations there are the operations.
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.harness.explain import Explainer
-from fencepost.harness.outages.measurement import CONTROLLER, COORDINATOR, LEADER, WRITES, Outage, outages
+from fencepost.harness.analysis.explain import Explainer
+from fencepost.harness.analysis.outages.measurement import CONTROLLER, COORDINATOR, LEADER, WRITES, Outage, outages
 from fencepost.harness.report.causes import Causes
 from fencepost.harness.report.node_lanes import node_lanes
 from fencepost.harness.report.partition_lanes import partition_lanes

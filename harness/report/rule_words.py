@@ -8,8 +8,8 @@ import sys
 from collections.abc import Iterator
 from functools import cache
 
-import fencepost.checkers.registry  # noqa: F401  # defines every checker
-from fencepost.checkers.verdict import Findings
+import fencepost.checkers.suite.registry  # noqa: F401  # defines every checker
+from fencepost.checkers.core.findings import BaseChecker
 
 #: In a migration, the names of the checkers of ZooKeeper's side end with this.
 _ZOOKEEPER_SIDE = "-in-zookeeper"
@@ -51,12 +51,12 @@ def rule_words(rule: str, checker: str | None = None, mode: str | None = None) -
     if own is not None:
         return own
     on_zookeeper = mode == "zk" or name != (checker or "")
-    named = sorted((kind for kind in _subclasses(Findings) if kind.name == name),
+    named = sorted((kind for kind in _subclasses(BaseChecker) if kind.name == name),
                    key=lambda kind: ("zookeeper" in kind.__module__) != on_zookeeper)
     for part in (part for kind in named for part in kind.__mro__):
         if sentence := _sentence(rule, part.__module__):
             return _CONDITIONS[name] + sentence if name in _CONDITIONS else _capitalised(sentence)
-    found = {sentence for kind in _subclasses(Findings) if (sentence := _sentence(rule, kind.__module__))}
+    found = {sentence for kind in _subclasses(BaseChecker) if (sentence := _sentence(rule, kind.__module__))}
     return _capitalised(found.pop()) if len(found) == 1 else None
 
 
@@ -73,7 +73,7 @@ def _capitalised(sentence: str) -> str:
     return sentence[0].upper() + sentence[1:]
 
 
-def _subclasses(kind: type[Findings]) -> Iterator[type[Findings]]:
+def _subclasses(kind: type[BaseChecker]) -> Iterator[type[BaseChecker]]:
     for subclass in kind.__subclasses__():
         if subclass.__module__.startswith("fencepost.checkers."):
             yield subclass

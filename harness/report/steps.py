@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from itertools import islice
 from pathlib import Path
 
+from fencepost.harness.analysis.explain import Explainer
 from fencepost.harness.debugger.causes import Cause, Causes
 from fencepost.harness.debugger.stored_run import open_run
-from fencepost.harness.explain import Explainer
 from fencepost.histories.errors import FencepostError
 
 #: A run of so many events is repeated within a second.

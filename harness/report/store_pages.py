@@ -14,11 +14,11 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
-from fencepost.harness.latest_run import stored_runs
-from fencepost.harness.recheck import recheck
-from fencepost.harness.replay import stored_results
 from fencepost.harness.report.page import page
 from fencepost.harness.report.writing import report_page, stored_run
+from fencepost.harness.runs.latest_run import stored_runs
+from fencepost.harness.runs.recheck import recheck
+from fencepost.harness.runs.replay import stored_results
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.store import REPLAY, read_json
 

@@ -10,22 +10,22 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fencepost.checkers.verdict import INVALID
+from fencepost.checkers.core.findings import INVALID
 from fencepost.harness.debugger.causes import Cause
-from fencepost.harness.drawn_cluster import DRAWN
-from fencepost.harness.replay import stored_results
 from fencepost.harness.report.page import packed, page
 from fencepost.harness.report.picture import picture
 from fencepost.harness.report.rule_words import rule_words
 from fencepost.harness.report.steps import steps_to_violations
-from fencepost.harness.words import count, duration, joined, seconds
+from fencepost.harness.runs.replay import stored_results
+from fencepost.harness.simulation.generated_cluster import DRAWN
+from fencepost.harness.text.words import count, duration, joined, seconds
 from fencepost.histories.errors import FencepostError, HistoryError, InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.history import read_history
 from fencepost.histories.store import HISTORY, REPORT, history_file, run_file
 
 if TYPE_CHECKING:
-    from fencepost.harness.run import RunResult
+    from fencepost.harness.runs.run import RunResult
 
 #: Ends the name of a shrunk run's directory.
 SHRUNK = "-shrunk"

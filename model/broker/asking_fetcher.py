@@ -10,11 +10,11 @@ Left out: log formats without leader epochs, for which the high watermark decide
 
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.broker.fetcher import ReplicaFetcher
 from fencepost.model.broker.partition import Partition
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import OffsetsForLeaderEpochRequest, OffsetsForLeaderEpochResponse
 
 

@@ -7,12 +7,12 @@ offset, the role changes or its time is over; several fetches may wait for one p
 
 from typing import TYPE_CHECKING
 
-from fencepost.model import errors
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer, cancel
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import (
     FetchRequest,
     FetchResponse,

@@ -14,9 +14,9 @@ partitions or ids at once, are one request each here, and would wait for one ano
 from collections.abc import Callable
 from typing import Any, NamedTuple, Protocol
 
-from fencepost.model import errors
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
+from fencepost.model.protocol import errors
 
 
 class RequestChannel(Protocol):

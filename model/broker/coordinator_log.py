@@ -7,8 +7,8 @@ partition from one queue, in their order. Reads look at no checksums and wait fo
 
 from typing import TYPE_CHECKING, Any
 
-from fencepost.model import errors
 from fencepost.model.broker.partition_core import LEADER
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import Record
 
 if TYPE_CHECKING:

@@ -7,11 +7,11 @@ in its current epoch is left alone until metadata brings a new one.
 
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import FOLLOWER
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD, KafkaConfig
 from fencepost.model.kernel.node import Node
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import (
     FetchRequest,
     FetchResponse,

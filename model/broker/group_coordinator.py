@@ -6,7 +6,6 @@ Requests come from the broker's server, authorised. Before a group is looked at,
 
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.group_membership import GroupMembership
 from fencepost.model.broker.group_partition import GroupPartition
@@ -17,6 +16,7 @@ from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import (
     FindCoordinatorRequest,
     FindCoordinatorResponse,

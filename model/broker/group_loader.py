@@ -18,7 +18,6 @@ from collections.abc import Callable
 from typing import Any
 
 from fencepost.histories.group_partitions import group_partition
-from fencepost.model import errors
 from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.group_partition import GroupPartition, KeyValue, Write
 from fencepost.model.broker.group_records import OFFSETS_TOPIC
@@ -26,6 +25,7 @@ from fencepost.model.configuration.modelled import BYTES_PER_RECORD, KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.metadata.image import MetadataImage
+from fencepost.model.protocol import errors
 
 #: How often a background thread is busy with something else, one in so many, and for how long at most.
 BUSY_ONE_IN = 4

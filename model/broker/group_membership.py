@@ -10,7 +10,6 @@ leaves a member behind that ends with its session. Changed topics of a static me
 rebalance, as in Kafka.
 """
 
-from fencepost.model import errors
 from fencepost.model.broker.group_partition import GroupPartition
 from fencepost.model.broker.group_rebalance import GroupLog, GroupRebalance
 from fencepost.model.broker.group_records import GroupKey, GroupValue
@@ -27,6 +26,7 @@ from fencepost.model.broker.instance_fencing import observe_unfenced
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import (
     GroupHeartbeatRequest,
     GroupResponse,

@@ -7,7 +7,6 @@ after the append says nothing about the commit's fate: the record is in the log,
 Left out: transactional commits, metadata strings, OffsetDelete.
 """
 
-from fencepost.model import errors
 from fencepost.model.broker.group_loader import GroupLoader
 from fencepost.model.broker.group_partition import GroupPartition, KeyValue, WaitingFetch, Write
 from fencepost.model.broker.group_records import OFFSETS_TOPIC, OffsetKey, OffsetValue
@@ -15,6 +14,7 @@ from fencepost.model.broker.group_state import COMPLETING_REBALANCE, DEAD, EMPTY
 from fencepost.model.broker.instance_fencing import observe_unfenced
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.scheduler import cancel
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import (
     OffsetCommitRequest,
     OffsetCommitResponse,

@@ -11,7 +11,6 @@ SyncGroup is alive), and the time-out of members that never synchronise (they st
 
 from typing import Protocol
 
-from fencepost.model import errors
 from fencepost.model.broker.group_partition import GroupPartition, KeyValue, Write
 from fencepost.model.broker.group_records import GroupKey, GroupValue
 from fencepost.model.broker.group_state import (
@@ -26,6 +25,7 @@ from fencepost.model.broker.group_state import (
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import cancel
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import JoinGroupResponse, SyncGroupResponse
 
 

@@ -4,10 +4,10 @@ Only FENCED_INSTANCE_ID tells the old member to stop for good. One that hears an
 place back, so that two processes under one instance id throw each other out for ever.
 """
 
-from fencepost.model import errors
 from fencepost.model.broker.group_state import Group
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
+from fencepost.model.protocol import errors
 
 
 def observe_unfenced(

@@ -8,20 +8,19 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.broker.authorizer import Authorizer
 from fencepost.model.broker.controller_channel import RequestChannel
 from fencepost.model.broker.group_coordinator import GroupCoordinator
 from fencepost.model.broker.group_records import OFFSETS_TOPIC
 from fencepost.model.broker.producer_ids import ProducerIdManager
 from fencepost.model.broker.replica_manager import ReplicaManager
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.records import CLUSTER_NAME
-from fencepost.model.protocol import data, group
+from fencepost.model.protocol import data, errors, group
 from fencepost.model.protocol.controller import AdminRequest, AdminResponse
 
 #: administration operation -> (operation to authorise, resource type, the argument that names the resource)

@@ -14,11 +14,11 @@ its supervisor starts it again.
 from collections.abc import Callable
 from typing import Protocol
 
-from fencepost.model import errors
 from fencepost.model.broker.controller_channel import ControllerChannel
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer, cancel
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import (
     BrokerHeartbeatRequest,
     BrokerHeartbeatResponse,

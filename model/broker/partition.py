@@ -10,11 +10,11 @@ leads (AbstractFetcherThread.processFetchRequest). A coordinator that loads look
 Left out: transactions (the last stable offset is the high watermark), the leader recovery state, log segments.
 """
 
-from fencepost.model import errors
 from fencepost.model.broker.partition_core import FOLLOWER, LEADER, NEVER_US, FollowerState
 from fencepost.model.broker.partition_log import PartitionLog
 from fencepost.model.broker.replica_log import UNDEFINED
 from fencepost.model.metadata.image import PartitionRegistration
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
 
 

@@ -5,8 +5,8 @@ member, while a shrink is pending it still counts the old ones (KIP-497): whatev
 below the high watermark is on all members.
 """
 
-from fencepost.model import errors
 from fencepost.model.broker.partition_core import FOLLOWER, LEADER, FollowerState, PartitionCore, PendingIsr
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AlterPartitionRequest, AlterPartitionResponse
 
 #: AlterPartition errors after which the change stays pending until metadata resolves it.

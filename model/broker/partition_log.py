@@ -2,9 +2,9 @@
 
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.broker.partition_core import FOLLOWER, LEADER, Waiting, record_id
 from fencepost.model.broker.partition_isr import PartitionIsr
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import ProduceRequest, Record
 
 

@@ -6,10 +6,10 @@ at once. A batch that an idempotent producer sends again is not appended again, 
 
 from typing import TYPE_CHECKING
 
-from fencepost.model import errors
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import ProduceRequest, ProduceResponse, Record
 
 if TYPE_CHECKING:

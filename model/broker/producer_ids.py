@@ -1,9 +1,9 @@
 """Producer ids for idempotent producers, from blocks that the controller hands out (RPCProducerIdManager, KIP-730)."""
 
-from fencepost.model import errors
 from fencepost.model.broker.controller_channel import RequestChannel
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AllocateProducerIdsRequest, AllocateProducerIdsResponse
 from fencepost.model.protocol.data import InitProducerIdResponse
 

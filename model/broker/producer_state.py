@@ -5,7 +5,7 @@ duplicate, for producers resend batches whole. An entry that expired or was trun
 is accepted from an unknown producer.
 """
 
-from fencepost.model import errors
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import ProduceRequest, Record
 
 #: As many records as five of our largest batches.

@@ -8,7 +8,6 @@ broker's own coordinators, `coordinator_log`.
 
 from typing import Any, Protocol
 
-from fencepost.model import errors
 from fencepost.model.broker.asking_fetcher import AskingFetcher
 from fencepost.model.broker.consumer_requests import ConsumerRequests
 from fencepost.model.broker.controller_channel import RequestChannel
@@ -20,10 +19,11 @@ from fencepost.model.broker.log_directory import LogDirectory
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.broker.produce_requests import ProduceRequests
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import NEVER, KafkaConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage, PartitionRegistration
+from fencepost.model.protocol import errors
 
 
 class PartitionListener(Protocol):

@@ -11,8 +11,8 @@ from fencepost.model.broker.controller_channel import ControllerChannel
 from fencepost.model.broker.kafka_apis import KafkaApis
 from fencepost.model.broker.lifecycle import RECOVERY, RUNNING, STARTING, BrokerLifecycle
 from fencepost.model.broker.metadata_loader import MetadataLoader
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol.controller import AdminRequest, EnvelopeRequest

@@ -7,7 +7,7 @@ from importlib import import_module
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.model.bugs.registry import KnownBug
-from fencepost.model.composition import Composer
+from fencepost.model.kernel.composition import Composer
 
 #: The modules beside this one that export `BUGS`.
 AREAS = (

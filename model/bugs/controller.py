@@ -1,6 +1,5 @@
 """Known bugs of the controller, each over the guard that mends it in `fencepost.model.controller`."""
 
-from fencepost.model import errors
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.heartbeat_manager import HeartbeatState
@@ -9,6 +8,7 @@ from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.controller.replication_control import ReplicationControl
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import BrokerRegistration, PartitionRegistration
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import (
     AlterPartitionRequest,
     BrokerHeartbeatRequest,

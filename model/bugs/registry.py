@@ -12,7 +12,7 @@ class KnownBug:
     what_went_wrong: one or two sentences.
     source: the commit, KIP or file that shows it.
     rules: names of the rules of which one must catch it; a campaign that hunts it goes on until one does.
-    patches: subclasses of the components that it breaks (see `fencepost.model.composition`).
+    patches: subclasses of the components that it breaks (see `fencepost.model.kernel.composition`).
     also: names of other rules that it is known to break on its way.
     consumer_config: (property, value) of the setting that has the flaw, where it was one; then nothing is patched.
     kafka_config: the same for brokers and controllers; or, beside patches, what the bug needs to be seen.

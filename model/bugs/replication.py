@@ -1,11 +1,11 @@
 """Known bugs of replication: what Kafka's data plane did, or would do without one of its guards."""
 
-from fencepost.model import errors
 from fencepost.model.broker.asking_fetcher import AskingFetcher
 from fencepost.model.broker.fetcher import ReplicaFetcher
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import FollowerState
 from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.protocol import errors
 
 
 class NoFetchEpochFencing(Partition):

@@ -12,9 +12,9 @@ leads the broker to the present leader. A change alone would not: the former one
 from typing import TYPE_CHECKING, Any
 
 from fencepost.histories.event import FAIL, OK
-from fencepost.model import errors
 from fencepost.model.client.classification import ADMINISTRATION, BY_STATE
 from fencepost.model.client.operation import Operation
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest, AdminResponse
 from fencepost.model.protocol.data import DescribeRequest, DescribeResponse, MetadataRequest, MetadataResponse
 

@@ -14,7 +14,7 @@ only what the request alone decides is certain, or what the first broker says by
 """
 
 from fencepost.histories.event import FAIL, INFO, OK
-from fencepost.model import errors
+from fencepost.model.protocol import errors
 
 #: The requests that change something.
 PRODUCE, COMMIT, JOIN, ADMINISTRATION = "produce", "commit-offsets", "subscribe", "administration"

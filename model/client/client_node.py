@@ -12,7 +12,6 @@ from typing import Any
 
 from fencepost.histories.event import INFO, INVOKE
 from fencepost.histories.recorder import Recorder
-from fencepost.model import errors
 from fencepost.model.client.administrator import Administrator
 from fencepost.model.client.classification import READS, is_definite, outcome, outcome_without_answer
 from fencepost.model.client.connections import Connections
@@ -28,6 +27,7 @@ from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.kernel.simulation import Simulation
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import MetadataRequest, MetadataResponse
 
 #: After so many answers in a row that do not name a partition the client believes them (in Kafka: max.block.ms).

@@ -14,11 +14,11 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol
 
 from fencepost.histories.event import FAIL, OK
-from fencepost.model import errors
 from fencepost.model.client.classification import AUTHORISATION_FAILED, COMMIT
 from fencepost.model.client.group_member import NO_GENERATION, GroupMember
 from fencepost.model.client.operation import Operation
 from fencepost.model.client.read_epochs import ReadEpochs
+from fencepost.model.protocol import errors
 from fencepost.model.protocol import group as messages
 from fencepost.model.protocol.data import FetchRequest, FetchResponse, OffsetsForLeaderEpochResponse
 from fencepost.model.protocol.group import TopicPartition, partition_name

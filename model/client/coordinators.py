@@ -3,8 +3,8 @@
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from fencepost.model import errors
 from fencepost.model.client.classification import FINAL_READS, JOIN
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import FindCoordinatorRequest, FindCoordinatorResponse
 
 if TYPE_CHECKING:

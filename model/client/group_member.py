@@ -18,10 +18,10 @@ members that never heard of the id that they were given; here these leave by the
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from fencepost.model import errors
 from fencepost.model.client.classification import JOIN
 from fencepost.model.client.operation import Operation
 from fencepost.model.kernel.scheduler import Timer, cancel
+from fencepost.model.protocol import errors
 from fencepost.model.protocol import group as messages
 from fencepost.model.protocol.group import TopicPartition
 

@@ -20,10 +20,10 @@ the next request of a connection before it has answered the last.
 from typing import TYPE_CHECKING
 
 from fencepost.histories.event import OK
-from fencepost.model import errors
 from fencepost.model.client.batches import ACKNOWLEDGED, IN_FLIGHT, LEAVING, WAITING, Batch, Batches
 from fencepost.model.client.classification import PRODUCE
 from fencepost.model.client.operation import Operation
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import (
     InitProducerIdRequest,
     InitProducerIdResponse,

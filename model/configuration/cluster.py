@@ -13,7 +13,7 @@ from fencepost.model.configuration.known import LOG_DIRECTORIES, RELEASE_OF_MODE
 from fencepost.model.configuration.migration import Precondition, migration_preconditions
 from fencepost.model.configuration.node import NodeShape, read_server_file
 from fencepost.model.configuration.properties_file import Property, PropertyError
-from fencepost.model.shape import FIRST_CLIENT_ID, FIRST_CONTROLLER_ID, FIRST_ZOOKEEPER_ID, MAX_ZOOKEEPERS
+from fencepost.model.configuration.shape import FIRST_CLIENT_ID, FIRST_CONTROLLER_ID, FIRST_ZOOKEEPER_ID, MAX_ZOOKEEPERS
 
 #: What the controllers of a KRaft cluster decide by, beside controller.* and metadata.*.
 _OF_CONTROLLERS = (

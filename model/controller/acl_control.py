@@ -3,7 +3,6 @@ brokers decide by the entries of their applied image."""
 
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.controller.result import ApiError, Result
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.records import (
@@ -11,6 +10,7 @@ from fencepost.model.metadata.records import (
     AccessControlEntryRecord,
     RemoveAccessControlEntryRecord,
 )
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminResponse
 
 _FIELDS = AccessControlEntryRecord._fields

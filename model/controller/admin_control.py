@@ -2,7 +2,6 @@
 
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.controller.acl_control import AclControl
 from fencepost.model.controller.client_control import ClientControl
@@ -11,6 +10,7 @@ from fencepost.model.controller.configuration_control import MIN_INSYNC_REPLICAS
 from fencepost.model.controller.replication_control import ReplicationControl
 from fencepost.model.controller.result import ApiError, Result
 from fencepost.model.controller.topic_control import TopicControl
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest
 
 

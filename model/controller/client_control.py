@@ -6,10 +6,10 @@ here that succeeds and changes nothing, as it does for a quota.
 
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.controller.result import Result, refused
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.records import CLIENT_ENTITIES, SCRAM_MECHANISMS, setting_record
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminResponse
 
 QUOTAS = ("producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate")

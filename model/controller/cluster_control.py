@@ -19,7 +19,6 @@ Left out: cluster ids, features and listeners of brokers.
 
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.controller.configuration_control import ConfigurationControl
 from fencepost.model.controller.heartbeat_manager import NO_ACTIVE_BROKER, HeartbeatManager, HeartbeatState
@@ -32,6 +31,7 @@ from fencepost.model.metadata.records import (
     RegisterBrokerRecord,
     UnregisterBrokerRecord,
 )
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import (
     AdminResponse,
     AllocateProducerIdsRequest,

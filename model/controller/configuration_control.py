@@ -8,11 +8,11 @@ uses; other topic configurations are accepted if Kafka knows them and otherwise 
 import re
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.controller.result import Result, refused
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.records import ConfigRecord
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminResponse
 
 MIN_INSYNC_REPLICAS = "min.insync.replicas"

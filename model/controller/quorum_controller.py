@@ -19,8 +19,6 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any, NamedTuple, Protocol
 
-from fencepost.model import errors
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.controller.acl_control import AclControl
 from fencepost.model.controller.admin_control import AdminControl
@@ -34,10 +32,12 @@ from fencepost.model.controller.periodic_tasks import PeriodicTask, PeriodicTask
 from fencepost.model.controller.replication_control import ReplicationControl
 from fencepost.model.controller.result import ApiError, Evidence, Result, described
 from fencepost.model.controller.topic_control import TopicControl
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.records import FeatureLevelRecord, NoOpRecord
 from fencepost.model.metadata.snapshot_schedule import SnapshotSchedule
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import (
     AdminRequest,
     AdminResponse,

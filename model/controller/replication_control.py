@@ -12,8 +12,6 @@ the replicas being added are worked out afresh, so that none is forgotten.
 
 from typing import Any
 
-from fencepost.model import errors
-from fencepost.model.composition import Composer
 from fencepost.model.controller.configuration_control import ConfigurationControl
 from fencepost.model.controller.partition_change import (
     ONLINE,
@@ -24,8 +22,10 @@ from fencepost.model.controller.partition_change import (
     PartitionChangeBuilder,
 )
 from fencepost.model.controller.result import ApiError, Evidence, Result, refused
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.metadata.image import MIGRATION_STATE, BrokerRegistration, MetadataImage, PartitionRegistration
 from fencepost.model.metadata.records import MIGRATION, NO_LEADER, NO_LEADER_CHANGE, OfflineReplicasRecord
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import (
     AdminResponse,
     AlterPartitionRequest,

@@ -2,14 +2,13 @@
 
 Replicas are striped over the unfenced brokers from a drawn start, so that leaderships spread evenly; fenced brokers
 that do not shut down are used last and never lead. The first ISR is the active brokers among the replicas.
-With racks, see `fencepost.model.placement`.
+With racks, see `fencepost.model.metadata.placement`.
 
 Left out: topic policies and the limit of 10,000 partitions a request.
 """
 
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.controller.configuration_control import is_legal_topic_name, is_valid_config
 from fencepost.model.controller.heartbeat_manager import HeartbeatManager
@@ -17,8 +16,9 @@ from fencepost.model.controller.replication_control import ReplicationControl
 from fencepost.model.controller.result import Result, refused
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.image import MetadataImage
+from fencepost.model.metadata.placement import Assignments, Placement, rotated, striped_over_racks
 from fencepost.model.metadata.records import ConfigRecord, PartitionRecord, RemoveTopicRecord, TopicRecord
-from fencepost.model.placement import Assignments, Placement, rotated, striped_over_racks
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminResponse
 
 

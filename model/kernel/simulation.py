@@ -7,7 +7,7 @@ from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.disk import Disk
 from fencepost.model.kernel.randomness import Stream, Streams
 from fencepost.model.kernel.scheduler import Scheduler
-from fencepost.model.placement import Placement
+from fencepost.model.metadata.placement import Placement
 
 
 @dataclass(frozen=True, slots=True)

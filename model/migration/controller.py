@@ -16,7 +16,6 @@ it has lost.
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.configuration_control import ConfigurationControl
 from fencepost.model.controller.quorum_controller import QuorumController
@@ -31,6 +30,7 @@ from fencepost.model.metadata.records import (
     ZkBrokerRecord,
     ZkMigrationStateRecord,
 )
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminResponse, BrokerRegistrationRequest
 
 

@@ -3,9 +3,9 @@
 from typing import Any
 
 from fencepost.model.broker.metadata_loader import MetadataLoader
-from fencepost.model.composition import Composer
+from fencepost.model.cluster.kafka_node import KafkaNode
 from fencepost.model.configuration.modelled import KafkaConfig, ZooKeeperConfig
-from fencepost.model.kafka_node import KafkaNode
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Simulation

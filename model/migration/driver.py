@@ -21,8 +21,8 @@ says so too, the next one goes on (3.9 stays INACTIVE for good).
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MIGRATION_STATE, MetadataImage
 from fencepost.model.metadata.records import MIGRATION, PRE_MIGRATION

@@ -12,8 +12,8 @@ after the quorum has copied where they go on, and two producers get the same id.
 
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.protocol import errors
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import AllocateProducerIdsResponse
 from fencepost.model.zk_controller import znodes

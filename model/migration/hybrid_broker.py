@@ -12,8 +12,9 @@ from collections.abc import Callable
 from typing import Any
 
 from fencepost.model.broker.controller_channel import ControllerChannel
-from fencepost.model.composition import Composer
+from fencepost.model.cluster.zk_kafka_node import ZkKafkaNode
 from fencepost.model.configuration.modelled import KafkaConfig, ZooKeeperConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Simulation
@@ -25,7 +26,6 @@ from fencepost.model.raft.replica import RaftReplica
 from fencepost.model.zk_broker.control_requests import ControlRequests
 from fencepost.model.zk_broker.lifecycle import ZkBrokerLifecycle
 from fencepost.model.zk_broker.server import ZkBrokerServer
-from fencepost.model.zk_kafka_node import ZkKafkaNode
 
 
 class HybridLifecycle(ZkBrokerLifecycle):

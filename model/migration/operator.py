@@ -17,7 +17,7 @@ Between two steps the operator takes a while, until `until_us`; then all that is
 
 from typing import TYPE_CHECKING, Any
 
-from fencepost.model.composition import Composer
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.migration.steps import (
     AWAIT,
     DELETE,
@@ -32,7 +32,7 @@ from fencepost.model.migration.steps import (
 )
 
 if TYPE_CHECKING:
-    from fencepost.model.migration_cluster import MigrationCluster
+    from fencepost.model.migration.migration_cluster import MigrationCluster
 
 PHASES = (START, HYBRID, AWAIT, KRAFT, FINALISE)
 EARLY_WAY_BACK = (ZOOKEEPER, REMOVE)

@@ -9,8 +9,8 @@ from collections.abc import Callable
 from typing import Any
 
 from fencepost.model.broker.lifecycle import RUNNING, BrokerLifecycle
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.records import RegisterBrokerRecord
 from fencepost.model.protocol.controller import BrokerRegistrationRequest

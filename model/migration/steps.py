@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 
 from fencepost.model.broker.lifecycle import RUNNING
 from fencepost.model.broker.partition_core import LEADER
-from fencepost.model.composition import Composer
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.migration.driver import DUAL_WRITE
 from fencepost.model.migration.way_back import QuorumRemoval
 
 if TYPE_CHECKING:
-    from fencepost.model.migration_cluster import MigrationCluster
+    from fencepost.model.migration.migration_cluster import MigrationCluster
 
 #: How a broker's host is set up.
 ZOOKEEPER, HYBRID, KRAFT = "zookeeper", "hybrid", "kraft"

@@ -21,7 +21,7 @@ from fencepost.model.zookeeper.data_tree import DataTree
 
 if TYPE_CHECKING:
     from fencepost.model.migration.controller_node import MigrationControllerNode
-    from fencepost.model.migration_cluster import MigrationCluster
+    from fencepost.model.migration.migration_cluster import MigrationCluster
 
 
 class QuorumRemoval:

@@ -12,9 +12,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from fencepost.model import errors
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.raft import Voter, VoterSet
 from fencepost.model.raft.listener import RaftListener
 from fencepost.model.raft.listeners import ListenerProgress

@@ -9,8 +9,8 @@ With PreVote off (`fencepost.raft.prevote`), the time-out leads to Candidate at 
 
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.raft import (
     BeginQuorumEpochRequest,
     EndQuorumEpochRequest,

@@ -11,8 +11,8 @@ poll's time; Kafka's does not grow, which changes nothing but the number of mess
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.kernel.scheduler import Timer, cancel
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.raft import (
     Batch,
     FetchSnapshotRequest,

@@ -8,10 +8,10 @@ has fetched for 1.5 fetch time-outs resigns (CheckQuorum, KAFKA-15489).
 
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.kernel.connection import Connection, Reply
 from fencepost.model.kernel.long_poll import RestingPoll
 from fencepost.model.kernel.scheduler import Timer, cancel
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.raft import (
     Batch,
     BeginQuorumEpochRequest,

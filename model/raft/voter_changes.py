@@ -16,8 +16,8 @@ and Kafka has no tool that does without. They must come back with their disks.
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.raft import (
     ApiVersionsRequest,
     ApiVersionsResponse,

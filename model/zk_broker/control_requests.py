@@ -16,12 +16,12 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.broker.replica_manager import ReplicaManager
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.work_queue import WorkQueue
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.zk_controller import (
     EPOCH_DURING_DELETE,
     NO_EPOCH,

@@ -10,14 +10,13 @@ that it asks passes them on, once, which is one hop more and the same answer.
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.broker.controller_channel import ControllerChannel, SingleAttempts
 from fencepost.model.broker.kafka_apis import KafkaApis
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import KafkaConfig, ZooKeeperConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
-from fencepost.model.protocol import data
+from fencepost.model.protocol import data, errors
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import AdminRequest, AdminResponse, EnvelopeRequest
 from fencepost.model.zk_broker.change_notifications import ChangeNotifications

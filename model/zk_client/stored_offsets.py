@@ -7,7 +7,7 @@ is answered to ZooKeeper: two writes, and a crash between them leaves them apart
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from fencepost.model import errors
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import OffsetFetchRequest, OffsetFetchResponse, TopicPartition
 from fencepost.model.zk_client.offset_znodes import OffsetZnodes, Readings
 

@@ -2,9 +2,9 @@
 
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.kernel.randomness import Stream
-from fencepost.model.placement import Assignments, Placement, alternated_over_racks
+from fencepost.model.metadata.placement import Assignments, Placement, alternated_over_racks
+from fencepost.model.protocol import errors
 from fencepost.model.zk_controller.znode_update import KEEP
 from fencepost.model.zk_controller.znodes import AclZnode, ConfigZnode, TopicZnode
 

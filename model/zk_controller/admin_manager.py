@@ -13,11 +13,11 @@ forgotten the topic (in between, a creation meets TOPIC_ALREADY_EXISTS).
 
 from typing import Any, Protocol
 
-from fencepost.model import errors
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.controller.client_control import client_setting
 from fencepost.model.controller.configuration_control import is_legal_topic_name, is_valid_config
 from fencepost.model.kernel.node import Node
+from fencepost.model.protocol import errors
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import AdminResponse
 from fencepost.model.zk_controller import znodes

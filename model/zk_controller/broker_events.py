@@ -5,8 +5,8 @@ has bounced, which is a failure and a start-up (KIP-380). A broker that fails ha
 replicas leave their ISRs.
 """
 
-from fencepost.model import errors
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.protocol import errors
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.zk_controller import (
     ControlledShutdownRequest,

@@ -5,10 +5,10 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.configuration.values import protocol_version
 from fencepost.model.controller.late_requests import LateRequests
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import zookeeper as zk

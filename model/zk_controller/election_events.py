@@ -9,8 +9,8 @@ of whose preferred leaderships more than leader.imbalance.per.broker.percentage 
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.kernel.scheduler import Timer, cancel
+from fencepost.model.protocol import errors
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import AdminResponse
 from fencepost.model.protocol.zk_controller import TopicPartition

@@ -13,8 +13,8 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from fencepost.model import errors
 from fencepost.model.kernel.node import Node
+from fencepost.model.protocol import errors
 
 Step = tuple[Callable[..., None], tuple[Any, ...]]
 

@@ -8,9 +8,9 @@ once nothing has changed for the linger time, at the latest after the longest ti
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.model import errors
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
+from fencepost.model.protocol import errors
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import AlterPartitionRequest, AlterPartitionResponse
 from fencepost.model.protocol.zk_controller import TopicPartition

@@ -5,7 +5,7 @@ its replicas, and learns from KAFKA_STORAGE_ERROR in the response which are offl
 replicas of a dead broker. It keeps that in memory only: the next controller learns it from its own first LeaderAndIsr.
 """
 
-from fencepost.model import errors
+from fencepost.model.protocol import errors
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.zk_controller import LeaderAndIsrRequest, LeaderAndIsrResponse, TopicPartition
 from fencepost.model.zk_controller import znodes

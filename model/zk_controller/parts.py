@@ -3,8 +3,8 @@
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller.channel_manager import ControllerChannelManager

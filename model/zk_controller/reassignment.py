@@ -8,8 +8,8 @@ reassignment is in /brokers/topics/<topic> from its beginning, so that the next 
 
 from collections.abc import Sequence
 
-from fencepost.model import errors
 from fencepost.model.metadata.records import NO_LEADER
+from fencepost.model.protocol import errors
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller import znodes

@@ -12,7 +12,7 @@ from fencepost.model.configuration.modelled import ZooKeeperConfig
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer, cancel
-from fencepost.model.protocol.zab import ELECTION_CHANNEL, FOLLOWING, LEADING, LOOKING, Notification, Vote
+from fencepost.model.zookeeper.zab import ELECTION_CHANNEL, FOLLOWING, LEADING, LOOKING, Notification, Vote
 
 #: What a server has said: its vote, its round, its state.
 Heard = tuple[Vote, int, str]

@@ -10,7 +10,12 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.model.kernel.connection import Connection, Reply
 from fencepost.model.kernel.work_queue import WorkQueue
-from fencepost.model.protocol.zab import (
+from fencepost.model.protocol.zookeeper import CloseSessionOp, CreateSessionOp, Identity, Operation, SyncOp
+from fencepost.model.zookeeper.preparation import Preparation
+from fencepost.model.zookeeper.sessions import OWN_CLIENTS, SessionTracker
+from fencepost.model.zookeeper.synchronisation import plan_synchronisation
+from fencepost.model.zookeeper.transactions import Transaction, transaction, zxid_of
+from fencepost.model.zookeeper.zab import (
     Ack,
     AckEpoch,
     Commit,
@@ -26,11 +31,6 @@ from fencepost.model.protocol.zab import (
     SyncAnswer,
     UpToDate,
 )
-from fencepost.model.protocol.zookeeper import CloseSessionOp, CreateSessionOp, Identity, Operation, SyncOp
-from fencepost.model.zookeeper.preparation import Preparation
-from fencepost.model.zookeeper.sessions import OWN_CLIENTS, SessionTracker
-from fencepost.model.zookeeper.synchronisation import plan_synchronisation
-from fencepost.model.zookeeper.transactions import Transaction, transaction, zxid_of
 
 if TYPE_CHECKING:
     from fencepost.model.zookeeper.peer import QuorumPeer

@@ -10,7 +10,10 @@ from collections import deque
 from typing import TYPE_CHECKING, Any
 
 from fencepost.model.kernel.connection import Connection
-from fencepost.model.protocol.zab import (
+from fencepost.model.protocol.zookeeper import Identity, Operation
+from fencepost.model.zookeeper.data_tree import Snapshot
+from fencepost.model.zookeeper.transactions import Transaction
+from fencepost.model.zookeeper.zab import (
     QUORUM_CHANNEL,
     SNAP,
     TRUNC,
@@ -30,9 +33,6 @@ from fencepost.model.protocol.zab import (
     SyncBegin,
     UpToDate,
 )
-from fencepost.model.protocol.zookeeper import Identity, Operation
-from fencepost.model.zookeeper.data_tree import Snapshot
-from fencepost.model.zookeeper.transactions import Transaction
 
 if TYPE_CHECKING:
     from fencepost.model.zookeeper.peer import QuorumPeer

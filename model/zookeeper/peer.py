@@ -10,11 +10,10 @@ reads for durable, though only the page cache may hold it.
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import ZooKeeperConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
-from fencepost.model.protocol.zab import Ack, AckEpoch, FollowerInfo, Forward, PingReply, Revalidate, Vote
 from fencepost.model.zookeeper.data_tree import DataTree
 from fencepost.model.zookeeper.election import FastLeaderElection
 from fencepost.model.zookeeper.leader import Leader
@@ -22,6 +21,7 @@ from fencepost.model.zookeeper.learner import Learner
 from fencepost.model.zookeeper.service import ClientService
 from fencepost.model.zookeeper.storage import Storage
 from fencepost.model.zookeeper.transactions import CloseSessionTxn, CreateSessionTxn, Transaction
+from fencepost.model.zookeeper.zab import Ack, AckEpoch, FollowerInfo, Forward, PingReply, Revalidate, Vote
 
 if TYPE_CHECKING:
     from fencepost.model.kernel.connection import Connection

@@ -3,8 +3,8 @@
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import ZooKeeperConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Connection
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node

@@ -1,10 +1,10 @@
 """How a learner is brought to the leader's history: by what it lacks, by a cut, or by a snapshot
 (LearnerHandler.syncFollower)."""
 
-from fencepost.model.protocol.zab import DIFF, SNAP, TRUNC, SyncBegin
 from fencepost.model.zookeeper.data_tree import DataTree
 from fencepost.model.zookeeper.storage import Storage
 from fencepost.model.zookeeper.transactions import Transaction, counter_of, epoch_of
+from fencepost.model.zookeeper.zab import DIFF, SNAP, TRUNC, SyncBegin
 
 
 def plan_synchronisation(storage: Storage, tree: DataTree, last_zxid: int) -> SyncBegin:

@@ -7,11 +7,11 @@ the fault says only that it was asked for. Whether it takes effect is decided by
 from collections.abc import Mapping
 from typing import Any
 
-from fencepost.nemesis.cluster import Cluster
+from fencepost.nemesis.core.cluster import Cluster
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.kind import Kind, Strike, kind
 from fencepost.nemesis.kinds.process import DOWN, ProcessKind, start_again
-from fencepost.nemesis.rhythm import Rhythm
-from fencepost.nemesis.targets import Draws
 
 #: The topics that drawn schedules create and delete.
 OPERATORS_TOPICS = ("passing-a", "passing-b")
@@ -59,7 +59,7 @@ class ReassignPartition(AdministrationKind):
     may = ("replicas",)
     told = "operators asked for {replicas} of {partition}"
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"partition": draws.choice(rhythm.partitions)}
 
@@ -87,7 +87,7 @@ class ElectLeader(AdministrationKind):
     needs = ("partition", "election")
     told = "operators asked for an election ({election}) of the leader of {partition}"
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"partition": draws.choice(rhythm.partitions),
                 "election": draws.weighted((("preferred", 2), ("unclean", 1)))}
@@ -108,7 +108,7 @@ class CreateTopic(AdministrationKind):
     needs = ("topic",)
     told = "operators asked for the topic {topic}"
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"topic": draws.choice(OPERATORS_TOPICS)}
 
@@ -130,7 +130,7 @@ class DeleteTopic(AdministrationKind):
     needs = ("topic",)
     told = "operators asked for the deletion of the topic {topic}"
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"topic": draws.choice(OPERATORS_TOPICS)}
 
@@ -157,7 +157,7 @@ class AlterConfig(AdministrationKind):
     lasts = True
     told = "operators set {setting} for the topic {topic}"
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """More replicas than may be there, or something that decides nothing."""
         names = sorted({partition.rpartition("-")[0] for partition in rhythm.partitions})
         setting = draws.choice(("min.insync.replicas=3", f"retention.ms={draws.between(1, 1_000) * 1_000_000}"))
@@ -190,7 +190,7 @@ class AddBroker(Kind):
     ignores = ("target",)
     told = "{struck} was added to the cluster, to get a replica of {partition},"
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"partition": draws.choice(rhythm.partitions)}
 

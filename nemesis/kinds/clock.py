@@ -12,9 +12,9 @@ monotonic in the model. A jump makes them come early or late, as a slow or broke
 
 from typing import Any, ClassVar
 
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.kind import Kind, Strike, kind
-from fencepost.nemesis.rhythm import Rhythm
-from fencepost.nemesis.targets import Draws
 
 #: A clock that drifts is put on in steps of this length.
 _STEP_US = 10_000
@@ -35,7 +35,7 @@ class ClockKind(Kind):
         """Do it."""
         raise NotImplementedError
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`: forward or back, on the scale of a time-out."""
         scale_us = draws.choice((rhythm.fetch_timeout_us // 2, rhythm.session_timeout_us, rhythm.replica_lag_us))
         return {"offset_us": draws.choice((1, -1)) * draws.between(max(1, scale_us // 4), scale_us)}
@@ -99,7 +99,7 @@ class ClockDrift(ClockKind):
         """Put it right."""
         strike.cluster.move_clock(strike.target, -strike.state)
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`: from what oscillators do to what only a virtual machine does."""
         return {"rate_ppm": draws.choice((1, -1)) * draws.choice((200, 10_000, 200_000, 800_000))}
 

@@ -6,11 +6,11 @@ for it; else it is skipped.
 
 from typing import Any
 
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.kind import Strike, kind
 from fencepost.nemesis.kinds.process import DOWN, ProcessKind, StopKind, start_again
 from fencepost.nemesis.kinds.voters import replace_lost_voter
-from fencepost.nemesis.rhythm import Rhythm
-from fencepost.nemesis.targets import Draws
 
 #: What keeps a disk from taking anything, for `Strike.hold`.
 FAILING = "disk fails"
@@ -38,7 +38,7 @@ class SlowFsync(DiskKind):
     told = "every fsync of {struck} took {delay_us} longer"
     needs = ("delay_us",)
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """From what nobody notices to what takes longer than the quorum waits."""
         longest_us = draws.choice((10_000, rhythm.fetch_timeout_us, rhythm.session_timeout_us))
         return {"delay_us": draws.between(1_000, longest_us)}

@@ -2,10 +2,10 @@
 
 from typing import Any
 
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.kind import Kind, Strike, kind
 from fencepost.nemesis.kinds.process import ProcessKind
-from fencepost.nemesis.rhythm import Rhythm
-from fencepost.nemesis.targets import Draws
 
 
 @kind
@@ -55,7 +55,7 @@ class LateTimers(ProcessKind):
         """Those that are set from now on are in time."""
         strike.cluster.stall_threads(strike.target, timer_lag_us=-(strike.fault.delay_us or 0))
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"delay_us": draws.between(rhythm.fetch_timeout_us // 10, rhythm.session_timeout_us)}
 

@@ -9,13 +9,13 @@ module of kinds is imported by the package.
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
-from fencepost.nemesis.cluster import Cluster
-from fencepost.nemesis.fields import FIELDS
-from fencepost.nemesis.rhythm import Rhythm
-from fencepost.nemesis.targets import Draws, Memory, resolve_all
+from fencepost.nemesis.core.cluster import Cluster
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.fields import FIELDS
+from fencepost.nemesis.core.targets import RandomSource, TargetBindings, resolve_all
 
 if TYPE_CHECKING:
-    from fencepost.nemesis.faults import Fault
+    from fencepost.nemesis.core.faults import Fault
 
 #: What faults strike, the mildest first.
 PLANES = ("network", "process", "clock", "disk", "administration")
@@ -38,7 +38,7 @@ class Strike:
         "struck")
 
     def __init__(
-        self, cluster: Cluster, index: int, fault: "Fault", draws: Draws, memory: Memory,
+        self, cluster: Cluster, index: int, fault: "Fault", draws: RandomSource, memory: TargetBindings,
         holds: dict[tuple[str, int], int],
     ) -> None:
         self.cluster = cluster
@@ -156,7 +156,7 @@ class Kind:
     milder: ClassVar[str | None] = None
     told: ClassVar[str | None] = None
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """The fields that it needs besides a target, for a schedule that is drawn; `duration_us` among them where a
         length that has nothing to do with it will not do, and a `target` where others than the usual are meant."""
         return {}
@@ -176,7 +176,7 @@ class Kind:
     def undo(self, strike: Strike) -> None:
         """Take it back, at its end or at the heal."""
 
-    def hold_on(self, strike: Strike) -> None:
+    def reapply(self, strike: Strike) -> None:
         """It remains after the heal: see to it that it is so still, whatever else has struck since."""
 
 

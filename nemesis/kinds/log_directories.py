@@ -3,13 +3,13 @@
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
-from fencepost.nemesis.cluster import Cluster
+from fencepost.nemesis.core.cluster import Cluster
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.disk import FAILING, mend
 from fencepost.nemesis.kinds.kind import Kind, Strike, kind
 from fencepost.nemesis.kinds.process import DOWN, start_again
 from fencepost.nemesis.kinds.voters import replace_lost_voter
-from fencepost.nemesis.rhythm import Rhythm
-from fencepost.nemesis.targets import Draws
 
 #: The controlled shutdown for the repair begins at most this long before the end of the fault.
 _SHUTDOWN_US = 1_000_000
@@ -36,7 +36,7 @@ class LogDirectoryFailure(Kind):
     heal_rank = 1
     told = "a log directory of {struck} failed"
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """The directory of a partition's leader or follower, with its data or without."""
         partition = draws.choice(rhythm.partitions)
         return {"target": {"role": draws.choice(("leader", "follower")), "partition": partition},

@@ -2,10 +2,10 @@
 
 from typing import Any
 
-from fencepost.nemesis.cluster import Cluster
+from fencepost.nemesis.core.cluster import Cluster
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.kind import Kind, Strike, kind
-from fencepost.nemesis.rhythm import Rhythm
-from fencepost.nemesis.targets import Draws
 
 _HELD = "left out of the migration"
 _NOBODY = "nobody migrates this cluster"
@@ -38,7 +38,7 @@ class DelayMigration(Kind):
         if strike.release(_HELD, 0):
             strike.cluster.hold_migration(None, False)
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"duration_us": draws.between(1, rhythm.end_us)}
 
@@ -75,7 +75,7 @@ class ForgetBroker(Kind):
         if strike.release(_HELD, strike.target):
             strike.cluster.hold_migration(strike.target, False)
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"duration_us": draws.between(1, rhythm.end_us)}
 

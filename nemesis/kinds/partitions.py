@@ -4,10 +4,10 @@ from collections.abc import Sequence
 from itertools import product
 from typing import Any, ClassVar
 
-from fencepost.nemesis.cluster import Cluster
+from fencepost.nemesis.core.cluster import Cluster
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.kind import Kind, Link, Strike, kind, servers
-from fencepost.nemesis.rhythm import Rhythm
-from fencepost.nemesis.targets import Draws
 
 
 class LinkKind(Kind):
@@ -52,7 +52,7 @@ class OthersKind(LinkKind):
         others = nodes_of(strike.cluster, str(fault.others))
         return around(strike.nodes, others, fault.direction != "out", fault.direction != "in")
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"others": draws.choice((rhythm.quorum, "brokers", "clients"))}
 
@@ -88,7 +88,7 @@ class OneWay(LinkKind):
         inward = strike.fault.direction == "in"
         return around(strike.nodes, everyone(strike.cluster), inward, not inward)
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"direction": draws.choice(("in", "out"))}
 
@@ -119,7 +119,7 @@ class CutLink(LinkKind):
         others = strike.resolve(strike.fault.other)
         return [(source, destination) for destination, source in around(strike.nodes, others, True, True)]
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"other": {"role": draws.choice(("active-controller", "broker"))}}
 
@@ -145,7 +145,7 @@ class Slow(OthersKind):
         for source, destination in strike.links:
             strike.cluster.slow_down(source, destination, -(strike.fault.latency_us or 0))
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         latency_us = draws.between(1_000, rhythm.session_timeout_us // 2)
         return {**super().drawn(draws, rhythm), "latency_us": latency_us}

@@ -51,7 +51,7 @@ class Pause(ProcessKind):
         """It goes on, unless another fault still stops it."""
         thaw(strike)
 
-    def hold_on(self, strike: Strike) -> None:
+    def reapply(self, strike: Strike) -> None:
         """A process that was started anew since is stopped, too, and one that is down before its supervisor acts."""
         strike.cluster.start_node(strike.target)
         strike.cluster.pause(strike.target)

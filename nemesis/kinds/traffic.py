@@ -7,10 +7,10 @@ socket until after its double.
 
 from typing import Any, ClassVar
 
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.kind import Strike, kind
 from fencepost.nemesis.kinds.partitions import OthersKind
-from fencepost.nemesis.rhythm import Rhythm
-from fencepost.nemesis.targets import Draws
 
 
 @kind
@@ -35,7 +35,7 @@ class Flap(OthersKind):
         """The links are mended for good."""
         self._mend(strike)
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {**super().drawn(draws, rhythm), "period_us": drawn_period(draws, rhythm)}
 
@@ -74,7 +74,7 @@ class LatencySpikes(OthersKind):
         """The links are quick for good."""
         self._fall(strike)
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {**super().drawn(draws, rhythm), "latency_us": draws.between(1_000, rhythm.session_timeout_us),
                 "period_us": drawn_period(draws, rhythm)}
@@ -119,7 +119,7 @@ class Loss(OthersKind):
         for source, destination in strike.links:
             strike.cluster.lose(source, destination, -(strike.fault.loss_per_mille or 0))
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {**super().drawn(draws, rhythm), "loss_per_mille": draws.choice((10, 50, 200, 500, 900))}
 
@@ -174,7 +174,7 @@ def period(strike: Strike) -> int:
     return strike.fault.period_us
 
 
-def drawn_period(draws: Draws, rhythm: Rhythm) -> int:
+def drawn_period(draws: RandomSource, rhythm: FaultTiming) -> int:
     """On the scale of a few round trips, a fetch time-out, or a session."""
     scale_us = draws.choice((10_000, rhythm.fetch_timeout_us, rhythm.session_timeout_us))
     return max(1_000, draws.between(scale_us // 2, scale_us * 2))

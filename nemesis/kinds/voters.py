@@ -11,10 +11,10 @@ one and added the new one.
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
-from fencepost.nemesis.cluster import Cluster
+from fencepost.nemesis.core.cluster import Cluster
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.kind import Kind, Strike, kind
-from fencepost.nemesis.rhythm import Rhythm
-from fencepost.nemesis.targets import Draws
 
 #: A cluster that grows has no more.
 MOST_CONTROLLERS = 7
@@ -49,7 +49,7 @@ def _take_back(strike: Strike, f: str, node: int, directory: str) -> None:
     ask_for(strike, contrary, node, strike.cluster.directory_of(node) if f == "remove-controller" else directory)
 
 
-def _drawn_target(draws: Draws) -> dict[str, Any]:
+def _drawn_target(draws: RandomSource) -> dict[str, Any]:
     """Brokers are no voters."""
     return {"role": draws.weighted((("active-controller", 2), ("controller", 3)))}
 
@@ -108,7 +108,7 @@ class RemoveController(VotersKind):
     default_target: ClassVar[Mapping[str, Any]] = {"role": "controller"}
     told = "operators asked to remove {struck} from the quorum's voters"
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"target": _drawn_target(draws)}
 
@@ -140,7 +140,7 @@ class MoveController(VotersKind):
     lasts = False
     told = "{struck} was moved to another host, with its disk,"
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"target": _drawn_target(draws)}
 

@@ -2,11 +2,11 @@
 
 from typing import Any
 
-from fencepost.nemesis.cluster import Cluster
+from fencepost.nemesis.core.cluster import Cluster
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.kind import Kind, Strike, kind
 from fencepost.nemesis.kinds.process import ProcessKind
-from fencepost.nemesis.rhythm import Rhythm
-from fencepost.nemesis.targets import Draws
 
 _SLOW_CONTROLLER = "slow controller"
 
@@ -61,7 +61,7 @@ class SlowController(ProcessKind):
         if strike.release(_SLOW_CONTROLLER, strike.target):
             strike.cluster.slow_controller(strike.target, 0)
 
-    def drawn(self, draws: Draws, rhythm: Rhythm) -> dict[str, Any]:
+    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"delay_us": draws.between(1, rhythm.session_timeout_us)}
 

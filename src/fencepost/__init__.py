@@ -27,13 +27,13 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from fencepost.harness.debugger.cluster_state import ClusterState, PartitionState
     from fencepost.harness.debugger.stored_run import StoredRun, open_run
-    from fencepost.harness.history_check import HistoryResult, check_history
-    from fencepost.harness.run import RunResult, run, store_run
-    from fencepost.harness.spec import RunSpec, spec_from_data
+    from fencepost.harness.checking.history_check import HistoryResult, check_history
+    from fencepost.harness.runs.run import RunResult, run, store_run
+    from fencepost.harness.simulation.spec import RunSpec, spec_from_data
     from fencepost.histories.errors import FencepostError
     from fencepost.histories.event import Event
     from fencepost.histories.history import History, read_history
-    from fencepost.model.shape import Shape
+    from fencepost.model.configuration.shape import Shape
 
 __version__ = "0.1.0"
 __all__ = [
@@ -44,10 +44,10 @@ __all__ = [
 _HOMES = {
     "ClusterState": "harness.debugger.cluster_state", "Event": "histories.event",
     "FencepostError": "histories.errors", "History": "histories.history",
-    "PartitionState": "harness.debugger.cluster_state", "RunResult": "harness.run", "RunSpec": "harness.spec",
-    "Shape": "model.shape", "StoredRun": "harness.debugger.stored_run", "open_run": "harness.debugger.stored_run",
-    "read_history": "histories.history", "run": "harness.run", "spec_from_data": "harness.spec",
-    "store_run": "harness.run", "HistoryResult": "harness.history_check", "check_history": "harness.history_check",
+    "PartitionState": "harness.debugger.cluster_state", "RunResult": "harness.runs.run", "RunSpec": "harness.simulation.spec",
+    "Shape": "model.configuration.shape", "StoredRun": "harness.debugger.stored_run", "open_run": "harness.debugger.stored_run",
+    "read_history": "histories.history", "run": "harness.runs.run", "spec_from_data": "harness.simulation.spec",
+    "store_run": "harness.runs.run", "HistoryResult": "harness.checking.history_check", "check_history": "harness.checking.history_check",
 }
 
 

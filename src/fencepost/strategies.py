@@ -12,7 +12,7 @@ from fencepost.harness.property.fault_strategies import faults, schedules, stori
 from fencepost.harness.property.operation_strategies import operations, workloads
 from fencepost.harness.property.scenario_strategies import Scenario, scenarios
 from fencepost.harness.property.spec_strategies import configurations, shapes, specs
-from fencepost.nemesis.faults import Fault, Trigger
+from fencepost.nemesis.core.faults import Fault, Trigger
 
 __all__ = [
     "Fault", "Scenario", "Trigger", "configurations", "faults", "operations", "scenarios", "schedules", "shapes",

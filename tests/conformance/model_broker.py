@@ -7,16 +7,15 @@ from model_controller import ModelController
 from steps import NONE, Answer, Step, without_producer_ids
 
 from fencepost.histories.recorder import Recorder
-from fencepost.model import errors
 from fencepost.model.broker.lifecycle import RUNNING
-from fencepost.model.composition import Composer
+from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
+from fencepost.model.configuration.shape import Shape
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Physics
-from fencepost.model.kraft_cluster import KRaftCluster
-from fencepost.model.protocol import data
+from fencepost.model.protocol import data, errors
 from fencepost.model.protocol.raft import Batch
-from fencepost.model.shape import Shape
 
 NODE, CLIENT = 1, 2000
 MS, SECOND, HOUR = 1_000, 1_000_000, 3_600_000_000

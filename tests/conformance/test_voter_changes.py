@@ -13,15 +13,15 @@ from sequences import jars_or_skip
 from stories.processes import Processes
 from voter_steps import FETCH_TIMEOUT_S, FIRST, SECOND, STORY, Change, Standing
 
-from fencepost.harness.timing import physics
+from fencepost.harness.simulation.timing import physics
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
+from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.configuration.effective import effective_config
+from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.node import Node
-from fencepost.model.kraft_cluster import KRaftCluster
 from fencepost.model.protocol.controller import AdminRequest
 from fencepost.model.protocol.raft import CONTROL_RECORDS
-from fencepost.model.shape import Shape
 
 _PATIENCE_S = 120.0
 #: A leader without followers gives up after 1.5 times as long, and who hears of none wants an election before.

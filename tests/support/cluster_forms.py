@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from command_line import spec_of
 
-from fencepost.harness.cli.options import Asked
+from fencepost.harness.cli.options import RunOptions
 from fencepost.histories.errors import InputError
 
 SECRET = "hunter2"
@@ -150,12 +150,12 @@ def writer(folder: Path) -> Callable[..., Path]:
     return write
 
 
-def read(*paths: Path) -> Asked:
+def read(*paths: Path) -> RunOptions:
     """What `advise` gets of these files."""
     return spec_of(*(word for path in paths for word in ("--cluster-file", path)), each_topic=True)
 
 
-def summary(asked: Asked) -> tuple[str, str]:
+def summary(asked: RunOptions) -> tuple[str, str]:
     """(the nodes, replicas/minimum/replicas of the offsets topic); `-` for what is left to Kafka's default."""
     names = ("default.replication.factor", "min.insync.replicas", "offsets.topic.replication.factor")
     return asked.spec.nodes, "/".join(asked.spec.properties.get(name, "-") for name in names)
@@ -170,6 +170,6 @@ def refusal(*arguments: object) -> str:
     return str(caught.value)
 
 
-def has_note(asked: Asked, words: str) -> bool:
+def has_note(asked: RunOptions, words: str) -> bool:
     """Whether some note has these words."""
     return any(words in note for note in asked.notes)

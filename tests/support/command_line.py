@@ -7,8 +7,9 @@ from collections.abc import Callable
 import click
 import pytest
 
-from fencepost.harness.cli import entry, progress
-from fencepost.harness.cli.options import Asked, build_spec, live_options, spec_options
+from fencepost.harness.cli import entry
+from fencepost.harness.cli.options import RunOptions, build_spec, live_options, spec_options
+from fencepost.harness.terminal import progress
 
 #: Takes arguments; gives the exit code, stdout and stderr.
 Command = Callable[..., tuple[int, str, str]]
@@ -28,13 +29,13 @@ def in_process(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[st
     return call
 
 
-def spec_of(*arguments: object, each_topic: bool = False) -> Asked:
+def spec_of(*arguments: object, each_topic: bool = False) -> RunOptions:
     """What the options of `run`, `campaign` and `advise` ask for; nothing is run."""
     @click.command()
     @live_options
     @spec_options
-    def command(**options: object) -> Asked:
+    def command(**options: object) -> RunOptions:
         return build_spec(1, options, each_topic=each_topic)
 
-    asked: Asked = command.main(list(map(str, arguments)), standalone_mode=False)
+    asked: RunOptions = command.main(list(map(str, arguments)), standalone_mode=False)
     return asked

@@ -4,9 +4,9 @@ from typing import Any
 
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.controller.quorum_controller import QuorumController
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node

@@ -9,8 +9,6 @@ import shlex
 from pathlib import Path
 from typing import NamedTuple
 
-ROOT = Path(__file__).resolve().parents[2]
-
 
 class Example(NamedTuple):
     """A command line of a document, in words, and the output that the document shows, if any."""

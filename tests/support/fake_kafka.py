@@ -13,7 +13,7 @@ from kafka import errors as library
 
 from fencepost.harness.real.kafka import clients, footprint
 from fencepost.harness.real.kafka.connector import Connector
-from fencepost.harness.workload import TOPICS
+from fencepost.harness.simulation.workload import TOPICS
 
 FOREIGN = "payroll-of-others"
 #: Never connected to: every client is replaced.

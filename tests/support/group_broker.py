@@ -5,18 +5,18 @@ from typing import Any
 
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
-from fencepost.model import errors
 from fencepost.model.broker.group_coordinator import GroupCoordinator
 from fencepost.model.broker.group_partition import KeyValue
 from fencepost.model.broker.group_records import OFFSETS_TOPIC
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD, KafkaConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Physics, Simulation
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.records import TopicRecord
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import Record
 from fencepost.model.protocol.group import (
     GroupHeartbeatRequest,

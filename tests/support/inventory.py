@@ -1,6 +1,6 @@
 """What Fencepost offers: public names with their parameters, commands with their options, the fields of `--json`.
 
-`python tests/support/inventory.py` prints it as `tests/released.json` has it; that file only ever grows.
+`python tests/support/inventory.py` prints it as `tests/compatibility/released.json` has it; that file only ever grows.
 """
 
 import contextlib

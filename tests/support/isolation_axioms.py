@@ -263,7 +263,7 @@ def compared(seeds: range, *, lists: bool, alike: int = sys.maxsize) -> Iterator
 
     alike: compare only so many of the histories that satisfy the same levels.
     """
-    from fencepost.checkers.transactions import list_append, rw_register
+    from fencepost.checkers.anomalies.transactions import list_append, rw_register
 
     met: Counter[frozenset[str]] = Counter()
     for seed in seeds:

@@ -2,16 +2,16 @@
 
 from typing import Any
 
-from fencepost.harness.timing import physics
+from fencepost.harness.simulation.timing import physics
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
+from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.configuration.effective import effective_config
+from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.node import Node
-from fencepost.model.kraft_cluster import KRaftCluster
 from fencepost.model.protocol.controller import AdminRequest
 from fencepost.model.protocol.data import ProduceRequest
-from fencepost.model.shape import Shape
 
 MS = 1_000
 SECOND = 1_000_000

@@ -4,17 +4,17 @@ from typing import Any
 
 from live_cluster import HAND_ID, MS, SECOND, Hand
 
-from fencepost.harness.timing import physics
+from fencepost.harness.simulation.timing import physics
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
+from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.configuration.effective import effective_config
+from fencepost.model.configuration.shape import Shape
 from fencepost.model.protocol.controller import AdminRequest
 from fencepost.model.protocol.data import ProduceRequest
 from fencepost.model.protocol.zk_controller import PartitionState
-from fencepost.model.shape import Shape
 from fencepost.model.zk_broker.server import ZkBrokerServer
-from fencepost.model.zk_cluster import ZkCluster
 
 
 class LiveZkCluster:

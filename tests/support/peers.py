@@ -1,13 +1,13 @@
 """The peers' own histories, which lie beside the project; where they are not there, the tests that need them skip."""
 
 import csv
-from pathlib import Path
 from typing import NamedTuple
 
 import pytest
+from locations import SHARED
 
 #: Beside the project's root.
-HISTORIES = Path(__file__).resolve().parents[3] / "shared" / "histories"
+HISTORIES = SHARED / "histories"
 
 needs_histories = pytest.mark.skipif(not HISTORIES.is_dir(), reason="the peers' histories are not here")
 

@@ -3,9 +3,9 @@
 import os
 import signal
 
-from fencepost.harness.campaign import Item, SeedOutcome
-from fencepost.harness.coverage import Coverage
-from fencepost.harness.pool import report
+from fencepost.harness.analysis.coverage import Coverage
+from fencepost.harness.runtime.pool import report
+from fencepost.harness.search.campaign import Item, SeedOutcome
 from fencepost.histories.errors import InputError
 
 

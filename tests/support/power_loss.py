@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from fencepost.harness.spec import RunSpec
-from fencepost.model.shape import Shape
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.model.configuration.shape import Shape
 
 POWER_LOSS: list[dict[str, Any]] = [
     {"kind": "power-loss", "at_us": 900_000, "duration_us": 300_000,

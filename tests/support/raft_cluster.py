@@ -6,8 +6,8 @@ from typing import Any
 
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Physics, Simulation

@@ -2,9 +2,9 @@
 
 from typing import Any
 
-from fencepost.checkers.data_plane import build
-from fencepost.checkers.registry import CheckerSet
-from fencepost.checkers.verdict import UNKNOWN, Result
+from fencepost.checkers.core.findings import UNKNOWN, Result
+from fencepost.checkers.suite.data_plane import build
+from fencepost.checkers.suite.registry import CheckerSet
 from fencepost.histories.event import FAIL, INFO, INVOKE, OBSERVE, OK, Event
 
 TOPIC, TOPIC_ID, KEY = "orders", "orders@1f", "orders-0"

@@ -5,10 +5,10 @@ from collections.abc import Iterator
 from functools import cache
 from typing import Any
 
-from fencepost.harness.execution import Execution
-from fencepost.harness.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import FAULT, INFO, INVOKE, OBSERVE, OK, Event
-from fencepost.model.shape import Shape
+from fencepost.model.configuration.shape import Shape
 
 MODES = ("kraft", "zk")
 #: When a fault strikes unless it says otherwise, how long it lasts, and up to when the cluster is looked at.

@@ -2,8 +2,9 @@
 
 from typing import Any
 
-from fencepost.checkers import recovery
-from fencepost.checkers.metadata import (
+from fencepost.checkers.core.findings import Result, Violation
+from fencepost.checkers.kafka import recovery
+from fencepost.checkers.kafka.metadata import (
     authorisation,
     broker_admission,
     consistency,
@@ -11,10 +12,9 @@ from fencepost.checkers.metadata import (
     reads,
     single_controller,
 )
-from fencepost.checkers.quorum import check_quorum, elections, log, pre_vote, snapshots
-from fencepost.checkers.registry import CheckerSet
-from fencepost.checkers.verdict import Result, Violation
-from fencepost.checkers.zookeeper import eligible_members, write_fencing
+from fencepost.checkers.kafka.quorum import check_quorum, elections, log, pre_vote, snapshots
+from fencepost.checkers.kafka.zookeeper import eligible_members, write_fencing
+from fencepost.checkers.suite.registry import CheckerSet
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
 

@@ -6,13 +6,13 @@ from fake_zookeeper import FakeSession, FakeZooKeeper
 
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
-from fencepost.model import errors
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Physics, Simulation
+from fencepost.model.protocol import errors
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import AdminResponse, AlterPartitionRequest, AlterPartitionResponse
 from fencepost.model.protocol.zk_controller import (

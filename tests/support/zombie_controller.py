@@ -3,12 +3,12 @@
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness import run as runs
-from fencepost.harness.example_schedules import examples
-from fencepost.harness.schedule_file import read_schedule
-from fencepost.harness.spec import RunSpec
+from fencepost.harness.runs import run as runs
+from fencepost.harness.schedules.example_schedules import examples
+from fencepost.harness.schedules.schedule_file import read_schedule
+from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.store import read_json
-from fencepost.model.shape import Shape
+from fencepost.model.configuration.shape import Shape
 
 _WORKLOAD: list[dict[str, Any]] = [
     {"at_us": 1_000_000, "client": 0, "f": "create-topic", "key": "orders", "partitions": 2, "replication_factor": 3,

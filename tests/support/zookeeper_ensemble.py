@@ -4,13 +4,13 @@ from collections.abc import Sequence
 from dataclasses import fields, replace
 from typing import Any
 
-from fencepost.checkers import registry
-from fencepost.checkers.verdict import Violation
-from fencepost.checkers.zookeeper import log, sessions
+from fencepost.checkers.core.findings import Violation
+from fencepost.checkers.kafka.zookeeper import log, sessions
+from fencepost.checkers.suite import registry
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.modelled import ZooKeeperConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Physics, Simulation

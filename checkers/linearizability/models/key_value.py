@@ -10,6 +10,7 @@ from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from fencepost.checkers.core.pace import Spend
 from fencepost.checkers.linearizability.models.base import unknown_function
 from fencepost.checkers.linearizability.models.effects import (
     ADDED,
@@ -24,7 +25,6 @@ from fencepost.checkers.linearizability.models.kind import ModelKind
 from fencepost.checkers.linearizability.models.reading import Reader, done, hashable, operation_of, pair_of
 from fencepost.checkers.linearizability.near_linear import appends
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
-from fencepost.checkers.linearizability.pace import Spend
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.keyed import split_keys
 from fencepost.histories.pairing import FAIL, Call

@@ -14,12 +14,12 @@ from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from fencepost.checkers.core.pace import Spend
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step, rank, unknown_function
 from fencepost.checkers.linearizability.models.kind import ModelKind, list_of
 from fencepost.checkers.linearizability.models.reading import Reader, command, hashable, query
 from fencepost.checkers.linearizability.near_linear import queue_order
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
-from fencepost.checkers.linearizability.pace import Spend
 
 
 @dataclass(frozen=True, slots=True)

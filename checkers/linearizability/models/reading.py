@@ -10,9 +10,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from fencepost.checkers.core.pace import paced
 from fencepost.checkers.linearizability.models.base import rank
 from fencepost.checkers.linearizability.operation import Operation, Recorded
-from fencepost.checkers.linearizability.pace import paced
 from fencepost.histories.completions import REPEATING
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.names import plain, synonyms

@@ -13,6 +13,7 @@ from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from fencepost.checkers.core.pace import Spend
 from fencepost.checkers.linearizability.models.base import unknown_function
 from fencepost.checkers.linearizability.models.effects import (
     ALWAYS_SAME,
@@ -34,7 +35,6 @@ from fencepost.checkers.linearizability.models.reading import (
 )
 from fencepost.checkers.linearizability.near_linear import zones
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
-from fencepost.checkers.linearizability.pace import Spend
 from fencepost.histories.pairing import FAIL, INFO, Call
 
 

@@ -15,6 +15,7 @@ from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from fencepost.checkers.core.pace import Spend
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step, unknown_function
 from fencepost.checkers.linearizability.models.kind import ModelKind
 from fencepost.checkers.linearizability.models.reading import (
@@ -27,7 +28,6 @@ from fencepost.checkers.linearizability.models.reading import (
 )
 from fencepost.checkers.linearizability.near_linear import versions
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation, PartOutcome
-from fencepost.checkers.linearizability.pace import Spend
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 

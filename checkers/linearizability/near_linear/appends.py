@@ -18,10 +18,10 @@ from dataclasses import dataclass, field
 from itertools import chain, islice, permutations, product
 from typing import Any
 
+from fencepost.checkers.core.pace import Spend, paced
 from fencepost.checkers.linearizability.near_linear.blocks import Value, between, block_of, in_order, inside
 from fencepost.checkers.linearizability.near_linear.ladder import Ladder
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
-from fencepost.checkers.linearizability.pace import Spend, paced
 
 NAME = "appends"
 

@@ -15,9 +15,9 @@ from collections.abc import Iterable, Sequence
 from math import inf
 from typing import Any
 
+from fencepost.checkers.core.pace import Spend, paced
 from fencepost.checkers.linearizability.near_linear.order import out_of_order
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
-from fencepost.checkers.linearizability.pace import Spend, paced
 
 NAME = "set elements"
 

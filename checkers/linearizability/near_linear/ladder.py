@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from heapq import heappop, heappush
 from typing import Any, NamedTuple
 
+from fencepost.checkers.core.pace import Spend, paced
 from fencepost.checkers.linearizability.operation import Operation
-from fencepost.checkers.linearizability.pace import Spend, paced
 
 #: Given a level, the lowest from it on that an operation may be at.
 Choice = Callable[[int], int]

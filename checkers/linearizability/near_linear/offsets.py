@@ -13,9 +13,9 @@ from collections.abc import Iterable
 from itertools import chain
 from typing import Any
 
+from fencepost.checkers.core.pace import Spend, paced
 from fencepost.checkers.linearizability.near_linear.ladder import Contradiction, Ladder, Spare, fill
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
-from fencepost.checkers.linearizability.pace import Spend, paced
 
 NAME = "offsets"
 

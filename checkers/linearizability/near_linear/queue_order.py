@@ -16,8 +16,8 @@ from collections.abc import Iterable
 from math import inf
 from typing import Any, NamedTuple
 
+from fencepost.checkers.core.pace import Spend, paced
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
-from fencepost.checkers.linearizability.pace import Spend, paced
 
 NAME = "queue order"
 

@@ -14,9 +14,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
+from fencepost.checkers.core.pace import Spend, paced
 from fencepost.checkers.linearizability.near_linear.ladder import Contradiction, Filled, Ladder, Spare, avoiding, fill
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
-from fencepost.checkers.linearizability.pace import Spend, paced
 
 NAME = "versions"
 

@@ -13,10 +13,10 @@ compare-and-sets that find no place in the order that was constructed, for anoth
 from collections.abc import Iterable
 from typing import Any
 
+from fencepost.checkers.core.pace import Spend, paced
 from fencepost.checkers.linearizability.near_linear.blocks import Block, Value, between, block_of, in_order, inside
 from fencepost.checkers.linearizability.near_linear.ladder import Ladder, avoiding
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
-from fencepost.checkers.linearizability.pace import Spend, paced
 
 NAME = "zones"
 

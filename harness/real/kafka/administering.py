@@ -21,7 +21,7 @@ from kafka.protocol.admin import DescribeConfigsRequest
 from fencepost.harness.real.kafka.answers import FAILURES, Refused, demand, name_of
 from fencepost.harness.real.kafka.connector import Connector, send
 from fencepost.harness.real.kafka.consuming import place_of
-from fencepost.model import errors
+from fencepost.model.protocol import errors
 
 _PREFERRED, _UNCLEAN = 0, 1
 #: After these the library would ask the same broker again and again: it remembers who coordinates and controls.

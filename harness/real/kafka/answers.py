@@ -13,7 +13,7 @@ from kafka.errors import (
     UnknownBrokerIdError,
 )
 
-from fencepost.model import errors
+from fencepost.model.protocol import errors
 
 #: What the library calls otherwise than Kafka does.
 _KAFKAS_NAMES = {

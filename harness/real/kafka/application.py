@@ -1,7 +1,8 @@
 """An application that uses a real cluster: one process that works through a list of operations, one at a time, and
 writes down what happened.
 
-Operations are those of simulated clients (`fencepost.harness.workload`), plain data. Each begins at its time, or when
+Operations are those of simulated clients (`fencepost.harness.simulation.workload`), plain data. Each begins
+at its time, or when
 the one before is done, unless that is too late for it (`latest_us`). An `info` retires the process id, and with it what
 it was in doubt about: its producer, or its place in the group.
 """
@@ -12,7 +13,7 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.checkers.outside.refusals import is_refusal
+from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.harness.real.kafka.administering import Administering
 from fencepost.harness.real.kafka.answers import Refused
 from fencepost.harness.real.kafka.connector import Connector
@@ -21,7 +22,6 @@ from fencepost.harness.real.kafka.producing import Producing
 from fencepost.harness.real.kafka.reading import read_all
 from fencepost.harness.real.wall_clock import WallClock, WallRecorder
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
-from fencepost.model import errors
 from fencepost.model.client.classification import (
     ADMINISTRATION,
     BY_STATE,
@@ -32,6 +32,7 @@ from fencepost.model.client.classification import (
     is_definite,
     outcome,
 )
+from fencepost.model.protocol import errors
 
 _REQUESTS = {"produce": PRODUCE, "commit-offsets": COMMIT, "subscribe": JOIN}
 #: Fields of an operation that are the workload's business, not the request's.

@@ -12,11 +12,11 @@ from fencepost.harness.real.kafka.connector import Connector
 from fencepost.harness.real.kafka.workload import left_to_operators, load, prepared, renamed, with_load
 from fencepost.harness.real.spec import TrialSpec
 from fencepost.harness.real.wall_clock import WallClock, WallRecorder
-from fencepost.harness.timing import Phases
-from fencepost.harness.workload import Operations, draw_workload, sent_as_configured
+from fencepost.harness.simulation.timing import Phases
+from fencepost.harness.simulation.workload import Operations, draw_workload, sent_as_configured
 from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
-from fencepost.model.shape import Shape
 
 #: A machine may be slow: topics are there, and brokers know them, before faults strike and the load begins.
 WARM_UP_US = 5_000_000

@@ -18,10 +18,10 @@ from fencepost.harness.real.kafka.observed import ObservedCluster, Operators
 from fencepost.harness.real.kafka.observer import Observer
 from fencepost.harness.real.site import Site
 from fencepost.harness.real.wall_clock import WallClock, WallRecorder
-from fencepost.harness.workload import TOPICS
+from fencepost.harness.simulation.workload import TOPICS
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.model.configuration.effective import EffectiveConfig
-from fencepost.model.shape import Shape
+from fencepost.model.configuration.shape import Shape
 
 BROKER_PORT, CONTROLLER_PORT = 9092, 9093
 #: Small, and quick to fail over; whoever wants others gives a server.properties.

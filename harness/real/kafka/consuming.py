@@ -10,7 +10,7 @@ from kafka.structs import OffsetAndMetadata
 
 from fencepost.harness.real.kafka.answers import FAILURES, Refused, name_of
 from fencepost.harness.real.kafka.connector import Connector
-from fencepost.model import errors
+from fencepost.model.protocol import errors
 
 _POLL_MS, _LOOK_S = 500, 0.005
 _NO_GENERATION = -1

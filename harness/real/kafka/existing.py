@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from kafka import KafkaAdminClient
 from kafka.errors import for_code
 
-from fencepost.checkers.outside.refusals import is_denied, is_refusal
+from fencepost.checkers.kafka.black_box.refusals import is_denied, is_refusal
 from fencepost.harness.real.deadlines import within
 from fencepost.harness.real.kafka.access import connect
 from fencepost.harness.real.kafka.answers import FAILURES, name_of
@@ -29,15 +29,15 @@ from fencepost.harness.real.kafka.observer import OBSERVATIONS, Observer
 from fencepost.harness.real.site import Site
 from fencepost.harness.real.spec import TrialSpec
 from fencepost.harness.real.wall_clock import WallClock, WallRecorder
-from fencepost.harness.spec import RunSpec, config_of
-from fencepost.harness.words import count
-from fencepost.harness.workload import PARTITIONS, TOPICS
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.workload import PARTITIONS, TOPICS
+from fencepost.harness.text.words import count
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import OK, Event
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import client_fields
-from fencepost.model.shape import Shape
-from fencepost.nemesis.faults import Fault
+from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.core.faults import Fault
 
 _REPLICAS = 3
 _PREFIX = "fencepost-"

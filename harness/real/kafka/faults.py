@@ -4,10 +4,10 @@ from collections.abc import Sequence
 
 from fencepost.harness.real.drawing import draw_schedule
 from fencepost.harness.real.kafka.clients import WARM_UP_US
-from fencepost.harness.workload import PARTITIONS, TOPICS
+from fencepost.harness.simulation.workload import PARTITIONS, TOPICS
 from fencepost.model.configuration.effective import EffectiveConfig
-from fencepost.nemesis.faults import Fault
-from fencepost.nemesis.rhythm import Rhythm
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.faults import Fault
 
 
 def draw_faults(
@@ -16,7 +16,7 @@ def draw_faults(
     """A schedule of these kinds; nothing without any."""
     kafka = config.kafka
     partitions = tuple(f"{topic}-{index}" for topic in TOPICS for index in range(PARTITIONS))
-    rhythm = Rhythm(
+    rhythm = FaultTiming(
         min(WARM_UP_US, duration_us // 2), duration_us, kafka.controller_quorum_fetch_timeout_us,
         kafka.broker_session_timeout_us, kafka.replica_lag_time_max_us, config.client.session_timeout_us,
         (*partitions, "__consumer_offsets-0"), "zookeepers" if on_zookeeper else "controllers")

@@ -4,8 +4,8 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.checkers.outside.refusals import is_denied
-from fencepost.harness.words import count
+from fencepost.checkers.kafka.black_box.refusals import is_denied
+from fencepost.harness.text.words import count
 from fencepost.histories.event import INFO, INVOKE, OK, Event
 
 #: The operations that `--rate` counts.

@@ -15,13 +15,13 @@ from kafka.admin import (
     ResourceType,
 )
 
-from fencepost.checkers.outside.refusals import is_refusal
+from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.harness.real.deadlines import within
 from fencepost.harness.real.kafka.answers import FAILURES, name_of
 from fencepost.harness.real.kafka.connector import Connector
 from fencepost.harness.real.kafka.workload import ALL_TOPICS, all_groups
 from fencepost.histories.event import FAIL, INVOKE, Event
-from fencepost.model import errors
+from fencepost.model.protocol import errors
 
 #: A cluster that has just had faults may need so long to obey.
 PATIENCE_S = 60

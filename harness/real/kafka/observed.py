@@ -10,7 +10,7 @@ from fencepost.harness.real.kafka.connector import Connector
 from fencepost.harness.real.kafka.observer import Observer
 from fencepost.harness.real.kafka.workload import renamed
 from fencepost.harness.real.wall_clock import WallClock, WallRecorder
-from fencepost.model.cluster import OPERATORS_PROCESS
+from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
 
 
 class Operators:

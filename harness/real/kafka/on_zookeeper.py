@@ -17,7 +17,7 @@ from fencepost.harness.real.zookeeper.ensemble import Ensemble
 from fencepost.harness.real.zookeeper.session import QUIET
 from fencepost.harness.real.zookeeper.transaction_log import committed_changes
 from fencepost.model.configuration.effective import EffectiveConfig
-from fencepost.model.shape import Shape
+from fencepost.model.configuration.shape import Shape
 
 _ANSWER_S = 2.0
 

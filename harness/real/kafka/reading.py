@@ -8,7 +8,7 @@ from kafka.errors import UnsupportedCodecError
 from fencepost.harness.real.kafka.answers import FAILURES, Refused, name_of
 from fencepost.harness.real.kafka.connector import Connector
 from fencepost.harness.real.kafka.consuming import place_of, text_of
-from fencepost.model import errors
+from fencepost.model.protocol import errors
 
 _POLL_MS = 500
 

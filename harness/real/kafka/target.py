@@ -16,13 +16,13 @@ from fencepost.harness.real.redaction import public, secrets_in
 from fencepost.harness.real.site import Site
 from fencepost.harness.real.spec import TrialSpec
 from fencepost.harness.real.wall_clock import WallClock
-from fencepost.harness.spec import RunSpec, config_of
-from fencepost.harness.words import shape_words
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.text.words import shape_words
 from fencepost.histories.event import Event
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import client_fields, modelled_fields
-from fencepost.model.shape import Shape
-from fencepost.nemesis.faults import Fault
+from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.core.faults import Fault
 
 #: Shorter than Kafka's, so that clients hear of a fail-over within seconds; whoever wants others gives files.
 CLIENTS = {

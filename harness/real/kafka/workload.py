@@ -8,8 +8,8 @@ import itertools
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from fencepost.harness.timing import Phases
-from fencepost.harness.workload import (
+from fencepost.harness.simulation.timing import Phases
+from fencepost.harness.simulation.workload import (
     EXTRA_TOPICS,
     GROUPS,
     LATE_TOPIC,

@@ -12,7 +12,7 @@ from fencepost.harness.real.host import Host, await_all
 from fencepost.harness.real.site import Site
 from fencepost.harness.real.wall_clock import WallClock, WallRecorder
 from fencepost.harness.real.zookeeper.session import Credentials, end_session
-from fencepost.model.shape import Shape
+from fencepost.model.configuration.shape import Shape
 
 CLIENT_PORT = 2181
 TICK_MS = 500

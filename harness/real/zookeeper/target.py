@@ -13,11 +13,11 @@ from fencepost.harness.real.zookeeper.clients import ZooKeeperClients
 from fencepost.harness.real.zookeeper.ensemble import TICK_MS, Ensemble
 from fencepost.harness.real.zookeeper.session import TIMEOUT_S
 from fencepost.harness.real.zookeeper.staleness import staleness
-from fencepost.harness.words import seconds
+from fencepost.harness.text.words import seconds
 from fencepost.histories.event import Event
-from fencepost.model.shape import Shape
-from fencepost.nemesis.faults import Fault
-from fencepost.nemesis.rhythm import Rhythm
+from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.faults import Fault
 
 #: Whom drawn faults mean where there are no brokers.
 _ROLES = {
@@ -56,7 +56,7 @@ class ZooKeeperTarget:
     def draw(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
         """A schedule of these kinds."""
         tick_us, session_us = TICK_MS * 1_000, int(TIMEOUT_S * 1_000_000)
-        rhythm = Rhythm(
+        rhythm = FaultTiming(
             min(2_000_000, duration_us // 4), duration_us, 2 * tick_us, session_us, 2 * session_us, session_us,
             ("any-0",), "zookeepers")
         return [_for_servers(fault) for fault in draw_schedule(seed, rhythm, kinds)]

@@ -8,16 +8,16 @@ from stories.migration_stage import MODELLED, TOLD, MigrationStage
 from stories.model_stage import ModelStage, error_of
 from stories.zk_stage import ENSEMBLE
 
-from fencepost.harness.timing import physics
+from fencepost.harness.simulation.timing import physics
 from fencepost.histories.recorder import Recorder
-from fencepost.model.composition import Composer
 from fencepost.model.configuration.effective import effective_config
+from fencepost.model.configuration.shape import Shape
+from fencepost.model.kernel.composition import Composer
+from fencepost.model.migration.migration_cluster import MigrationCluster
 from fencepost.model.migration.steps import HYBRID
-from fencepost.model.migration_cluster import MigrationCluster
 from fencepost.model.protocol.controller import EnvelopeRequest
 from fencepost.model.protocol.data import InitProducerIdRequest
 from fencepost.model.protocol.raft import Batch
-from fencepost.model.shape import Shape
 
 SHAPE = Shape(controllers=1, brokers=2, zookeepers=1)
 #: Without an authorizer nobody keeps ACLs.

@@ -8,14 +8,15 @@ from stories.groups import SESSION_S, GroupAnswer, GroupRequest, Heartbeat, Join
 from stories.kraft_stage import MODELLED, Delay, KRaftStage, MetadataRecord, QuorumView
 from stories.stage import NOTHING, Answer, ClusterView, PartitionView, Question
 
-from fencepost.harness.timing import physics
+from fencepost.harness.simulation.timing import physics
 from fencepost.histories.recorder import Recorder
-from fencepost.model.cluster import SimulatedCluster
-from fencepost.model.composition import Composer
+from fencepost.model.cluster.kraft_cluster import KRaftCluster
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.configuration.effective import effective_config
+from fencepost.model.configuration.shape import Shape
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
-from fencepost.model.kraft_cluster import KRaftCluster
 from fencepost.model.protocol import group
 from fencepost.model.protocol.controller import (
     AdminRequest,
@@ -24,7 +25,6 @@ from fencepost.model.protocol.controller import (
     EnvelopeRequest,
 )
 from fencepost.model.protocol.data import FetchRequest, MetadataRequest, ProduceRequest
-from fencepost.model.shape import Shape
 
 _MOMENT_US, _TIMEOUT_US = 5_000, 60_000_000
 _ASKING = 3000

@@ -7,10 +7,12 @@ from stories.model_stage import ModelQuestion, ModelStage, error_of
 from stories.stage import Question
 from stories.zk_stage import CONTROLLER_EPOCH, ENSEMBLE, MODELLED, Change, PartitionState, ZkStage
 
-from fencepost.harness.timing import physics
+from fencepost.harness.simulation.timing import physics
 from fencepost.histories.recorder import Recorder
-from fencepost.model.composition import Composer
+from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.configuration.effective import effective_config
+from fencepost.model.configuration.shape import Shape
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.controller import AdminRequest
 from fencepost.model.protocol.zk_controller import (
@@ -19,8 +21,6 @@ from fencepost.model.protocol.zk_controller import (
     StopReplicaRequest,
     StopReplicaState,
 )
-from fencepost.model.shape import Shape
-from fencepost.model.zk_cluster import ZkCluster
 from fencepost.model.zk_controller.znodes import ControllerZnode, PartitionStateZnode
 from fencepost.model.zookeeper import transactions as zk
 

@@ -11,7 +11,7 @@ from stories.kraft_stage import MODELLED
 from stories.processes import Processes
 
 from fencepost.harness.real.kafka.wire import Connection
-from fencepost.model.shape import Shape
+from fencepost.model.configuration.shape import Shape
 
 HEAP_MB = 160
 _LISTENERS = {"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",

@@ -24,7 +24,7 @@ from stories.stage import NOTHING, PATIENCE_S, Answer, ClusterView, PartitionVie
 from fencepost.harness.real.distributions import kafka_artifacts
 from fencepost.harness.real.kafka.metadata_records import MetadataSchemas
 from fencepost.harness.real.kafka.wire import Connection, schema
-from fencepost.model.shape import Shape
+from fencepost.model.configuration.shape import Shape
 
 _TIMEOUT, _NOTHING = timedelta(seconds=PATIENCE_S), timedelta(0)
 #: A node that runs answers what is only a question sooner.

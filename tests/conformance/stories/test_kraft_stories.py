@@ -30,7 +30,7 @@ from stories.real_stage import RealKRaftStage
 
 from fencepost.harness.real.kafka.metadata_records import MetadataSchemas
 from fencepost.model.bugs.catalogue import all_bugs
-from fencepost.model.shape import Shape
+from fencepost.model.configuration.shape import Shape
 
 ISOLATED = Shape(controllers=3, brokers=2)
 PAIR = {"min.insync.replicas": "1", "offsets.topic.replication.factor": "2"}

@@ -1,0 +1,1 @@
+"""Checkers that look for anomalies in the history of any system."""

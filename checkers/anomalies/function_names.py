@@ -1,0 +1,97 @@
+"""How anomaly models read function names: each is used, counted as harmless, or refused.
+
+    >>> LOG = Functions("a log", {"send": ("produce",), "poll": ("consume",)}, harmless=("crash",))
+    >>> LOG.name("Produce"), LOG.name("seek")
+    ('send', None)
+
+Case does not matter in a name, and `_` is the same as `-`.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from fencepost.checkers.core.decision import Evidence
+from fencepost.histories.errors import HistoryError
+from fencepost.histories.pairing import Call
+from fencepost.histories.suggestions import nearest
+
+#: Other names of a read of the whole object.
+READS = ("get", "r", "final-read", "strong-read")
+#: Other names of a transaction.
+TRANSACTIONS = ("transaction", "tx")
+#: Operations that neither change nor observe any object.
+_HARMLESS = ("sleep", "noop", "no-op")
+
+
+class Functions:
+    """The functions that a model understands.
+
+    subject: what messages call the model, such as "a register".
+    spellings: each function's name -> its other common names.
+    harmless: functions that neither change nor observe what the model checks.
+    parts: the model's micro-operations. An operation of any name that holds only these is read as a `txn`.
+    """
+
+    def __init__(
+        self, subject: str, spellings: Mapping[str, Sequence[str]], harmless: Sequence[str] = (),
+        parts: "Functions | None" = None,
+    ) -> None:
+        self._subject = subject
+        self._spellings = spellings
+        self._own = list(spellings)
+        self._names = {spelling: name for name, others in spellings.items() for spelling in (name, *others)}
+        self._harmless = (*_HARMLESS, *harmless)
+        self._parts = parts
+
+    def name(self, spelling: Any) -> str | None:
+        """The model's name for a function; None if the model does not have it."""
+        if not isinstance(spelling, str):
+            return None
+        return self._names.get(spelling) or self._names.get(_normalized(spelling))
+
+    def read(self, calls: Iterable[Call], evidence: Evidence) -> list[Call]:
+        """The calls under the model's own function names. Harmless ones are counted in `evidence` and dropped.
+
+        Raises HistoryError for any other function.
+        """
+        kept = []
+        for call in calls:
+            name = self.name(call.f) or ("txn" if self._is_transaction(call.argument) else None)
+            if name is not None:
+                kept.append(call if name == call.f else call._replace(f=name))
+            elif _normalized(call.f) in self._harmless:
+                evidence.leave_out(f"{_normalized(call.f)} operations")
+            else:
+                raise HistoryError(f"line {call.line}: {self.refusal(call.f)}")
+        return kept
+
+    def refusal(self, spelling: str, noun: str = "operation") -> str:
+        """The message for a name that the model does not have, with the options that map it."""
+        meant = next(iter(nearest(spelling, self._own)), self._own[0])
+        return (f"{self._subject} has no {noun} {spelling!r:.60} (it has {', '.join(self._own)}): map it, as with "
+                f"--function {spelling:.60}={meant}, skip it with --function {spelling:.60}=ignore, or choose another "
+                "--model")
+
+    def words(self) -> str:
+        """The names and their other spellings, as Markdown for the reference."""
+        names = ", ".join(f"`{name}`" + (f" (also {_quoted(others)})" if others else "")
+                          for name, others in self._spellings.items())
+        return f"Functions: {names}. Counted and skipped: {_quoted(self._harmless)}."
+
+    def _is_transaction(self, value: Any) -> bool:
+        parts = self._parts
+        return parts is not None and isinstance(value, list | tuple) and bool(value) and all(
+            isinstance(part, list | tuple) and part and parts.name(part[0]) for part in value)
+
+
+def _quoted(names: Iterable[str]) -> str:
+    return ", ".join(f"`{name}`" for name in names)
+
+
+def _normalized(spelling: str) -> str:
+    return spelling.lower().replace("_", "-")
+
+
+def wrong_shape(call: Call, expected: str, value: Any) -> HistoryError:
+    """The refusal of a value that the model does not understand; `expected` follows "should", as in "give a list"."""
+    return HistoryError(f"line {call.line}: {call.f} should {expected}, but its value is {value!r:.60}")

@@ -1,0 +1,142 @@
+"""Anomalies of append-only logs with offsets, such as Kafka's partitions, in send/poll histories.
+
+They are those of Jepsen's Kafka workload, by its names (see `jepsen.tests.kafka` of jepsen-io/jepsen, and the report on
+Redpanda 21.10.1); each has a function of its own here, whose docstring defines it by a small history. A history's
+operations are described in `fencepost.checkers.anomalies.logs.operations`, and what may be inferred from which of them,
+`info` ones above all, in `fencepost.checkers.anomalies.logs.view`.
+
+What Kafka's contract permits is reported and does not decide the verdict: sends of different producers interleave
+(int-send-skip), a group may move its subscribers' partitions (poll-skip and nonmonotonic-poll of a subscribed process),
+and at read_uncommitted consumers see what is not committed (G1a, G1c, precommitted-read).
+"""
+
+from collections.abc import Callable, Iterable, Iterator
+from inspect import getdoc
+
+from fencepost.checkers.anomalies.logs.between_operations import nonmonotonic_polls, nonmonotonic_sends, poll_skips
+from fencepost.checkers.anomalies.logs.committed_reads import aborted_reads, precommitted_reads
+from fencepost.checkers.anomalies.logs.cycles import CYCLE_WORDS, dependency_cycles
+from fencepost.checkers.anomalies.logs.losses import NO_FINAL_POLL, lost_writes, torn_transactions, unseen
+from fencepost.checkers.anomalies.logs.offsets import duplicates, inconsistent_offsets
+from fencepost.checkers.anomalies.logs.operations import FUNCTIONS, log_operations, shown
+from fencepost.checkers.anomalies.logs.view import Contract, LogView
+from fencepost.checkers.anomalies.logs.within_operations import (
+    internal_nonmonotonic_polls,
+    internal_nonmonotonic_sends,
+    internal_poll_skips,
+    internal_send_skips,
+)
+from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport, report
+from fencepost.checkers.anomalies.transactions.analysis import metered
+from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited
+from fencepost.checkers.core.decision import Evidence
+from fencepost.checkers.core.pace import paced
+from fencepost.histories.pairing import INFO, OK, Call
+
+#: The anomalies that `analyse` can report beside cycles, by their names, with what finds each.
+DETECTORS: dict[str, Callable[[LogView], Iterator[Anomaly]]] = {
+    "lost-write": lost_writes,
+    "unseen": unseen,
+    "torn-transaction": torn_transactions,
+    "inconsistent-offsets": inconsistent_offsets,
+    "duplicate": duplicates,
+    "G1a": aborted_reads,
+    "precommitted-read": precommitted_reads,
+    "poll-skip": poll_skips,
+    "nonmonotonic-poll": nonmonotonic_polls,
+    "nonmonotonic-send": nonmonotonic_sends,
+    "int-poll-skip": internal_poll_skips,
+    "int-nonmonotonic-poll": internal_nonmonotonic_polls,
+    "int-send-skip": internal_send_skips,
+    "int-nonmonotonic-send": internal_nonmonotonic_sends,
+}
+
+
+def analyse(
+    calls: Iterable[Call], *, read_uncommitted: bool = False, final_polls: bool = True,
+    write_dependencies: bool = False, budget: Budget | None = None,
+) -> AnomalyReport:
+    """The anomalies of a send/poll history.
+
+    read_uncommitted: whether consumers ran at that isolation level, where G1a, G1c and precommitted-read are allowed.
+    final_polls: whether the history ends with polls that meant to catch up with every log; else unseen is allowed.
+    write_dependencies: whether to look for cycles through the order of sends too; all such cycles are allowed.
+    budget: how much work it may cost; None for any.
+    Without an anomaly, the verdict is `unknown` if no record was polled, a polled record has no sender or no known
+    offset, a value was sent twice, the final polls did not return, or the budget ran out. Raises HistoryError for an
+    unknown function or micro-operation, or a value of another shape.
+    """
+    meter = budget or Unlimited()
+    evidence = Evidence()
+    uncommitted = "consumers read uncommitted records" if read_uncommitted else None
+    contract = Contract(
+        uncommitted, None if final_polls else "the history does not end with polls of every log",
+        uncommitted or ("sends are never isolated" if write_dependencies else None))
+    found: list[Anomaly] = []
+    try:
+        view = LogView(log_operations(metered(calls, meter), evidence, meter.spend), contract, meter.spend)
+        for detect in DETECTORS.values():
+            for anomaly in metered(detect(view), meter):
+                found.append(anomaly.in_one_line())
+            meter.spend(1)
+        for anomaly in dependency_cycles(view, write_dependencies, meter):
+            found.append(anomaly)
+        _count(view, evidence, meter)
+        _find_gaps(view, found, evidence)
+    except Exhausted as exhausted:
+        evidence.gap(f"not everything was looked at within {exhausted}")
+    return report(found, evidence=evidence)
+
+
+def _count(view: LogView, evidence: Evidence, budget: Budget) -> None:
+    unplaced = 0
+    for operation in paced(view.operations, budget.spend):
+        for key, records in operation.polls.items():
+            evidence.check("polled records", len(records))
+            unplaced += sum(record.offset is None and view.logs[key].position(record) is None for record in records)
+        if operation.type == OK and operation.has_poll and not any(operation.polls.values()):
+            evidence.leave_out("empty polls")
+        for key, records in operation.sends.items():
+            polled = sum(record.value in view.polled.get(key, {}) for record in records)
+            if view.took_effect(operation):
+                is_due = view.contract.unseen is None and view.precedes_final_poll(operation)
+                evidence.check("committed records", len(records) if is_due else polled)
+                evidence.leave_out("committed records without a final poll", 0 if is_due else len(records) - polled)
+            elif operation.type == INFO:
+                evidence.leave_out("indeterminate records that nobody polled", len(records) - polled)
+    if unplaced:
+        evidence.gap(f"polled records without an offset in their send or poll: {unplaced}; their order was not checked")
+
+
+def _find_gaps(view: LogView, found: list[Anomaly], evidence: Evidence) -> None:
+    if not any(operation.type == OK and operation.has_poll for operation in view.operations):
+        evidence.gap("nothing was tested: no poll was ever answered" if view.writers else
+                     "nothing was tested: the history has no send and no successful poll")
+    elif not any(view.polled.values()) and all(anomaly.allowed is not None for anomaly in found):
+        evidence.gap("nothing was tested: no poll returned a record")
+    elif any(anomaly.allowed == NO_FINAL_POLL for anomaly in found):
+        evidence.gap(f"some records were never polled, but {NO_FINAL_POLL}: end the test with polls of every log, or "
+                     "give --option final_polls=no")
+    if view.unsent:
+        key, record, operation = view.unsent[0]
+        evidence.gap(
+            f"polled records sent by nobody: {len(view.unsent)}, first {shown([record])} of log {key} by "
+            f"{operation.words()}: either the history lacks its senders, or the log holds what nobody wrote")
+    resent = [(key, value, sends) for key, values in view.resent.items() for value, sends in values.items()]
+    if resent:
+        key, value, (first, second, *_) = resent[0]
+        more = f" (one of {len(resent)} such values)" if len(resent) > 1 else ""
+        evidence.gap(f"{value!r} was sent to log {key} by {first.words()} and again by {second.words()}{more}: a poll "
+                     "does not show which send it saw, so send each value only once")
+
+
+MODEL = AnomalyModel(
+    "logs with offsets, such as Kafka's partitions: send, poll, txn, assign, subscribe, with Jepsen's anomalies",
+    analyse,
+    {
+        "read_uncommitted": "consumers ran at read_uncommitted: G1a, G1c and precommitted-read are allowed",
+        "final_polls": "the history ends with polls that caught up with every log; if not, unseen and "
+                       "torn-transaction are allowed",
+        "write_dependencies": "look for cycles through the order of sends too, all of which are allowed",
+    },
+    {**{name: getdoc(detect) or "" for name, detect in DETECTORS.items()}, **CYCLE_WORDS}, FUNCTIONS)

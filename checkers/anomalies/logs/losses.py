@@ -1,0 +1,110 @@
+"""Records that nobody got: lost-write, unseen and torn-transaction."""
+
+from collections.abc import Iterator
+
+from fencepost.checkers.anomalies.logs.operations import KEPT_VALUES, LogOperation, Record, shown
+from fencepost.checkers.anomalies.logs.view import KnownLog, LogView
+from fencepost.checkers.anomalies.report import Anomaly
+from fencepost.checkers.linearizability.counterexample import plain_value
+from fencepost.histories.event import INFO, OK
+
+#: Why a record that nobody polled may still be there. It is a gap in the evidence too.
+NO_FINAL_POLL = "no process ended with a successful poll that began after the send"
+
+
+def lost_writes(view: LogView) -> Iterator[Anomaly]:
+    """lost-write: a record that must have been committed was polled by nobody, though later ones of its log were.
+
+        process 0   send  x [0, 1]            ok
+        process 0   send  x [1, 2]            ok
+        process 1   poll  x [[1, 2]]          ok       <- nobody ever polls 1
+
+    The last records of a log may simply not have been polled yet, so only those up to the last polled position are
+    owed. Where a value lies at several offsets, or several at one, the benefit of the doubt goes to the log: how far it
+    was polled is measured at first positions, what is owed at last ones. `info`: an indeterminate send is owed
+    only if an `ok` poll returned something that its operation sent; only `ok` polls count as polls.
+    """
+    for key, log in view.logs.items():
+        polled = view.polled.get(key, {})
+        reached, furthest = -1, None
+        for value in polled:
+            positions = log.positions.get(value)
+            if positions and positions[0] > reached:
+                reached, furthest = positions[0], value
+        for value, positions in log.positions.items():
+            writer = view.writers.get(key, {}).get(value)
+            if positions[-1] <= reached and value not in polled and writer is not None and view.took_effect(writer):
+                yield _lost(view, key, log, value, furthest)
+
+
+def _lost(view: LogView, key: str, log: KnownLog, value: object, furthest: object) -> Anomaly:
+    writer, reader = view.writers[key][value], view.polled[key][furthest]
+    lost = Record(log.offsets[log.positions[value][0]], value)
+    further = Record(log.offsets[log.positions[furthest][0]], furthest)
+    certainty = "was acknowledged" if writer.type == OK else "must have committed, for others of its sends were polled"
+    return Anomaly(
+        "lost-write",
+        f"{lost.words()} of log {key}, sent by {writer.words()}, {certainty}, but no poll ever returned it, though "
+        f"{reader.words()} polled {further.words()}",
+        (writer.number, reader.number),
+        {"key": key, "value": plain_value(value), "offset": lost.offset, "furthest_offset": further.offset})
+
+
+def unseen(view: LogView) -> Iterator[Anomaly]:
+    """unseen: acknowledged records of a log were polled by nobody until the history's end.
+
+        process 0   send  x [0, 1]            ok
+        process 1   poll  x []                ok       <- and nothing else until the end
+
+    The history must end with polls of every log from its beginning until they have caught up. If no process ends with
+    a successful poll that began after the send, the verdict is unknown. `info`: only `ok` sends are owed, and only `ok`
+    polls count.
+    """
+    missing: dict[str, dict[Record, LogOperation]] = {}
+    for operation in view.operations:
+        if operation.type == OK:
+            for key, record in _never_polled(view, operation):
+                missing.setdefault(key, {})[record] = operation
+    for key, senders in missing.items():
+        records = list(senders)
+        is_due = any(map(view.precedes_final_poll, senders.values()))
+        yield Anomaly(
+            "unseen",
+            f"{len(records)} acknowledged record{'s' if len(records) > 1 else ''} of log {key} had been polled by "
+            f"nobody when the history ended: {shown(records)}",
+            tuple(dict.fromkeys(sender.number for sender in senders.values())),
+            {"key": key, "count": len(records),
+             "values": [plain_value(record.value) for record in records[:KEPT_VALUES]]},
+            view.contract.unseen or (None if is_due else NO_FINAL_POLL))
+
+
+def torn_transactions(view: LogView) -> Iterator[Anomaly]:
+    """torn-transaction: one record of an indeterminate transaction was polled, and another never was.
+
+        process 0   txn   send x [0, 1], send y [0, 2]    info
+        process 1   poll  x [[0, 1]]                      ok       <- it committed, but nobody ever polls 2
+
+    Like unseen, this needs final polls of every log. Allowed with read_uncommitted, where a poll proves no commit.
+    Jepsen does not report it. `info`: only `ok` polls count; the missing part of an `ok` transaction is unseen.
+    """
+    for operation in view.operations:
+        seen = view.first_polled(operation) if operation.type == INFO else None
+        missing = _never_polled(view, operation) if seen else []
+        if seen and missing:
+            (seen_key, record), key = seen, missing[0][0]
+            reader = view.polled[seen_key][record.value]
+            yield Anomaly(
+                "torn-transaction",
+                f"{operation.words()} committed, because {reader.words()} polled its {record.words()} of log "
+                f"{seen_key}, but no poll ever returned {len(missing)} of its records, first {missing[0][1].words()} "
+                f"of log {key}",
+                (operation.number, reader.number),
+                {"key": key, "count": len(missing),
+                 "missing": [[log, plain_value(lost.value)] for log, lost in missing[:KEPT_VALUES]]},
+                view.contract.unseen or view.contract.uncommitted_reads
+                or (None if view.precedes_final_poll(operation) else NO_FINAL_POLL))
+
+
+def _never_polled(view: LogView, operation: LogOperation) -> list[tuple[str, Record]]:
+    return [(key, record) for key, records in operation.sends.items() for record in records
+            if record.value not in view.polled.get(key, {})]

@@ -1,0 +1,191 @@
+"""Reading send/poll histories: what each operation sent to and polled from which log.
+
+Operations are Jepsen's. `send`, `poll` and `txn` hold a list of micro-operations:
+
+    ["send", key, value]      completed as   ["send", key, [offset, value]]     (the offset null where it is unknown)
+    ["poll"]                  completed as   ["poll", {key: [[offset, value], ...], ...}]
+
+`assign` and `subscribe` hold the list of keys that the process consumes from then on. `FUNCTIONS` has the other
+spellings, such as `produce` and `consume`, and the harmless operations; any other name is refused. A negative offset
+is an unknown one: Kafka's producer returns -1 with acks=0. A key names one log, a topic's partition, and is compared by
+its text, because JSON objects have only text for keys. A value is sent once to each log.
+"""
+
+from collections.abc import Iterable, Iterator
+from typing import Any, NamedTuple
+
+from fencepost.checkers.anomalies.function_names import TRANSACTIONS, Functions, wrong_shape
+from fencepost.checkers.anomalies.report import completed_value
+from fencepost.checkers.core.decision import Evidence
+from fencepost.checkers.core.pace import Spend, paced
+from fencepost.checkers.linearizability.models.reading import hashable
+from fencepost.histories.errors import HistoryError
+from fencepost.histories.event import FAIL, OK
+from fencepost.histories.pairing import Call
+
+SUBSCRIBE = "subscribe"
+_ASSIGNMENTS = ("assign", SUBSCRIBE)
+_SPELLINGS = {"send": ("produce", "publish"), "poll": ("consume", "fetch", "receive")}
+_PARTS = Functions("a log", _SPELLINGS)
+FUNCTIONS = Functions(
+    "a log", {**_SPELLINGS, "txn": TRANSACTIONS, "assign": (), SUBSCRIBE: ()},
+    harmless=("crash", "debug-topic-partitions", "flush"), parts=_PARTS)
+
+#: The values that an anomaly keeps in its data; the others are only counted.
+KEPT_VALUES = 32
+
+
+class Record(NamedTuple):
+    """A record as a client saw it; `offset` None where the client did not get one."""
+
+    offset: int | None
+    value: Any
+
+    def words(self) -> str:
+        """The record in words."""
+        return f"{self.value!r}" if self.offset is None else f"{self.value!r} at offset {self.offset}"
+
+
+class LogOperation(NamedTuple):
+    """One operation on logs.
+
+    number: the index of its invocation in the history.
+    type: `ok`, `fail` or `info`.
+    call, ret: its interval; `ret` None if it is indeterminate.
+    sends, polls: by key, the records in the order in which they were sent or came back.
+    assigned: the keys of an `assign` or `subscribe`; None of any other operation.
+    rebalanced: keys whose assignment changed while it ran (Jepsen's rebalance log).
+    rewinds: whether an assignment seeks to the beginning, so that every position is given up.
+    has_poll: whether it polled, with or without records.
+    """
+
+    number: int
+    process: Any
+    type: str
+    call: int
+    ret: int | None
+    f: str
+    sends: dict[str, list[Record]]
+    polls: dict[str, list[Record]]
+    assigned: tuple[str, ...] | None = None
+    rebalanced: tuple[str, ...] = ()
+    rewinds: bool = False
+    has_poll: bool = False
+
+    def words(self) -> str:
+        """Which operation it is, in words."""
+        return f"operation {self.number} (process {self.process}, {self.type})"
+
+    def content(self) -> str:
+        """What it sent and polled, in words."""
+        return ", ".join([
+            f"{did} {shown(records)} {to} log {key}"
+            for did, to, by_key in (("sent", "to", self.sends), ("polled", "from", self.polls))
+            for key, records in by_key.items() if records])
+
+
+def shown(records: list[Record], total: int | None = None, limit: int = 8) -> str:
+    """The first few records in words. total: how many there are, if `records` is only the beginning."""
+    words = ", ".join([record.words() for record in records[:limit]])
+    more = (total or len(records)) - limit
+    return f"{words} and {more} more" if more > 0 else words
+
+
+def log_operations(calls: Iterable[Call], evidence: Evidence, spend: Spend) -> list[LogOperation]:
+    """The operations on logs, in the order in which they were invoked; harmless ones are counted in `evidence`.
+
+    Raises HistoryError for an unknown function or micro-operation, or a value of another shape.
+    """
+    return [_assignment(call) if call.f in _ASSIGNMENTS else _transaction(call)
+            for call in paced(FUNCTIONS.read(calls, evidence), spend)
+            if call.f not in _ASSIGNMENTS or call.type != FAIL]
+
+
+def _assignment(call: Call) -> LogOperation:
+    value = completed_value(call)
+    if isinstance(value, dict):
+        raise wrong_shape(call, "have a list of keys", value)
+    keys = value if isinstance(value, list | tuple) else [] if value is None else [value]
+    rewinds = any(extra.get("seek-to-beginning?") for extra in (call.extra_invoke, call.extra_ok))
+    return LogOperation(
+        call.index, call.process, call.type, call.call, call.ret, call.f, {}, {},
+        tuple([str(hashable(key)) for key in keys]), (), rewinds)
+
+
+def _transaction(call: Call) -> LogOperation:
+    value = _micro_operations(call)
+    sends, polls, has_poll = _read(call, value)
+    if value is not call.argument and isinstance(call.argument, list | tuple):
+        # A completion may stop short of its invocation; the sends that it omits were still attempted.
+        for key, records in _read(call, call.argument)[0].items():
+            completed = sends.setdefault(key, [])
+            if len(completed) < len(records):
+                values = {record.value for record in completed}
+                completed += [record for record in records if record.value not in values]
+    if call.f == "send" and call.type != FAIL and not sends and not has_poll:
+        raise wrong_shape(call, 'have a value such as [["send", key, value]]', value)
+    return LogOperation(
+        call.index, call.process, call.type, call.call, call.ret, call.f, sends, polls, None,
+        tuple(_rebalanced(call.extra_ok.get("rebalance-log"))), False, has_poll or (call.f == "poll" and not sends))
+
+
+def _micro_operations(call: Call) -> Any:
+    result = call.result
+    if call.f == "poll" and call.type == OK and isinstance(result, dict):
+        return [["poll", result]]
+    if call.type == OK and result is not None and result is not True and not isinstance(result, list | tuple):
+        raise wrong_shape(call, 'complete with micro-operations, such as [["send", key, [offset, value]]]', result)
+    return completed_value(call)
+
+
+def _read(call: Call, value: Any) -> tuple[dict[str, list[Record]], dict[str, list[Record]], bool]:
+    """The sends and the polled records of these micro-operations, and whether one of them is a poll."""
+    sends: dict[str, list[Record]] = {}
+    polls: dict[str, list[Record]] = {}
+    has_poll = False
+    for micro_operation in value if isinstance(value, list | tuple) else [] if value is None else [value]:
+        try:
+            if not isinstance(micro_operation, list | tuple):
+                raise ValueError
+            spelling, *rest = micro_operation
+            f = _PARTS.name(spelling)
+            if f == "send":
+                key, sent = rest
+                sends.setdefault(str(hashable(key)), []).append(_sent(sent))
+            elif f == "poll":
+                has_poll = True
+                (by_key,) = rest or [None]
+                for key, records in () if by_key in (None, []) else by_key.items():
+                    polls.setdefault(str(hashable(key)), []).extend(map(_polled, () if records is None else records))
+            elif not isinstance(spelling, str):
+                raise ValueError
+        except (TypeError, ValueError, AttributeError):
+            raise HistoryError(
+                f"line {call.line}, operation {call.index}: {micro_operation!r:.80} is no micro-operation on a log; "
+                'write ["send", key, [offset, value]] or ["poll", {key: [[offset, value], ...]}]') from None
+        if f is None:
+            raise HistoryError(
+                f"line {call.line}, operation {call.index}: {_PARTS.refusal(spelling, 'micro-operation')}")
+    return sends, polls, has_poll
+
+
+def _rebalanced(log: Any) -> Iterator[str]:
+    """The keys of a rebalance log: a list of objects with a list of `keys` each."""
+    for rebalance in log if isinstance(log, list) else ():
+        keys = rebalance.get("keys") if isinstance(rebalance, dict) else None
+        for key in keys if isinstance(keys, list) else ():
+            yield str(hashable(key))
+
+
+def _polled(record: Any) -> Record:
+    offset, value = record
+    if not isinstance(record, list | tuple) or (offset is not None and type(offset) is not int):
+        raise ValueError
+    return Record(None if offset is None or offset < 0 else offset, hashable(value))
+
+
+def _sent(value: Any) -> Record:
+    """A send's third part: the value, or [offset, value]; a value of two that does not begin so is a value."""
+    if isinstance(value, list | tuple) and len(value) == 2 and (value[0] is None or type(value[0]) is int):
+        return _polled(value)
+    return Record(None, hashable(value))

@@ -1,0 +1,89 @@
+"""What the analyses of lists and of registers share: from a history to its findings, within a budget."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from itertools import chain
+from typing import TypeVar
+
+from fencepost.checkers.anomalies.report import Anomaly
+from fencepost.checkers.anomalies.transactions.consistency import PROCESS, REALTIME
+from fencepost.checkers.anomalies.transactions.cycles import find_cycles
+from fencepost.checkers.anomalies.transactions.evidence import evidence_of
+from fencepost.checkers.anomalies.transactions.explanation import Wording, explain
+from fencepost.checkers.anomalies.transactions.graph import DependencyGraph
+from fencepost.checkers.anomalies.transactions.observations import Observations
+from fencepost.checkers.anomalies.transactions.restricted_cycles import restricted_cycles
+from fencepost.checkers.anomalies.transactions.transaction import READ
+from fencepost.checkers.core.budget import Budget, Exhausted
+from fencepost.checkers.core.decision import Evidence
+
+_Item = TypeVar("_Item")
+
+
+def metered(items: Iterable[_Item], budget: Budget) -> Iterator[_Item]:
+    """The items, with the budget told of each."""
+    for item in items:
+        budget.spend(1)
+        yield item
+
+
+@dataclass(slots=True)
+class Findings:
+    """What an analysis has found so far.
+
+    forbidden: the kinds of anomaly that count.
+    """
+
+    forbidden: set[str]
+    budget: Budget
+    anomalies: list[Anomaly] = field(default_factory=list)
+    evidence: Evidence = field(default_factory=Evidence)
+    notes: list[str] = field(default_factory=list)
+
+    @property
+    def violated(self) -> bool:
+        """Whether an anomaly counts."""
+        return any(anomaly.kind in self.forbidden for anomaly in self.anomalies)
+
+    @contextmanager
+    def within_budget(self) -> Iterator[None]:
+        """End the block with a gap if the budget runs out. What was found until then stays."""
+        try:
+            yield
+        except Exhausted as exhausted:
+            self.evidence.gap(f"not everything was looked at within {exhausted}")
+
+    def admit(self, history: Observations) -> bool:
+        """Record the evidence of the history. False if nothing can be inferred from it."""
+        if history.repeated:
+            self.evidence.gap(history.repeated[0])
+            return False
+        self.evidence = evidence_of(history, self.budget.spend)
+        return True
+
+    def add(self, anomalies: Iterable[Anomaly]) -> None:
+        """Record the anomalies one by one, so that they survive the end of the budget."""
+        for anomaly in anomalies:
+            self.anomalies.append(anomaly)
+
+    def search(
+        self, history: Observations, graph: DependencyGraph, direct: Sequence[Iterable[Anomaly]], wording: Wording
+    ) -> None:
+        """Record the anomalies that need no graph (`direct`), then the cycles of the graph.
+
+        The edges of processes and of real time are added here, if a forbidden anomaly needs them.
+        """
+        real_time = any(kind.endswith(REALTIME) for kind in self.forbidden)
+        if real_time or any(kind.endswith(PROCESS) for kind in self.forbidden):
+            graph.link_processes()
+        if real_time:
+            graph.link_real_time()
+        self.add(anomaly.in_one_line() for anomaly in chain.from_iterable(metered(direct, self.budget)))
+        self.add(explain(graph, cycle, wording) for cycle in find_cycles(graph, self.budget))
+        if self.anomalies and not self.violated:
+            read_only = {
+                node for node, transaction in enumerate(history.possible)
+                if all(operation.f == READ for operation in transaction.operations)}
+            cycles = restricted_cycles(graph, self.forbidden, read_only, self.budget.spend)
+            self.add(explain(graph, cycle, wording) for cycle in cycles)

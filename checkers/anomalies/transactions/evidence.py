@@ -1,0 +1,66 @@
+"""What a history of transactions can prove: the reads that were checked, and the gaps that prevent VALID.
+
+Levels without real time permit a database that drops every write and returns the initial state to every read, because
+all readers can be ordered first. Such a history shows nothing about isolation, so it is not evidence for any level.
+"""
+
+from typing import Any
+
+from fencepost.checkers.anomalies.transactions.observations import Observations
+from fencepost.checkers.anomalies.transactions.transaction import READ, Transaction
+from fencepost.checkers.core.decision import Evidence
+from fencepost.checkers.core.pace import Spend, paced
+from fencepost.histories.event import OK
+
+
+def evidence_of(history: Observations, spend: Spend) -> Evidence:
+    """The counts and gaps of a history. Raises what `spend` raises."""
+    evidence = Evidence()
+    reads = observing = 0
+    for place, (_, key, value) in paced(history.reads(), spend):
+        reads += 1
+        writers = history.writers.get(key, {})
+        for element in reversed(history.seen(value)):
+            if writers.get(element, place) != place:
+                observing += 1
+                break
+    evidence.leave_out("transactions without micro-operations", sum(
+        transaction.type == OK and not transaction.operations for transaction in history.possible))
+    evidence.gap(*history.unwritten())
+    evidence.gap(*[
+        f"{transaction.words()} completed with other micro-operations than it was invoked with: {transaction.mismatch}"
+        for transaction in history.possible if transaction.mismatch][:1])
+    if not reads:
+        evidence.gap("nothing was read by a transaction that is known to have committed: nothing was tested")
+    elif not observing:
+        evidence.gap(*_without_observed_writes(history))
+    evidence.check("reads", reads)
+    evidence.check("reads of another transaction's write", observing)
+    return evidence
+
+
+def _without_observed_writes(history: Observations) -> list[str]:
+    """The gap of a history in which no read shows a write of another transaction.
+
+    There is none if the history consists of concurrent transactions that write and miss each other's writes: that is
+    write skew, which some levels permit and others forbid.
+    """
+    writers: dict[Any, list[Transaction]] = {}
+    for transaction in history.possible:
+        if transaction.type == OK:
+            for key in dict.fromkeys(key for f, key, _ in transaction.operations if f != READ):
+                writers.setdefault(key, []).append(transaction)
+    for acknowledged in writers.values():
+        acknowledged.sort(key=lambda writer: writer.ret or 0)
+    updating = {writer.number for acknowledged in writers.values() for writer in acknowledged}
+    skewed = False
+    for place, (_, key, _) in history.reads():
+        reader = history.possible[place]
+        writer = next((writer for writer in writers.get(key, ()) if writer is not reader), None)
+        if writer is None:
+            continue
+        if reader.number not in updating or (writer.ret or 0) < reader.call or writer.process == reader.process:
+            return [f"no read shows a write of another transaction (for example, {reader.words()} missed the write of "
+                    f"{writer.words()} to {key}): a database that loses every write gives the same history"]
+        skewed = True
+    return [] if skewed else ["no read shows a write of another transaction: nothing was tested"]

@@ -1,0 +1,60 @@
+"""From findings to a report: which anomalies the requested levels forbid, and which levels are ruled out."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field, fields, replace
+from typing import Any
+
+from fencepost.checkers.anomalies.report import AnomalyReport, report
+from fencepost.checkers.anomalies.transactions.analysis import Findings
+from fencepost.checkers.anomalies.transactions.completeness import not_looked_for
+from fencepost.checkers.anomalies.transactions.consistency import (
+    G_UPDATE,
+    NON_PREFIX,
+    VISIBILITY,
+    forbidden,
+    implied,
+    impossible,
+    weakest,
+)
+
+#: The level that histories are checked against unless another is requested.
+DEFAULT_MODELS = ("strict-serializable",)
+
+
+@dataclass(slots=True)
+class IsolationReport(AnomalyReport):
+    """A report on transactions.
+
+    incomplete: level -> what its check does not look for, for each requested level whose check is incomplete.
+    """
+
+    incomplete: dict[str, str] = field(default_factory=dict)
+
+    def to_json(self) -> dict[str, Any]:
+        """The whole report as plain data."""
+        return {**AnomalyReport.to_json(self), "incomplete": dict(self.incomplete)}
+
+
+def conclude(findings: Findings, models: Sequence[str], also: Sequence[str], *, lists: bool) -> IsolationReport:
+    """The report: anomalies that none of the models (nor `also`, which names anomalies) forbids are allowed."""
+    unchecked = [model for model in models if not forbidden([model])] + [
+        anomaly for anomaly in also if not forbidden((), [anomaly])]
+    if unchecked or not findings.forbidden:
+        findings.evidence.gap(
+            f"{' and '.join(unchecked) or 'an empty list of levels'} cannot be checked on transactions: name an "
+            "isolation level, such as consistency_models=strong-session-causal, serializable or strict-serializable")
+    permits = f"{' and '.join(models) or 'nothing that was asked for'} does not forbid it"
+    # These kinds single out cycles of a kind that is allowed in general. Listing the cycle as allowed would mislead.
+    special = {anomaly.kind for anomaly in findings.anomalies}.intersection([*VISIBILITY, NON_PREFIX, G_UPDATE])
+    general = set[str]().union(*map(implied, sorted(special))) - findings.forbidden
+    found = [
+        anomaly if anomaly.kind in findings.forbidden else replace(anomaly, allowed=permits)
+        for anomaly in findings.anomalies if anomaly.kind not in general]
+    incomplete = not_looked_for(models, also, lists=lists)
+    limits = [] if findings.violated else [
+        f"the check of {level} is incomplete; not looked for: {missing}" for level, missing in incomplete.items()]
+    plain = report(found, notes=[*findings.notes, *limits], evidence=findings.evidence)
+    result = IsolationReport(**{part.name: getattr(plain, part.name) for part in fields(plain)}, incomplete=incomplete)
+    result.impossible_models = impossible(sorted(result.counts))
+    result.weakest_impossible = weakest(result.impossible_models)
+    return result

@@ -1,0 +1,62 @@
+"""Cycles that one level forbids although it permits their general kind: those of `prefix` and `update-serializable`.
+
+Both are searched for in a graph of *states*: state 2n is transaction n, and state 2n + 1 is the same when it was
+reached by a wr edge.
+"""
+
+from collections.abc import Collection, Iterator
+
+from fencepost.checkers.anomalies.transactions.consistency import G_UPDATE, NON_PREFIX
+from fencepost.checkers.anomalies.transactions.cycles import Cycle
+from fencepost.checkers.anomalies.transactions.graph import RW, WR, WW, DependencyGraph, strong_components
+from fencepost.checkers.anomalies.transactions.search import Effort, shortest_cycle, within
+from fencepost.checkers.core.pace import Spend, paced
+
+#: state -> following state -> the kind of the edge; 0 between the two states of one transaction.
+_States = dict[int, dict[int, int]]
+#: Edges that may be walked to shorten one cycle.
+_EFFORT = 100_000
+
+
+def restricted_cycles(
+    graph: DependencyGraph, forbidden: Collection[str], read_only: Collection[int], spend: Spend
+) -> Iterator[Cycle]:
+    """One cycle for each component, of those kinds that are forbidden while their general kind is not."""
+    if NON_PREFIX in forbidden and "G-nonadjacent" not in forbidden:
+        yield from _cycles(NON_PREFIX, graph, _snapshots(graph, spend), spend)
+    if G_UPDATE in forbidden and "G2-item" not in forbidden:
+        yield from _cycles(G_UPDATE, graph, _updates(graph, read_only, spend), spend)
+
+
+def _snapshots(graph: DependencyGraph, spend: Spend) -> _States:
+    """An rw edge only follows a wr edge: what a reader saw committed before what it missed."""
+    states: _States = {}
+    for before, out in paced(graph.edges.items(), spend):
+        states[2 * before] = {2 * after: WW for after, has in out.items() if has & WW} | {
+            2 * after + 1: WR for after, has in out.items() if has & WR}
+        states[2 * before + 1] = {2 * before: 0} | {2 * after: RW for after, has in out.items() if has & RW}
+    return states
+
+
+def _updates(graph: DependencyGraph, read_only: Collection[int], spend: Spend) -> _States:
+    """The data edges of transactions that write."""
+    return {
+        2 * before: {
+            2 * after: next(kind for kind in (WW, WR, RW) if has & kind)
+            for after, has in out.items() if has & (WW | WR | RW)}
+        for before, out in paced(graph.edges.items(), spend) if before not in read_only}
+
+
+def _cycles(kind: str, graph: DependencyGraph, states: _States, spend: Spend) -> Iterator[Cycle]:
+    for component in strong_components(states, spend):
+        path = shortest_cycle(within(states, component), component, Effort(_EFFORT))
+        cycle = Cycle(kind, [], [])
+        for place, state in enumerate(path):
+            following = path[(place + 1) % len(path)]
+            if graph.is_junction(state // 2):
+                graph.bypass(path[place - 1] // 2, state // 2, following // 2)
+            elif states[state][following]:
+                cycle.nodes.append(state // 2)
+                cycle.edges.append(states[state][following])
+        if RW in cycle.edges:
+            yield cycle

@@ -1,0 +1,162 @@
+"""Reading histories of transactions.
+
+An operation's value is a list of micro-operations: `["append", key, element]` and `["r", key, list]` on lists, or
+`["w", key, value]` and `["r", key, value]` on registers. A read's third part is null (or missing) in the invocation,
+and null in a completion of `ok` means the initial state: the empty list, or a register that was never written.
+`read` and `get` mean `r`; `write`, `put` and `set` mean `w`; `a` means `append`. The operation's own function name is
+not used.
+
+What `info` means: nobody knows whether the transaction took effect, so that its writes may be seen and need not be. Its
+reads prove nothing, even where its completion says what they returned: if it aborted, they may have shown anything.
+"""
+
+from collections.abc import Iterable
+from math import inf
+from typing import Any, NamedTuple
+
+from fencepost.checkers.anomalies.function_names import Functions
+from fencepost.checkers.anomalies.report import completed_value
+from fencepost.checkers.linearizability.models.reading import hashable
+from fencepost.histories.errors import HistoryError
+from fencepost.histories.event import OK
+from fencepost.histories.pairing import Call
+
+READ = "r"
+#: The name of the write -> the micro-operations of that model.
+_MICRO_OPERATIONS = {
+    "append": Functions("list-append", {READ: ("read", "get"), "append": ("a",)}),
+    "w": Functions("rw-register", {READ: ("read", "get"), "w": ("write", "put", "set")}),
+}
+
+
+class MicroOperation(NamedTuple):
+    """One read or write. `value` is what was written or read: an element, a register's value, or a tuple for a list."""
+
+    f: str
+    key: Any
+    value: Any
+
+
+class Transaction(NamedTuple):
+    """One transaction.
+
+    number: the index of its invocation in the history.
+    call, ret: its interval; `ret` None if nobody knows whether it took effect.
+    operations: its micro-operations in their order; reads only of an `ok` one.
+    mismatch: how an `ok` completion differs from the invocation, in words; empty if it does not.
+    position: its place in the database's own order of commits, if the history has it.
+    """
+
+    number: int
+    process: Any
+    type: str
+    call: int
+    ret: int | None
+    operations: list[MicroOperation]
+    mismatch: str = ""
+    position: float | None = None
+
+    def words(self) -> str:
+        """The transaction in words."""
+        return f"operation {self.number} (process {self.process}, {self.type})"
+
+    def content(self) -> str:
+        """Its micro-operations in words."""
+        return ", ".join([
+            f"read {key} = {shown(value)}" if f == READ else f"append {value!r} to {key}" if f == "append"
+            else f"write {key} = {shown(value)}" for f, key, value in self.operations])
+
+
+def shown(value: Any, limit: int = 12) -> str:
+    """A value in words, long lists by their ends."""
+    if not isinstance(value, tuple):
+        return "nothing" if value is None else repr(value)
+    elements = [repr(element) for element in value]
+    if len(elements) > limit:
+        elements = [*elements[:2], "...", *elements[2 - limit:]]
+    return f"[{', '.join(elements)}]"
+
+
+def transactions(calls: Iterable[Call], write: str, order_field: str = "") -> list[Transaction]:
+    """The transactions whose writes are called `write` ("append" for lists, "w" for registers), as they were invoked.
+
+    order_field: the field of completions that holds `Transaction.position`, if there is one.
+    Raises HistoryError for a value that is no list of such micro-operations, a position that is no number, or an
+    `order_field` that no completion has.
+    """
+    found = [_transaction(call, write, order_field) for call in calls]
+    if order_field and found and all(transaction.position is None for transaction in found):
+        raise HistoryError(
+            f"--option transaction_order={order_field}: no completion has this field; name the one that holds the "
+            "commit timestamp")
+    return found
+
+
+def _transaction(call: Call, write: str, order_field: str) -> Transaction:
+    position = call.extra_ok.get(order_field) if order_field else None
+    if position is not None and (type(position) not in (int, float) or not -inf < position < inf):
+        raise HistoryError(f"line {call.line}, operation {call.index}: {order_field} is {position!r}, not a number")
+    value = call.result if call.type == OK else completed_value(call)
+    if call.type != OK and not value and isinstance(call.argument, list | tuple):
+        value = call.argument
+    operations = _micro_operations(call, value, write, with_reads=call.type == OK)
+    mismatch = _mismatch(call, operations, write) if call.type == OK else ""
+    return Transaction(call.index, call.process, call.type, call.call, call.ret, operations, mismatch, position)
+
+
+def _mismatch(call: Call, completed: list[MicroOperation], write: str) -> str:
+    """What the invocation asked for and the completion lacks. Such a write or read would otherwise go unchecked."""
+    if not isinstance(call.argument, list | tuple):
+        return ""
+    if len(call.argument) > len(completed):
+        return f"{len(completed)} instead of {len(call.argument)}"
+    for asked, answered, operation in zip(call.argument, call.result, completed, strict=False):
+        if asked != answered and not (operation.f == READ and isinstance(asked, list) and asked[:2] == answered[:2]):
+            break
+    else:
+        return ""
+    present = {operation[:2] if operation.f == READ else operation for operation in completed}
+    for f, key, value in _micro_operations(call, call.argument, write, with_reads=True):
+        if ((f, key) if f == READ else (f, key, value)) not in present:
+            return f"the read of {key} is missing" if f == READ else f"the write of {value!r} to {key} is missing"
+    return ""
+
+
+def _micro_operations(call: Call, value: Any, write: str, *, with_reads: bool) -> list[MicroOperation]:
+    lists = write == "append"
+    if not isinstance(value, list | tuple):
+        raise HistoryError(
+            f"line {call.line}, operation {call.index}: {call.f} has the value {value!r}, which is no list of "
+            f'micro-operations such as ["r", key, ...] and ["{write}", key, ...]; if it is no transaction, use '
+            f"--function {call.f}=ignore")
+    operations = []
+    for micro_operation in value:
+        try:
+            f, key, *rest = micro_operation if isinstance(micro_operation, list | tuple) else ()
+            if f not in (READ, write):
+                f = _name(call, f, write)
+            if len(rest) > 1 or (f == write and not rest):
+                raise ValueError
+            third = hashable(rest[0]) if rest else None
+            if f == write:
+                operations.append(MicroOperation(f, hashable(key), third))
+            elif with_reads:
+                if lists and not isinstance(third, tuple | None):
+                    raise ValueError
+                operations.append(MicroOperation(f, hashable(key), () if lists and third is None else third))
+        except (TypeError, ValueError):
+            raise HistoryError(
+                f"line {call.line}, operation {call.index}: {micro_operation!r} is neither a read [\"r\", key, value] "
+                f"nor a write [\"{write}\", key, value]") from None
+    return operations
+
+
+def _name(call: Call, spelling: Any, write: str) -> str:
+    """The model's name for a micro-operation. Raises HistoryError for another name, and TypeError for no name."""
+    if not isinstance(spelling, str):
+        raise TypeError
+    name = _MICRO_OPERATIONS[write].name(spelling)
+    if name is None:
+        refusal = _MICRO_OPERATIONS[write].refusal(spelling, "micro-operation")
+        raise HistoryError(f"line {call.line}, operation {call.index}: {refusal}")
+    return name

@@ -1,0 +1,141 @@
+"""Which writes a read must not miss under monotonic atomic view, read atomic and causal consistency.
+
+All three levels have one axiom (Biswas and Enea, OOPSLA 2019): if a read of key x returns the write of T1, and another
+transaction T2 that wrote x is *visible* to that read, then T2 committed before T1. They differ in what is visible:
+
+- monotonic atomic view: what earlier reads of the same transaction observed;
+- read atomic: what any read of the transaction observed and, with sessions, the earlier transactions of its process;
+- causal consistency: the transitive closure of that.
+
+The functions here yield `(T2, read)`. They leave out pairs that follow from others, as in Møldrup and Pavlogiannis,
+*AWDIT* (PLDI 2025).
+"""
+
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import pairwise
+from typing import Any, NamedTuple
+
+from fencepost.checkers.anomalies.transactions.observed import INITIAL, Observed, Read
+from fencepost.checkers.core.pace import Spend, paced
+from fencepost.histories.event import OK
+
+#: A transaction that wrote the key of the read, is visible to it, and is not its source.
+Visible = tuple[int, Read]
+
+#: Transactions whose visibility is computed together, one bit each. Vector clocks would need an entry for every
+#: process, and Jepsen starts a new process after every timeout; without sessions they do not apply at all.
+BLOCK = 4096
+
+
+def directly_visible(seen: Observed, *, atomic: bool, sessions: bool, spend: Spend) -> Iterator[Visible]:
+    """The pairs of read atomic (`atomic`) or of monotonic atomic view.
+
+    A writer is paired only with the first read of the key that it is visible to. The source of that read is in turn
+    paired with the next read of the key.
+    """
+    last_writers: dict[Any, dict[Any, int]] = {}
+    for node, reads in enumerate(paced(seen.reads, spend)):
+        by_key: dict[Any, list[int]] = {}
+        for index, read in enumerate(reads):
+            by_key.setdefault(read.key, []).append(index)
+        pairs = [(reads[one].source, other) for indexes in by_key.values() for one, other in pairwise(indexes)]
+        for writer, first in seen.observed[node].items():
+            written = seen.written[writer]
+            for key in min(written, by_key, key=len):
+                if key in written and key in by_key:
+                    start = 0 if atomic else bisect_right(by_key[key], first)
+                    pairs += [(writer, index) for index in by_key[key][start:start + 1]]
+        if atomic and sessions and seen.transactions[node].type == OK:
+            own = last_writers.setdefault(seen.transactions[node].process, {})
+            pairs += [(own[key], indexes[0]) for key, indexes in by_key.items() if key in own]
+            own.update(dict.fromkeys(seen.written[node], node))
+        yield from [(writer, reads[index]) for writer, index in pairs if writer not in (INITIAL, reads[index].source)]
+
+
+class _Question(NamedTuple):
+    """Which of the writers of a read's key at the places `first` to `last` of the order are visible to it?"""
+
+    read: Read
+    first: int
+    last: int
+
+
+class CausalPast:
+    """The transitive closure of `parents`, computed only for the stretches of `order` that reads ask about.
+
+    place: of each transaction in `order`, which has every transaction after its parents.
+    """
+
+    def __init__(
+        self, seen: Observed, parents: Sequence[list[int]], order: list[int], place: list[int], spend: Spend
+    ) -> None:
+        self._seen, self._parents, self._order, self._place, self._spend = seen, parents, order, place, spend
+        observed = {parent for some in parents for parent in some}
+        self._writers: dict[Any, list[int]] = {}
+        for at, node in enumerate(paced(order, spend)):
+            if node in observed:
+                for key in seen.written[node]:
+                    self._writers.setdefault(key, []).append(at)
+
+    def visible(self, floors: Mapping[int, int] | None = None) -> Iterator[Visible]:
+        """The pairs whose writer comes after the read's source in the order.
+
+        floors: source -> a place. Then the pairs of these sources instead, whose writer is at that place or later.
+        """
+        waiting: dict[int, list[_Question]] = {}
+        for question in self._questions(floors):
+            waiting.setdefault(question.first // BLOCK, []).append(question)
+        open_: list[_Question] = []
+        for begin in range(0, len(self._order), BLOCK):
+            open_ = [question for question in open_ if question.last >= begin] + waiting.pop(begin // BLOCK, [])
+            if open_:
+                yield from self._answers(open_, begin)
+
+    def _questions(self, floors: Mapping[int, int] | None) -> Iterator[_Question]:
+        for node, reads in enumerate(paced(self._seen.reads, self._spend)):
+            for read in reads:
+                if floors is None:
+                    floor = 0 if read.source == INITIAL else self._place[read.source] + 1
+                elif read.source in floors:
+                    floor = floors[read.source]
+                else:
+                    continue
+                writers = self._writers.get(read.key, ())
+                first, end = bisect_left(writers, floor), bisect_left(writers, self._place[node])
+                if first < end:
+                    yield _Question(read, writers[first], writers[end - 1])
+
+    def _answers(self, questions: list[_Question], begin: int) -> Iterator[Visible]:
+        """The pairs whose writer is in the block that starts at `begin`, without the past of other such writers."""
+        place = self._place
+        past = self._past(begin, max(place[question.read.reader] for question in questions))
+        masks: dict[Any, int] = {}
+        known: dict[int, int] = {}  # source -> the transactions that are known to come before it
+        for read, first, last in paced(questions, self._spend):
+            if read.key not in masks:
+                writers = self._writers[read.key]
+                within = writers[bisect_left(writers, begin):bisect_left(writers, begin + BLOCK)]
+                masks[read.key] = sum(1 << (at - begin) for at in within)
+            low, high = max(first - begin, 0), min(last - begin + 1, BLOCK)
+            bits = past.get(read.reader, 0) & masks[read.key] & ((1 << high) - (1 << low))
+            if not bits:
+                continue
+            before = known.get(read.source) or past.get(read.source, 0)
+            while bits := bits & ~before:
+                writer = self._order[begin + bits.bit_length() - 1]
+                known[read.source] = before = before | past[writer]
+                yield writer, read
+
+    def _past(self, begin: int, last: int) -> dict[int, int]:
+        """For transactions up to place `last`: themselves and their ancestors, as far as these are in the block."""
+        past: dict[int, int] = {}
+        self._spend(last - begin)
+        for offset, node in enumerate(paced(self._order[begin:last + 1], self._spend)):
+            bits = 1 << offset if offset < BLOCK else 0
+            for parent in self._parents[node]:
+                if parent in past:
+                    bits = bits | past[parent] if bits else past[parent]
+            if bits:
+                past[node] = bits
+        return past

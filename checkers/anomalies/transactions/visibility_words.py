@@ -1,0 +1,164 @@
+"""The explanations of the anomalies that `weak_levels` finds, and their entries in the reference."""
+
+from collections.abc import Mapping, Sequence
+from itertools import pairwise
+from typing import Any
+
+from fencepost.checkers.anomalies.report import Anomaly
+from fencepost.checkers.anomalies.transactions.consistency import CAUSALITY, FRACTURED, NONMONOTONIC, PROCESS
+from fencepost.checkers.anomalies.transactions.graph import PROCESS as PROCESS_EDGE
+from fencepost.checkers.anomalies.transactions.observed import Observed, Read
+from fencepost.checkers.anomalies.transactions.search import Effort, shortest_path
+from fencepost.checkers.anomalies.transactions.shortening import order_between
+from fencepost.checkers.anomalies.transactions.transaction import shown
+from fencepost.checkers.anomalies.transactions.visibility import Visible
+from fencepost.checkers.core.pace import Spend
+from fencepost.checkers.linearizability.counterexample import plain_value
+from fencepost.histories.escaping import printable
+
+_HEADLINES = {
+    NONMONOTONIC: "a fractured read: a transaction saw another, then missed one of its writes",
+    FRACTURED: "a transaction saw another, but missed one of its writes",
+    CAUSALITY: "a transaction saw an effect, but missed its cause",
+}
+_LIMITS = "It is looked for only if no other anomaly counts, and at most ten cases are reported."
+
+#: What each kind is, for the reference. The examples hold for lists and for registers.
+VISIBILITY_KINDS = {
+    NONMONOTONIC: f"""{NONMONOTONIC}: a transaction saw a write of another, and a later read missed a write of that one.
+
+    process 0   append x 1, append y 1    ok
+    process 1   r x [1], r y []           ok       <- saw the write to x, then missed the one to y
+
+`monotonic-atomic-view` forbids it. {_LIMITS}
+`info`: an indeterminate transaction is committed once a read shows one of its writes; its own reads prove nothing.""",
+    FRACTURED: f"""{FRACTURED}: a transaction saw a write of another and missed a write of that one, in any order.
+
+    process 0   append x 1, append y 1    ok
+    process 1   r y [], r x [1]           ok       <- missed the write to y, then saw the one to x
+
+`read-atomic` forbids it. `info` and limits: as for {NONMONOTONIC}.""",
+    CAUSALITY: f"""{CAUSALITY}: a transaction missed a write on which something that it saw depends.
+
+    process 0   append x 1                ok
+    process 1   r x [1], append y 1       ok
+    process 2   r y [1], r x []           ok       <- saw the write to y and missed its cause
+
+`causal-cerone` forbids it. `info` and limits: as for {NONMONOTONIC}.""",
+    NONMONOTONIC + PROCESS: f"""{NONMONOTONIC}{PROCESS}: {NONMONOTONIC}, given that each process commits in order.
+
+    process 0   w x 1                     ok
+    process 0   w x 2, w y 1              ok
+    process 1   r y 1, r x 1              ok       <- saw the second transaction, then the older x
+
+`strong-session-monotonic-atomic-view` forbids it. `info`: no process edge leads on from an indeterminate
+transaction.""",
+    FRACTURED + PROCESS: f"""{FRACTURED}{PROCESS}: {FRACTURED}, given that a process sees its earlier transactions.
+
+    process 0   append x 1                ok
+    process 0   r x []                    ok       <- the process missed its own write
+
+`strong-session-read-atomic` forbids it. `info`: no process edge leads on from an indeterminate transaction.""",
+    CAUSALITY + PROCESS: f"""{CAUSALITY}{PROCESS}: {CAUSALITY} in which process edges take part.
+
+    process 0   append x 1                ok
+    process 0   append y 1                ok
+    process 1   r y [1], r x []           ok       <- saw the second write of process 0 and missed the first
+
+`strong-session-causal` forbids it. `info`: no process edge leads on from an indeterminate transaction.""",
+}
+
+
+class Account:
+    """The explanation of one case. Transactions are named T1, T2, ... as the sentences mention them."""
+
+    def __init__(self, seen: Observed, kind: str, parents: Sequence[list[int]], *, lists: bool, spend: Spend) -> None:
+        self._seen, self._kind, self._parents, self._lists, self._spend = seen, kind, parents, lists, spend
+        self._names: dict[int, str] = {}
+        self._lines: list[str] = []
+        self._steps: list[dict[str, Any]] = []
+
+    def missed(self, writer: int, read: Read) -> Anomaly:
+        """A read that lacks the write of a transaction that is visible to it."""
+        self._visible(writer, read.reader)
+        written = self._seen.written[writer][read.key]
+        lacks = f"without {written!r}, which {self._name(writer)} appended" if self._lists else (
+            f"although {self._name(writer)} wrote {shown(written)}")
+        self._lines.append(f"But {self._name(read.reader)} read {read.key} = {shown(read.value)}, {lacks}.")
+        self._step("rw", read.reader, writer, read.key, read.value, written)
+        return self._anomaly()
+
+    def cycle(self, nodes: list[int], why: Mapping[tuple[int, int], Visible]) -> Anomaly:
+        """Writes to registers that have no order. `why` has the edges that reads demand; the others are parents'."""
+        def is_demanded(before: int, after: int) -> bool:
+            return before not in self._parents[after]
+
+        start = next(at for at, node in enumerate(nodes) if is_demanded(nodes[at - 1], node))
+        path = [nodes[start]]
+        for before, after in pairwise([*nodes[start:], *nodes[:start + 1]]):
+            if is_demanded(before, after):
+                self._follow(path, "{before} came before {after}, because {why}.")
+                self._overwritten(*why[before, after])
+                path = []
+            path.append(after)
+        self._lines[-1] = self._lines[-1][:-1] + ": a contradiction."
+        return self._anomaly()
+
+    def _overwritten(self, writer: int, read: Read) -> None:
+        self._visible(writer, read.reader)
+        written = self._seen.written[writer][read.key]
+        name, source = self._name(writer), self._name(read.source)
+        self._lines.append(
+            f"{self._name(read.reader)} read {read.key} = {shown(read.value)} of {source}, not {shown(written)} of "
+            f"{name}, so {name} came before {source}.")
+        self._step("ww", writer, read.source, read.key, written, read.value)
+
+    def _visible(self, writer: int, reader: int) -> None:
+        """Say how the one became visible to the other."""
+        path = [writer, reader]
+        if writer not in self._seen.observed[reader] and not self._in_session(writer, reader):
+            self._spend(1)
+            path = (shortest_path(dict(enumerate(self._parents)), reader, writer, Effort(0)) or [])[::-1]
+        self._follow(path, "{after} saw {before}, because {why}.")
+
+    def _in_session(self, before: int, after: int) -> bool:
+        orders = PROCESS_EDGE if self._kind.endswith(PROCESS) else 0
+        return order_between(self._seen.transactions[before], self._seen.transactions[after], orders) != 0
+
+    def _follow(self, path: list[int], sentence: str) -> None:
+        """A sentence for each edge of a path along parents. Several steps within one process become one."""
+        kept = path[:1]
+        for node in path[1:]:
+            if len(kept) > 1 and self._in_session(kept[-2], node):
+                kept.pop()
+            kept.append(node)
+        for before, after in pairwise(kept):
+            first, second = self._name(before), self._name(after)
+            index = self._seen.observed[after].get(before)
+            if index is None:
+                why = f"process {self._seen.transactions[before].process} ran {first} before {second}"
+                self._step("process", before, after, None, None, None)
+            else:
+                _, key, value, _ = self._seen.reads[after][index]
+                written = self._seen.written[before][key]
+                why = f"{second} read {key} = {shown(value)}, " + (
+                    f"with {written!r}, which {first} appended" if self._lists else f"which {first} wrote")
+                self._step("wr", before, after, key, written, None)
+            self._lines.append(sentence.format(before=first, after=second, why=why))
+
+    def _name(self, node: int) -> str:
+        return self._names.setdefault(node, f"T{len(self._names) + 1}")
+
+    def _step(self, kind: str, before: int, after: int, key: Any, value: Any, following: Any) -> None:
+        transactions = self._seen.transactions
+        self._steps.append({
+            "kind": kind, "from": transactions[before].number, "to": transactions[after].number,
+            "key": plain_value(key), "value": plain_value(value), "following": plain_value(following)})
+
+    def _anomaly(self) -> Anomaly:
+        named = {name: self._seen.transactions[node] for node, name in self._names.items()}
+        lines = [f"{name} is {transaction.words()}: {transaction.content()}" for name, transaction in named.items()]
+        headline = _HEADLINES[self._kind.removesuffix(PROCESS)]
+        return Anomaly(
+            self._kind, "\n  ".join(map(printable, [headline, *lines, *self._lines])),
+            tuple([transaction.number for transaction in named.values()]), {"steps": self._steps})

@@ -1,0 +1,137 @@
+"""Bounded staleness: a reading may be so old and no older.
+
+Golab, Li and Shah, "Analyzing consistency properties for fun and profit" (PODC 2011): let every reading have begun so
+much earlier; the history is within the bound exactly if it is then linearizable. Writes and compare-and-sets keep their
+intervals. The unit is that of the history's times; positions, where it has none.
+
+    write(1) over [0, 1], write(2) over [2, 3], read() -> 1 over [10, 11]        older than 6, not older than 7
+"""
+
+from collections.abc import Hashable, Iterable, Sequence
+from typing import Any
+
+from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport, report
+from fencepost.checkers.anomalies.weak_consistency.registers import FUNCTIONS, read_gaps
+from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited
+from fencepost.checkers.core.decision import Evidence
+from fencepost.checkers.core.pace import paced
+from fencepost.checkers.linearizability import Analysis, Model, Operation, linearizable
+from fencepost.checkers.linearizability.counterexample import plain_value
+from fencepost.checkers.linearizability.models import MODELS as OBJECTS
+from fencepost.checkers.linearizability.models import make_model
+from fencepost.histories.errors import InputError
+from fencepost.histories.pairing import INFO, OK, Call
+
+NAME = "bounded-staleness"
+
+_READS = ("read", "sync-read")
+
+
+def within(operations: Iterable[Operation], bound: int, unit: int = 1) -> list[Operation]:
+    """The operations as they are if readings may be that old; `unit`: see `Clock`."""
+    if not bound:
+        return list(operations)
+    return [operation._replace(call=(operation.call // unit - bound) * unit) if operation.f in _READS else operation
+            for operation in operations]
+
+
+def analyse(
+    calls: Sequence[Call], initial: Any = None, staleness: int | None = None, budget: Budget | None = None
+) -> AnomalyReport:
+    """Whether no reading is older than `staleness`; without it, a note says how old the oldest is.
+
+    budget: limits of work, time and memory; beyond them the verdict is `unknown`. None: no limit.
+    Raises HistoryError for what is no register's history, InputError for a negative bound.
+    """
+    if staleness is not None and staleness < 0:
+        raise InputError(f"staleness={staleness}: a reading cannot be younger than now; give 0 or more")
+    evidence, limits = Evidence(), budget or Unlimited()
+    anomalies: list[Anomaly] = []
+    notes = []
+    try:
+        calls = FUNCTIONS.read(paced(calls, limits.spend), evidence)
+        versioned = any(call.type == OK and "version" in call.extra_ok for call in calls)
+        name = "versioned-register" if versioned else "cas-register"
+        model, operations = make_model(name, initial), OBJECTS[name].read(paced(calls, limits.spend))
+        unit = calls[0].clock.unit if calls else 1
+        times = [time for operation in operations for time in (operation.call, operation.ret) if time is not None]
+        longest = (max(times, default=0) - min(times, default=0)) // unit + 1
+        bound = longest if staleness is None else staleness
+        analysis = linearizable(within(operations, bound, unit), model, budget=budget)
+        anomalies = _anomalies(analysis, calls, staleness)
+        if analysis.undecided:
+            raise Exhausted(analysis.undecided[0].reason)
+        _count(calls, evidence)
+        evidence.gap(*read_gaps(calls, initial, may_lag=staleness is None and not anomalies))
+        if staleness is None and not anomalies and not evidence.reasons:
+            oldest = _oldest(operations, model, longest, unit, limits)
+            notes.append(f"no reading is older than {oldest}, in the unit of the history's times")
+    except Exhausted as exhausted:
+        evidence.gap(f"undecided within {exhausted}: how old the oldest reading is")
+    return report(anomalies, notes=notes, evidence=evidence)
+
+
+def _count(calls: Sequence[Call], evidence: Evidence) -> None:
+    for call in calls:
+        if call.f in _READS and call.type == INFO:
+            evidence.leave_out("indeterminate read operations")
+        elif call.f in _READS and call.type == OK:
+            if call.result is not None or call.extra_ok.get("version") is not None:
+                evidence.check("reads")
+            else:
+                evidence.leave_out("reads of nil")
+
+
+def _oldest(operations: list[Operation], model: Model, longest: int, unit: int, budget: Budget) -> int:
+    """The least bound within which all keys are; `longest` is one. Raises Exhausted when the budget does."""
+    oldest = 0
+    by_key: dict[Hashable, list[Operation]] = {}
+    for operation in operations:
+        by_key.setdefault(operation.key, []).append(operation)
+    for key, _ in _decided(operations, model, budget).deaths:
+        # Most keys are within the bound of those before them: try that first.
+        low, high, middle = oldest, longest, oldest
+        while low < high:
+            budget.spend(0)
+            if _decided(within(by_key[key], middle, unit), model, budget).deaths:
+                low = middle + 1
+            else:
+                high = middle
+            middle = (low + high) // 2
+        oldest = low
+    return oldest
+
+
+def _decided(operations: list[Operation], model: Model, budget: Budget) -> Analysis:
+    analysis = linearizable(operations, model, budget=budget)
+    if analysis.undecided:
+        raise Exhausted(analysis.undecided[0].reason)
+    return analysis
+
+
+def _anomalies(analysis: Analysis, calls: Sequence[Call], staleness: int | None) -> list[Anomaly]:
+    anomalies = []
+    indexes: dict[tuple[Hashable, int | None], list[int]] = {}
+    for call in calls if analysis.deaths else ():
+        indexes.setdefault((call.process, call.ret), []).append(call.index)
+    for key, death in analysis.deaths:
+        words = f"is older than {staleness}" if staleness is not None else "is explained by no age"
+        where = "" if key is None else f"key {key!r}: "
+        culprit = next((operation for operation in (death.operation, *reversed(death.related))
+                        if operation.f in _READS), death.operation)
+        reasons = "; ".join(death.reasons)
+        returned = None if culprit.ret is None else calls[0].clock.time(culprit.ret)
+        message = (f"{where}{culprit.words()} by process {culprit.process}, returned at {returned}, {words}: "
+                   f"{reasons}")
+        found = indexes.get((culprit.process, culprit.ret), ())
+        anomalies.append(Anomaly(NAME, message, tuple(found), {"key": plain_value(key)}).in_one_line())
+    return anomalies
+
+
+MODEL = AnomalyModel(
+    "registers whose readings may be old, but only so much", analyse,
+    {"initial": "the first value of every key", "staleness": "how old a reading may be, in the unit of the history's "
+     "times; without it, how old the oldest is"},
+    {NAME: "With every reading begun so much earlier the history is still not linearizable: `write(1)` at 0, "
+           "`write(2)` at 2 to 3 and `read() -> 1` called at 10 is older than 6. Operations that crashed are taken as "
+           "linearizability takes them."}, FUNCTIONS)

@@ -1,0 +1,110 @@
+"""Maelstrom's counters: in the end, every node's counter is the sum of all that was added.
+
+    add(2) ok, add(1) info, read() -> 2 or 3 in the end        allowed: the 1 is indeterminate
+    add(2) ok, read() -> 1 in the end                          refused
+
+Only final reads are checked, because the counter may lag before the end. They are the reads with the field `final?`.
+If no read has that field, a read is final if it is the last operation of its process and began after the last add.
+For a counter that must not lag, use `--model counter`.
+"""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+
+from fencepost.checkers.anomalies.function_names import READS, Functions, wrong_shape
+from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport
+from fencepost.checkers.anomalies.workloads.findings import NO_READ, Check, is_final, named, of_each_key, run_rule
+from fencepost.checkers.core.budget import Budget
+from fencepost.checkers.core.pace import paced
+from fencepost.checkers.linearizability.models.reading import hashable
+from fencepost.histories.pairing import FAIL, INFO, OK, Call
+
+#: With more possible sums than this the verdict is unknown.
+_MOST_SUMS = 1_000_000
+_FUNCTIONS = Functions("a counter", {"add": (), "read": READS})
+
+
+def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:
+    """The final reads that no sum explains; `unknown` if no final read returned or nothing was added.
+
+    Raises HistoryError for a value that is no number.
+    """
+    return run_rule(_findings, _FUNCTIONS, calls, budget)
+
+
+def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
+    for own in of_each_key(calls):
+        adds = [(call, _amount(call)) for call in paced(own, check.spend) if call.f == "add" and call.type != FAIL]
+        reads = [(call, _count(call)) for call in check.returned(own, "read")]
+        final = _final_reads(own)
+        finals = [(call, count) for call, count in reads if call.index in final]
+        check.evidence.leave_out("reads before the end", len(reads) - len(finals))
+        if not finals:
+            check.evidence.gap("nothing was tested: no final read returned, and earlier reads may lag"
+                               if reads else NO_READ)
+            continue
+        if not adds:
+            check.evidence.gap("nothing was tested: nothing was added")
+        certain = sum(amount for call, amount in adds if call.type == OK)
+        sums = _sums(certain, Counter(amount for call, amount in adds if call.type == INFO), check)
+        if sums is None:
+            check.evidence.gap(f"the indeterminate additions have more than {_MOST_SUMS:,} sums")
+            continue
+        check.evidence.check("final reads", len(finals))
+        least, most = min(sums), max(sums)
+        due = f"{certain}" if len(sums) == 1 else f"one of {len(sums)} sums between {least} and {most}"
+        for call, count in finals:
+            if count not in sums:
+                yield Anomaly(
+                    "wrong-sum", f"{named(call)} read {call.result!r} in the end, but what was added makes {due}",
+                    (call.index,), {"value": call.result, "least": least, "most": most})
+
+
+def _final_reads(calls: list[Call]) -> set[int]:
+    """The indexes of the reads that were meant to be final, whether or not they returned."""
+    marked = {call.index for call in calls if call.f == "read" and is_final(call)}
+    if marked:
+        return marked
+    ends = [call.call if call.ret is None else call.ret for call in calls if call.f == "add" and call.type != FAIL]
+    end = max(ends, default=None)
+    last = {hashable(call.process): call for call in calls}
+    return {call.index for call in last.values() if call.f == "read" and (end is None or call.call > end)}
+
+
+def _sums(certain: int, indeterminate: Counter[int], check: Check) -> set[int] | None:
+    """Every possible total; None if there are too many."""
+    sums = {certain}
+    for amount, times in indeterminate.items():
+        # Bundles of 1, 2, 4, ... equal amounts give every multiple in log(times) passes.
+        left, bundle = times, 1
+        while left:
+            taken = min(bundle, left)
+            sums.update([one + taken * amount for one in paced(sums, check.spend)])
+            if len(sums) > _MOST_SUMS:
+                return None
+            left, bundle = left - taken, 2 * bundle
+    return sums
+
+
+def _amount(call: Call) -> int:
+    # The completion of an add may hold the new total, so the invocation comes first.
+    amount = call.result if call.argument is None else call.argument
+    if type(amount) is not int:
+        raise wrong_shape(call, "add a whole number", amount)
+    return amount
+
+
+def _count(call: Call) -> float:
+    """What a read returned; nil is a counter that does not exist yet."""
+    count = 0 if call.result is None else call.result
+    if isinstance(count, bool) or not isinstance(count, int | float):
+        raise wrong_shape(call, "give a number", count)
+    return count
+
+
+MODEL = AnomalyModel(
+    "a counter that shows the sum of all additions in the end (Maelstrom's g-counter and pn-counter)", analyse, {},
+    {"wrong-sum": "A final read is no sum of the additions: `add(2)`, and `read() -> 1` in the end. Final reads "
+                  "have the field `final?`; without it, they end their process and begin after the last add. `info`: "
+                  "an indeterminate addition may count or not."},
+    _FUNCTIONS)

@@ -1,0 +1,153 @@
+"""Jepsen's long fork: two reads that saw independent writes in opposite orders.
+
+    write x, write y, read(x, y) -> (1, nil), read(x, y) -> (nil, 1)        x came before y, and after it
+
+Each key is written once, by a transaction `[["w", key, value]]`; reads are transactions `[["r", key, value], ...]` that
+ask groups of keys. Snapshot isolation forbids a fork; parallel snapshot isolation permits it.
+"""
+
+from collections import Counter
+from collections.abc import Hashable, Iterable, Iterator
+from itertools import pairwise
+
+from fencepost.checkers.anomalies.function_names import READS, TRANSACTIONS, Functions, wrong_shape
+from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport
+from fencepost.checkers.anomalies.weak_consistency.orders import Because, Order
+from fencepost.checkers.anomalies.workloads.findings import NO_READ, Check, listed, named, run_rule
+from fencepost.checkers.core.budget import Budget
+from fencepost.checkers.core.pace import paced
+from fencepost.checkers.linearizability.counterexample import plain_value
+from fencepost.checkers.linearizability.models.reading import hashable
+from fencepost.histories.errors import HistoryError
+from fencepost.histories.pairing import FAIL, INFO, OK, Call
+
+_PARTS = Functions("a long-fork transaction", {"r": ("read", "get"), "w": ("write", "put")})
+_FUNCTIONS = Functions(
+    "a long-fork workload", {"read": READS, "write": ("w", "put"), "txn": TRANSACTIONS}, parts=_PARTS)
+_ONCE = "nothing can be inferred unless each key is written once"
+
+#: A read, and the value of each key that it found written.
+_Seen = tuple[Call, dict[Hashable, Hashable]]
+#: The reads of each group of keys.
+_Groups = dict[tuple[Hashable, ...], list[_Seen]]
+
+
+def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:
+    """The forks, and the reads of values that nobody wrote.
+
+    The verdict is `unknown` if a key was written twice, or if no read saw a write and shared two keys with other reads.
+    Raises HistoryError for a transaction that is neither one write nor reads alone.
+    """
+    return run_rule(_findings, _FUNCTIONS, calls, budget)
+
+
+def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
+    groups: _Groups = {}
+    spelled: dict[frozenset[Hashable], tuple[Hashable, ...]] = {}
+    written: dict[Hashable, tuple[Call, Hashable]] = {}
+    has_writes = False
+    for call in paced(calls, check.spend):
+        parts = _parts(call)
+        f, key, value = parts[0]
+        if f == "w":
+            has_writes = True
+            if call.type != FAIL and written.setdefault(key, (call, value))[0] is not call:
+                check.evidence.gap(f"{key!r} was written by {named(written[key][0])} and by {named(call)}: {_ONCE}")
+                return
+        elif call.type == OK:
+            keys = tuple(dict.fromkeys(key for _, key, _ in parts))
+            seen = {key: value for _, key, value in parts if value is not None}
+            groups.setdefault(spelled.setdefault(frozenset(keys), keys), []).append((call, seen))
+        elif call.type == INFO:
+            check.evidence.leave_out("indeterminate read operations")
+    _count(groups, check)
+    if has_writes:
+        yield from _unexpected(groups, written, check)
+    elif groups:
+        check.evidence.gap("the history has no writes, so the values that were read cannot be checked")
+    forks = [fork for reads in paced(groups.values(), check.spend) for fork in _forks(reads)]
+    yield from forks or _forks_across_groups(groups, check)
+
+
+def _parts(call: Call) -> list[tuple[str, Hashable, Hashable]]:
+    value = call.result if call.type == OK and call.result is not None and call.result is not True else call.argument
+    if isinstance(value, list | tuple) and value and all(
+            isinstance(part, list | tuple) and len(part) in (2, 3) and isinstance(part[0], str) for part in value):
+        parts = []
+        for spelling, key, *rest in value:
+            f = _PARTS.name(spelling)
+            if f is None:
+                raise HistoryError(f"line {call.line}: {_PARTS.refusal(spelling, 'micro-operation')}")
+            parts.append((f, hashable(key), hashable(rest[0]) if rest else None))
+        if len(parts) == 1 or all(f == "r" for f, _, _ in parts):
+            return parts
+    raise wrong_shape(call, 'be one write [["w", key, value]] or reads alone [["r", key, null], ...]', value)
+
+
+def _count(groups: _Groups, check: Check) -> None:
+    """A read is evidence if it saw a write and shares two keys with other reads."""
+    readers = Counter(key for keys, reads in groups.items() for _ in reads for key in keys)
+    for keys, reads in groups.items():
+        telling = sum(bool(seen) for _, seen in reads)
+        check.evidence.leave_out("reads that saw no write", len(reads) - telling)
+        if sum(readers[key] > 1 for key in keys) > 1:
+            check.evidence.check("reads", telling)
+        else:
+            check.evidence.leave_out("reads that share fewer than two keys with others", telling)
+    if not check.evidence.checked:
+        check.evidence.gap("nothing was tested: no read saw a write and shared two keys with another read"
+                           if groups else NO_READ)
+
+
+def _unexpected(groups: _Groups, written: dict[Hashable, tuple[Call, Hashable]], check: Check) -> Iterator[Anomaly]:
+    for call, seen in paced((read for reads in groups.values() for read in reads), check.spend):
+        for key, value in seen.items():
+            if key not in written or written[key][1] != value:
+                yield Anomaly("unexpected", f"{named(call)} read {value!r} in {key!r}, which nobody wrote, or whose "
+                              "write failed", (call.index,), {"key": plain_value(key), "value": plain_value(value)})
+
+
+def _forks_across_groups(groups: _Groups, check: Check) -> Iterator[Anomaly]:
+    """A read comes after the writes that it saw and before those that it missed; a cycle of these is a fork."""
+    if sum(map(len, groups)) == len({key for keys in groups for key in keys}):
+        return
+    order = Order(check.spend)
+    for keys, reads in groups.items():
+        for call, seen in paced(reads, check.spend):
+            for key in keys:
+                ends = [("write", key), ("read", call.index)]
+                before, after = ends if key in seen else ends[::-1]
+                words = f"{named(call)} {'saw' if key in seen else 'missed'} the write of {key!r}"
+                order.add(before, after, Because(words, (call,), key in seen))
+    for cycle in order.cycles():
+        yield Anomaly(
+            "long-fork", "; ".join(step.because.words for step in cycle) + ": no order of the writes explains this",
+            tuple(step.because.calls[0].index for step in cycle[::2]),
+            {"keys": [plain_value(step.before)[1] for step in cycle[::2]]})
+
+
+def _forks(reads: list[_Seen]) -> Iterator[Anomaly]:
+    """Sets that can be put in one row, each within the next, have no fork; ordered by size they stand so."""
+    for (first, earlier), (second, later) in pairwise(sorted(reads, key=_size)):
+        only_first = [key for key in earlier if key not in later]
+        if only_first:
+            only_second = [key for key in later if key not in earlier]
+            yield Anomaly(
+                "long-fork", f"{named(first)} saw {listed(only_first)} written and {listed(only_second)} not, and "
+                f"{named(second)} saw it the other way round: no order of the writes explains both",
+                (first.index, second.index), {"keys": [plain_value(only_first[0]), plain_value(only_second[0])]})
+
+
+def _size(seen: _Seen) -> int:
+    return len(seen[1])
+
+
+MODEL = AnomalyModel(
+    "single writes and reads of groups of keys, which must agree on the order of the writes (Jepsen's long fork)",
+    analyse, {},
+    {"long-fork": "Two reads of the same keys each saw a write that the other missed: `[r x 1, r y null]` and `[r x "
+                  "null, r y 1]`. `info`: an indeterminate write counts once somebody saw it; an indeterminate "
+                  "read proves nothing.",
+     "unexpected": "A read has a value that nobody wrote, or whose write failed: `[w x 1]` and `[r x 7, r y null]`. "
+                   "`info`: an indeterminate write may be seen."},
+    _FUNCTIONS)

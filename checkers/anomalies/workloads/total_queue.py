@@ -1,0 +1,114 @@
+"""Jepsen's total queue: what goes in must come out, in any order. The history ends with dequeues until it is empty.
+
+    enqueue(1) ok, enqueue(2) ok, dequeue() -> 2, and nothing more        lost: 1
+    dequeue() -> 7                                                        unexpected: nobody enqueued it
+
+`drain` takes out all that is there, and gives a list. A dequeue finds the queue empty if it returns nil, or fails
+without an error or with one such as `empty`. An element is lost only if a dequeue or drain looked for it after its
+enqueue had returned.
+"""
+
+from collections import Counter
+from collections.abc import Hashable, Iterable, Iterator
+
+from fencepost.checkers.anomalies.function_names import Functions
+from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport
+from fencepost.checkers.anomalies.workloads.findings import Check, element_of, elements, named, of_each_key, run_rule
+from fencepost.checkers.core.budget import Budget
+from fencepost.checkers.core.pace import paced
+from fencepost.checkers.linearizability.counterexample import plain_value
+from fencepost.checkers.linearizability.models.reading import hashable, refused_as
+from fencepost.histories.pairing import FAIL, INFO, OK, Call
+
+_REPEATED = "queues may deliver more than once"
+_FUNCTIONS = Functions("a queue", {
+    "enqueue": ("enq", "push", "put", "offer", "send", "produce", "publish"),
+    "dequeue": ("deq", "pop", "take", "poll", "receive", "consume"), "drain": ()})
+
+
+def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:
+    """Which elements were lost, came out more often than they went in, or came from nowhere.
+
+    The verdict is `unknown` if the queue was not emptied in the end, or if indeterminate operations may have taken the
+    missing elements. Raises HistoryError for a drain that gives no list.
+    """
+    return run_rule(_findings, _FUNCTIONS, calls, budget)
+
+
+def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
+    for own in of_each_key(calls):
+        taken = Counter[Hashable]()
+        takers: dict[Hashable, Call] = {}
+        for call in check.returned(own, "dequeue", "drain"):
+            found = elements(call) if call.f == "drain" else () if call.result is None else (hashable(call.result),)
+            taken.update(found)
+            takers.update(dict.fromkeys(found, call))
+        entered = [(element_of(call), call) for call in paced(own, check.spend)
+                   if call.f == "enqueue" and call.type != FAIL]
+        acknowledged = [(element, call) for element, call in entered if call.type == OK]
+        check.evidence.check("dequeued elements", taken.total())
+        yield from _too_many(taken, takers, Counter(element for element, _ in entered))
+        missing = Counter(element for element, _ in acknowledged) - taken
+        if missing:
+            yield from _lost(missing, dict(acknowledged), own, check)
+        elif not taken:
+            check.evidence.gap("nothing was tested: no enqueue was acknowledged, and nothing was taken out")
+
+
+def _looked(call: Call) -> bool:
+    """Whether a dequeue or drain saw the queue, with or without an element in it."""
+    if call.f == "dequeue" and call.type == FAIL:
+        return call.error is None or refused_as(call, "empty", "exhausted")
+    return call.f != "enqueue" and call.type == OK
+
+
+def _too_many(taken: Counter[Hashable], takers: dict[Hashable, Call], attempts: Counter[Hashable]) -> Iterator[Anomaly]:
+    for element, times in (taken - attempts).items():
+        call = takers[element]
+        data = {"element": plain_value(element)}
+        if element in attempts:
+            yield Anomaly(
+                "duplicated", f"{element!r} came out {times} times more than it went in, last by {named(call)}",
+                (call.index,), data, _REPEATED)
+        else:
+            yield Anomaly("unexpected", f"{named(call)} took out {element!r}, which nobody enqueued", (call.index,),
+                          data)
+
+
+def _lost(
+    missing: Counter[Hashable], enqueues: dict[Hashable, Call], calls: list[Call], check: Check
+) -> Iterator[Anomaly]:
+    """The missing elements that are certainly lost; the others are a gap."""
+    looks = [call.call for call in calls if _looked(call)]
+    drains = [call for call in calls if call.f == "drain"]
+    if drains and drains[-1].type != OK:
+        # The test meant to empty the queue and could not: single dequeues before that prove no loss.
+        looks = [call.call for call in calls if _looked(call) and (call.f == "drain" or call.call > drains[-1].call)]
+    last_look = max(looks, default=None)
+    lost = [element for element in missing if last_look is not None and (enqueues[element].ret or 0) < last_look]
+    count = sum(missing[element] for element in lost)
+    unclear = [call for call in calls if call.type == INFO and call.f != "enqueue"]
+    if unclear and (count <= len(unclear) or any(call.f == "drain" for call in unclear)):
+        check.evidence.gap(f"elements that never came out: {missing.total()}; {named(unclear[0])} may have taken some")
+        return
+    if len(lost) < len(missing):
+        check.evidence.gap(f"elements that never came out: {missing.total() - count}; no dequeue or drain looked for "
+                           "them, so end the test by draining the queue")
+    check.evidence.check("missing elements", count)
+    doubt = f" (indeterminate dequeues explain at most {len(unclear)} of {count} such elements)" if unclear else ""
+    for element in lost:
+        call = enqueues[element]
+        yield Anomaly("lost", f"{element!r} was enqueued by {named(call)} and never came out{doubt}", (call.index,),
+                      {"element": plain_value(element)})
+
+
+_INFO = "`info`: an indeterminate enqueue may come out and need not. An indeterminate dequeue may have taken one " \
+        "element, an indeterminate drain all of them."
+
+MODEL = AnomalyModel(
+    "a queue that is emptied in the end: what went in must have come out (Jepsen's total-queue)", analyse, {},
+    {"lost": f"An element was enqueued and never came out: `enqueue(1)`, and no `dequeue() -> 1`. {_INFO}",
+     "unexpected": f"An element came out that nobody enqueued: `dequeue() -> 7`. {_INFO}",
+     "duplicated": f"An element came out more often than it went in: `enqueue(1)`, `dequeue() -> 1`, `dequeue() -> 1`. "
+                   f"Allowed, as in Jepsen. {_INFO}"},
+    _FUNCTIONS)

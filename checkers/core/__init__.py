@@ -1,0 +1,1 @@
+"""What every checker uses: findings, evidence, the verdict and the budget."""

@@ -1,0 +1,166 @@
+"""Rules about what was written last: the final reads return it.
+
+*CommittedOffsetReadable.* The final read of a group's offsets returns the last commit that was answered ok, or one that
+nobody knows of. Example: the commit of offset 7 of orders-0 is answered ok, and no other begins after it; in the end
+the group's offset there is 5. An offset that nobody committed is a violation, too.
+
+*AcknowledgedMetadataWrite.* A topic that was created is there in the end, one that was deleted is not, and a setting
+has the value that it was given last. Brokers tell what they have heard of, so a read counts that began `GRACE_US` after
+the answer to the write.
+
+A write is the last one if no other began after it had been answered. One that ended with `info` may take effect at any
+time, or never. The verdict is `unknown` if a read leaves out an offset or a setting that was written.
+"""
+
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from fencepost.checkers.core.findings import BaseChecker, Result, seconds
+from fencepost.histories.event import FAIL, INVOKE, OK, Event
+
+COMMITTED, ACKNOWLEDGED = "CommittedOffsetReadable", "AcknowledgedMetadataWrite"
+GRACE_US = 5_000_000
+#: What stands for a topic that is there, whatever its id.
+_THERE, _GONE = "there", "gone"
+#: What stands for a setting that was deleted. It then has the broker's default, which may be any value.
+_DEFAULT = "its default"
+#: What Kafka answers for a partition without a committed offset.
+_NO_OFFSET = -1
+_WRITES = ("commit-offsets", "create-topic", "delete-topic", "alter-config")
+_READS = ("final-offsets", "describe-topics", "describe-config")
+
+#: What is written and read: a group's offset of a partition, a topic, a setting of a topic.
+Place = tuple[str, ...]
+
+
+class _Write:
+    """What an operation wrote to one place. answer: None if nobody knows whether it took effect."""
+
+    __slots__ = ("answer", "invocation", "value")
+
+    def __init__(self, value: Any, invocation: Event, answer: Event | None) -> None:
+        self.value = value
+        self.invocation = invocation
+        self.answer = answer
+
+
+class KeptWrites(BaseChecker):
+    """Checks the rules above at the end of the history."""
+
+    name = "kept-writes"
+    consumes = frozenset((*_WRITES, *_READS))
+
+    def __init__(self, header: dict[str, Any]) -> None:
+        super().__init__(header)
+        self._open: dict[int, Event] = {}
+        self._writes: dict[Place, list[_Write]] = {}
+        #: place -> what was read there last: the value, and the read's two events
+        self._read: dict[Place, tuple[Any, Event, Event]] = {}
+        #: topic -> the names in the last answer about its settings
+        self._described: dict[str, frozenset[str]] = {}
+
+    def feed(self, event: Event) -> None:
+        """Take the next event."""
+        if event.process is None:
+            return
+        if event.type == INVOKE:
+            self._open[event.process] = event
+            return
+        invocation = self._open.pop(event.process, None)
+        if invocation is not None:
+            self._complete(invocation, event)
+
+    def _complete(self, invocation: Event, event: Event) -> None:
+        if event.f in _WRITES and event.type != FAIL:
+            self._note(invocation, event if event.type == OK else None)
+        elif event.f in _READS and event.type == OK:
+            if event.f == "describe-config":
+                self._described[event.key or ""] = frozenset(event.value["entries"])
+            for place, value in _values_read(event, self._writes):
+                self._read[place] = (value, invocation, event)
+
+    def _note(self, invocation: Event, answer: Event | None) -> None:
+        for place, value in _values_written(invocation):
+            self._writes.setdefault(place, []).append(_Write(value, invocation, answer))
+
+    def finish(self) -> Result:
+        """Compare every last read with what was written."""
+        for invocation in self._open.values():
+            if invocation.f in _WRITES:
+                self._note(invocation, None)
+        deleted = {place[1] for place, writes in self._writes.items()
+                   if place[0] == "topic" and any(write.value == _GONE for write in writes)}
+        for place, (value, reading, read) in self._read.items():
+            if _topic_of(place) not in deleted or place[0] == "topic":
+                self._judge(place, value, reading, read)
+        unread = [
+            place for place, writes in self._writes.items() if _topic_of(place) not in deleted
+            and any(write.answer is not None for write in writes) and self._is_unread(place)]
+        if unread:
+            more = f" and {len(unread) - 1} more" if len(unread) > 1 else ""
+            self.gap(f"what was written was not read back in the end: {_words(unread[0])}{more}")
+        return super().finish()
+
+    def _is_unread(self, place: Place) -> bool:
+        if place[0] == "setting":
+            return place[1] in self._described and place[2] not in self._described[place[1]]
+        return place[0] == "offset" and place not in self._read
+
+    def _judge(self, place: Place, value: Any, reading: Event, read: Event) -> None:
+        until_us = reading.time_us - (0 if place[0] == "offset" else GRACE_US)
+        writes = self._writes.get(place, [])
+        settled = [write for write in writes if write.answer is not None and write.answer.time_us < until_us]
+        if any(write.value in (value, _DEFAULT) and not _is_overwritten(write, settled) for write in writes):
+            return
+        if not settled:
+            if place[0] == "offset" and value != _NO_OFFSET:
+                self.violate(COMMITTED, f"{_words(place)}, read at {seconds(read.time_us)}, is {value}, which no "
+                             "client has committed", read, (reading.index,), key=read.key)
+            return
+        last = max(settled, key=lambda write: write.invocation.index)
+        assert last.answer is not None
+        done, change = f"set to {last.value}", "changed"
+        if place[0] == "topic":
+            done, change = ("created", "deleted") if last.value == _THERE else ("deleted", "created")
+        words = (
+            f"{_words(place)} was {done} at {seconds(last.answer.time_us)}, answered ok, and nobody is known to have "
+            f"{change} it since; read at {seconds(read.time_us)}, it is {value}")
+        rule = COMMITTED if place[0] == "offset" else ACKNOWLEDGED
+        self.violate(rule, words, read, (last.invocation.index, last.answer.index, reading.index), key=read.key)
+
+
+def _is_overwritten(write: _Write, settled: Iterable[_Write]) -> bool:
+    """Whether another write, which surely took effect, began after this one had been answered."""
+    answer = write.answer
+    return answer is not None and any(other.invocation.index > answer.index for other in settled)
+
+
+def _values_written(invocation: Event) -> Iterator[tuple[Place, Any]]:
+    key, value = invocation.key or "", invocation.value
+    if invocation.f == "commit-offsets":
+        yield from ((("offset", key, partition), offset) for partition, offset in value["offsets"].items())
+    elif invocation.f == "alter-config":
+        yield ("setting", key, value["name"]), _DEFAULT if value["value"] is None else str(value["value"])
+    else:
+        yield ("topic", key), _THERE if invocation.f == "create-topic" else _GONE
+
+
+def _values_read(read: Event, written: Iterable[Place]) -> Iterator[tuple[Place, Any]]:
+    key, value = read.key or "", read.value
+    if read.f == "final-offsets":
+        yield from ((("offset", key, partition), offset) for partition, offset in value["offsets"].items())
+    elif read.f == "describe-config":
+        yield from ((("setting", key, name), str(setting)) for name, setting in value["entries"].items())
+    else:
+        yield from ((place, _THERE if place[1] in value["topics"] else _GONE)
+                    for place in list(written) if place[0] == "topic")
+
+
+def _topic_of(place: Place) -> str:
+    return place[2].rpartition("-")[0] if place[0] == "offset" else place[1]
+
+
+def _words(place: Place) -> str:
+    if place[0] == "offset":
+        return f"the offset of {place[2]} in group {place[1]}"
+    return f"{place[2]} of topic {place[1]}" if place[0] == "setting" else f"topic {place[1]}"

@@ -1,0 +1,300 @@
+"""Rules about partitions' logs, judged by what clients wrote and read.
+
+*NoAckedRecordLost.* A record that was acknowledged is in the final read of its partition. One that the read does not
+show is gone if the read goes on beyond its offset, or shows a record whose produce began after the acknowledgement:
+that one lies behind it in every log that has both. Example: "p1-7" is acknowledged at offset 57 of orders-0; the
+final read shows "p2-9" there. The verdict is `unknown` if the read ends before such a record, because a new leader's
+high watermark may trail, and if it begins behind one, because retention or DeleteRecords may have removed it.
+
+Records sent with acks=1 count only where the user configured the producers so. The setting that permits a loss (acks=1,
+unclean.leader.election.enable=true, min.insync.replicas=1) is named with it.
+
+*PartitionLogLinearizable.* What clients were told and shown of a partition can be explained by one append-only log,
+whose content the final read tells. Example: "p1-7" is acknowledged at offset 9; a produce of "p2-4" begins afterwards,
+and the final read has it at offset 8.
+
+*int-poll-skip*, *int-nonmonotonic-poll*. One poll returns a partition's records in the order of their offsets, and all
+that are known to lie between them.
+
+*duplicate.* A record lies at one offset only. Producers that are not idempotent send each record once.
+
+*RefusedRecordAbsent.* Nobody reads a record whose produce failed for certain (an aborted read). Example: "p1-7" is
+refused with NOT_ENOUGH_REPLICAS, and the final read has it.
+
+The verdict is also `unknown` if a partition has records that no client of the run sent, or offsets without a record.
+
+A partition of a topic that somebody asked to delete is not judged; one that has lost records is judged by that alone.
+An administrator who asked for an unclean election has asked for its losses, which are listed as excused.
+"""
+
+from itertools import pairwise
+from typing import Any
+
+from fencepost.checkers.anomalies.logs import analyse
+from fencepost.checkers.core.findings import BaseChecker, Result, seconds
+from fencepost.checkers.kafka.black_box.settings import permitting
+from fencepost.checkers.kafka.clients.log_operations import (
+    Produce,
+    append_of,
+    misplaced,
+    poll_call,
+    records_of,
+    told_offset,
+)
+from fencepost.checkers.linearizability.check import linearizable
+from fencepost.checkers.linearizability.models import Log
+from fencepost.checkers.linearizability.operation import Operation
+from fencepost.histories.event import FAIL, INVOKE, OK, Event
+
+ACKED, LINEARIZABLE = "NoAckedRecordLost", "PartitionLogLinearizable"
+REFUSED = "RefusedRecordAbsent"
+_POLLING, DUPLICATE = ("int-poll-skip", "int-nonmonotonic-poll"), "duplicate"
+_ACKS = {"all": (-1,), "-1": (-1,), "1": (-1, 1), "0": (-1, 0)}
+_LOG = Log()
+
+
+class _Partition:
+    """What clients did with one partition. final: the last final read that was answered."""
+
+    __slots__ = ("final", "produces", "reads")
+
+    def __init__(self) -> None:
+        self.produces: dict[str, Produce] = {}
+        #: (invocation, completion, [[offset, record], ...])
+        self.reads: list[tuple[Event, Event, list[Any]]] = []
+        self.final: tuple[Event, Event] | None = None
+
+
+class ReadLogs(BaseChecker):
+    """Checks the rules above at the end of the history."""
+
+    name = "read-logs"
+    consumes = frozenset({"produce", "poll", "final-read", "delete-topic", "elect-leader", "leader-seen"})
+
+    def __init__(self, header: dict[str, Any]) -> None:
+        super().__init__(header)
+        self._owed = _ACKS[(header.get("producer_properties") or {}).get("acks", "all")]
+        self._open: dict[int, Event] = {}
+        self._partitions: dict[str, _Partition] = {}
+        #: topic -> somebody may have deleted it; partition -> who asked for an unclean election
+        self._deleted: dict[str, None] = {}
+        self._unclean: dict[str, Event] = {}
+        #: partition -> what brokers said of who leads it, one an epoch
+        self._leaders: dict[str, list[Event]] = {}
+        self._last: Event | None = None
+        #: How many acknowledged records were looked for in a final read.
+        self._sought = 0
+        #: Why something could not be checked -> partition -> how many records that concerns.
+        self._unchecked: dict[str, dict[str, int]] = {}
+
+    def feed(self, event: Event) -> None:
+        """Take the next event."""
+        self._last = event
+        if event.f == "leader-seen":
+            self._leaders.setdefault(event.key or "", []).append(event)
+        elif event.process is None:
+            return
+        elif event.type == INVOKE:
+            self._open[event.process] = event
+            if event.f == "produce":
+                self._of(event.key).produces[event.value["records"][0]] = Produce(event)
+        else:
+            invocation = self._open.pop(event.process, None)
+            if invocation is not None:
+                self._complete(invocation, event)
+
+    def _of(self, key: str | None) -> _Partition:
+        return self._partitions.setdefault(key or "", _Partition())
+
+    def _complete(self, invocation: Event, event: Event) -> None:
+        if event.f == "produce":
+            self._of(event.key).produces[invocation.value["records"][0]].completion = event
+        elif event.f == "delete-topic" and event.type != FAIL:
+            self._deleted[event.key or ""] = None
+        elif event.f == "elect-leader" and event.type != FAIL and invocation.value.get("election_type") == "unclean":
+            self._unclean[event.key or ""] = event
+        elif event.type == OK and event.f in ("poll", "final-read"):
+            for key, records in records_of(event).items():
+                if event.f == "final-read":
+                    self._of(key).final = (invocation, event)
+                self._of(key).reads.append((invocation, event, list(records)))
+
+    def finish(self) -> Result:
+        """Judge every partition; `unknown` where records are owed that nobody could look for."""
+        for invocation in self._open.values():
+            if invocation.f == "delete-topic":
+                self._deleted[invocation.key or ""] = None
+        for key, partition in sorted(self._partitions.items()):
+            if key.rpartition("-")[0] in self._deleted:
+                continue
+            owed = {record: produce for record, produce in partition.produces.items() if self._is_owed(produce)}
+            self._check_origins(key, partition)
+            if partition.final is None:
+                self._cannot_check("acknowledged records were not read back in the end", key, len(owed))
+            elif not self._lost(key, owed, *partition.final):
+                self._judge(key, partition, *partition.final)
+        for why, counts in self._unchecked.items():
+            self.gap(f"{why}: {', '.join(f'{number:,} of {key}' for key, number in counts.items())}")
+        if not (self._sought or self.gaps) and any(partition.produces for partition in self._partitions.values()):
+            self.gap("no record was acknowledged before a final read, so no loss could have been seen")
+        return super().finish()
+
+    def _cannot_check(self, why: str, key: str, records: int) -> None:
+        if records:
+            self._unchecked.setdefault(why, {})[key] = records
+
+    def _check_origins(self, key: str, partition: _Partition) -> None:
+        """Each record that was read was sent by a client of the run, and was not refused."""
+        first_read: dict[str, tuple[int, Event]] = {}
+        for _, completion, records in partition.reads:
+            for offset, record in records:
+                first_read.setdefault(record, (offset, completion))
+        foreign = 0
+        for record, (offset, read) in first_read.items():
+            produce = partition.produces.get(record)
+            if produce is None:
+                foreign += 1
+            elif (answer := produce.completion) is not None and answer.type == FAIL:
+                self.violate(
+                    REFUSED, f"{record} was refused with {answer.error} at {seconds(answer.time_us)}, so it must not "
+                    f"be in the log. At {seconds(read.time_us)} it was read at offset {offset} of {key}", read,
+                    (produce.invocation.index, answer.index), key=key)
+        self._cannot_check("records were read that no client of this run sent there", key, foreign)
+
+    # --- losses -----------------------------------------------------------------------------------------------------
+
+    def _is_owed(self, produce: Produce) -> bool:
+        answer = produce.completion
+        return answer is not None and answer.type == OK and produce.invocation.value["acks"] in self._owed
+
+    def _lost(self, key: str, owed: dict[str, Produce], reading: Event, final: Event) -> bool:
+        """Report the acknowledged records that a final read proves to be gone; whether there are any."""
+        shown = dict(final.value["records"])
+        present, end = set(shown.values()), max(shown, default=-1)
+        begun = [produce.invocation.index for record, produce in self._partitions[key].produces.items()
+                 if record in present]
+        newest = max(begun, default=-1)
+        gone, before, behind = [], 0, 0
+        for record, produce in owed.items():
+            answer = produce.completion
+            assert answer is not None
+            offset = _offset(produce, record)
+            if record not in present and answer.index > reading.index:
+                continue
+            self._sought += 1
+            if record in present:
+                continue
+            if (offset or 0) < final.value["log_start_offset"]:
+                before += 1
+            elif (offset is not None and offset <= end) or answer.index < newest:
+                gone.append((record, offset, answer))
+            else:
+                behind += 1
+        self._cannot_check(
+            "acknowledged records are missing below the log start offset (lost, or removed by retention or "
+            "DeleteRecords)", key, before)
+        if not gone:
+            self._cannot_check("acknowledged records are missing behind the end of the final read", key, behind)
+        if gone:
+            self._report(key, gone, shown, final)
+        return bool(gone)
+
+    def _report(
+        self, key: str, gone: list[tuple[str, int | None, Event]], shown: dict[int, str], final: Event
+    ) -> None:
+        record, offset, answer = gone[0]
+        acks = answer.value["acks"]
+        more = f" and {len(gone) - 1} more of {key}" if len(gone) > 1 else ""
+        there = f"{shown[offset]} is there" if offset in shown else "the log ends before it"
+        before, after = self._leaders_around(key, answer)
+        since = "" if after is None else (
+            f"; broker {after.node} leads in epoch {(after.epochs or {})['leader_epoch']}, first seen at "
+            f"{seconds(after.time_us)}")
+        words = (
+            f"{record}, acknowledged with acks={'all' if acks < 0 else acks} at offset {offset} of {key} at "
+            f"{seconds(answer.time_us)}{more}, is gone: in the final read {there}{since}")
+        others = [event.index for event in (answer, before, after) if event is not None]
+        asked = self._unclean.get(key)
+        if asked is not None:
+            self.excuse(ACKED, "unclean-election-asked-for", words, final, (*others, asked.index))
+            return
+        setting = permitting(self.header, acks)
+        permits = f"The setting {setting} permits this loss. " if setting else ""
+        self.violate(ACKED, permits + words, final, others, None if after is None else after.node, key)
+
+    def _leaders_around(self, key: str, answer: Event) -> tuple[Event | None, Event | None]:
+        """Who was known to lead when a record was acknowledged, and who led next."""
+        known = self._leaders.get(key, [])
+        before = [event for event in known if event.index < answer.index]
+        epoch = max(((event.epochs or {})["leader_epoch"] for event in before), default=-1)
+        after = [event for event in known if (event.epochs or {})["leader_epoch"] > epoch]
+        return (before[-1] if before else None), (after[0] if after else None)
+
+    # --- one log ----------------------------------------------------------------------------------------------------
+
+    def _judge(self, key: str, partition: _Partition, reading: Event, final: Event) -> None:
+        """Whether one log explains everything, from its start offset on."""
+        assert self._last is not None
+        records, start = final.value["records"], final.value["log_start_offset"]
+        offsets = [start - 1, *(offset for offset, _ in records)]
+        jumps = sum(after != before + 1 for before, after in pairwise(offsets))
+        self._cannot_check("records of a final read do not follow the offset before them", key, jumps)
+        polled = {offset for _, completion, read in partition.reads if completion.index < reading.index
+                  for offset, _ in read if offset > max(offsets)}
+        self._cannot_check("records that were read before are missing behind the end of the final read", key,
+                           len(polled))
+        if not jumps and all(record in partition.produces for _, record in records):
+            self._judge_order(key, partition, records, start, self._last)
+        self._judge_polls(key, partition)
+
+    def _judge_order(self, key: str, partition: _Partition, records: list[Any], start: int, end: Event) -> None:
+        # The model's log begins at offset 0, so records that were there from the beginning stand for the removed ones.
+        shown: dict[Operation, list[int]] = {
+            Operation(-2, -1, "append", f"(removed record {offset})", offset, None): []
+            for offset in range(min(start, len(partition.produces)))}
+        if len(shown) < start:
+            self._cannot_check("more records lie below the log start offset than were sent", key, start)
+            return
+        lying = {(offset, record) for offset, record in records}
+        for offset, record in records:
+            produce = partition.produces[record]
+            answer = produce.completion
+            if answer is not None and (answer.type != OK or _offset(produce, record) is None):
+                answer = None
+            told = offset if answer is None else told_offset(answer, record)
+            events = [event.index for event in (produce.invocation, answer) if event is not None]
+            until = produce.acknowledged if told == offset else None
+            shown[append_of(produce, record, offset, until or end)] = events
+            if answer is not None and told != offset and (told, record) not in lying:
+                self.violate(
+                    LINEARIZABLE, f"{record} was acknowledged at offset {told} of {key} at {seconds(answer.time_us)}, "
+                    f"but the final read has it at offset {offset}", end, events, key=key)
+        for invocation, completion, read in partition.reads:
+            for offset, record in read if completion.f == "poll" else ():
+                if start <= offset < start + len(records):
+                    shown[Operation(invocation.time_us, completion.time_us, "read", offset, record,
+                                    completion.process)] = [invocation.index, completion.index]
+        operations = list(shown)
+        analysis = linearizable(operations, _LOG)
+        self._cannot_check("the order of records could not be decided", key, len(records) if analysis.undecided else 0)
+        for _, death in analysis.deaths:
+            words, members = misplaced(key, death, operations, end.time_us)
+            self.violate(LINEARIZABLE, words, end, [
+                index for member in members for index in shown.get(member, ())], key=key)
+
+    def _judge_polls(self, key: str, partition: _Partition) -> None:
+        completions = {invocation.index: completion for invocation, completion, _ in partition.reads}
+        calls = [poll_call(invocation, completion, {key: records}) for invocation, completion, records
+                 in partition.reads if records]
+        for anomaly in analyse(calls, final_polls=False).anomalies:
+            once = anomaly.kind == DUPLICATE and str(anomaly.data.get("value")) in partition.produces
+            if anomaly.allowed is None and (once or anomaly.kind in _POLLING):
+                shown = [completions[index] for index in anomaly.operations]
+                self.violate(anomaly.kind, anomaly.message, shown[-1], [event.index for event in shown], key=key)
+
+
+def _offset(produce: Produce, record: str) -> int | None:
+    """Where the answer said that the record is; None with acks=0."""
+    answer = produce.completion
+    assert answer is not None
+    return None if answer.value.get("base_offset") is None else told_offset(answer, record)

@@ -1,0 +1,67 @@
+"""Requests that a cluster refuses because of the user's rights or its own settings. That is no failure of the cluster.
+
+A run needs topics, writes, reads and commits. If one of these was only ever refused in this way, the verdict is
+`unknown`, and the reason names the missing right. Example: every commit of group billing ends with
+GROUP_AUTHORIZATION_FAILED. Other operations, such as those on ACLs, are optional.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.findings import BaseChecker, Result
+from fencepost.histories.event import INVOKE, OK, Event
+
+LOGIN_REFUSED = "SASL_AUTHENTICATION_FAILED"
+#: Errors that follow from settings of the cluster or the client, however healthy the cluster is.
+_BY_SETTINGS = frozenset({
+    "POLICY_VIOLATION", "UNSUPPORTED_VERSION", "UNSUPPORTED_COMPRESSION_TYPE", "MESSAGE_TOO_LARGE", "INVALID_RECORD",
+    "RECORD_LIST_TOO_LARGE", "INVALID_SESSION_TIMEOUT", "SECURITY_DISABLED", "TOPIC_DELETION_DISABLED"})
+#: An operation that a run needs -> the ACL operations that permit it (Kafka's manual, "Operations and Resources on
+#: Protocols").
+_RIGHTS = {
+    "create-topic": "Create on the topic", "produce": "Write on the topic", "final-read": "Read on the topic",
+    "describe-config": "DescribeConfigs on the topic", "final-offsets": "Describe on the group and its topics",
+    **dict.fromkeys(("subscribe", "poll", "commit-offsets"), "Read on the group and its topics")}
+
+
+def is_denied(error: str | None) -> bool:
+    """Whether the error says that the user lacks a right, or cannot log in."""
+    return error is not None and (error.endswith("AUTHORIZATION_FAILED") or error == LOGIN_REFUSED)
+
+
+def is_refusal(error: str | None) -> bool:
+    """Whether the error follows from rights or settings, so that it is of no use to ask again."""
+    return is_denied(error) or error in _BY_SETTINGS
+
+
+class Refusals(BaseChecker):
+    """Finds the operations that a run needs and that were refused each time."""
+
+    name = "refusals"
+    consumes = frozenset(_RIGHTS)
+
+    def __init__(self, header: dict[str, Any]) -> None:
+        super().__init__(header)
+        #: (operation, what it is about) -> the error of its last refusal; None once one has succeeded.
+        self._refused: dict[tuple[str, str], str | None] = {}
+
+    def feed(self, event: Event) -> None:
+        """Take the next event."""
+        if event.type == INVOKE:
+            return
+        about = event.f, event.key or (event.value or {}).get("group", "")
+        if event.type == OK:
+            self._refused[about] = None
+        elif is_refusal(event.error) and self._refused.get(about, "") is not None:
+            self._refused[about] = event.error
+
+    def finish(self) -> Result:
+        """One gap for each kind of operation and error."""
+        first: dict[tuple[str, str], str] = {}
+        for (f, key), error in self._refused.items():
+            if error is not None:
+                first.setdefault((f, error), key)
+        for (f, error), key in first.items():
+            why = "the login was refused" if error == LOGIN_REFUSED else (
+                f"the user lacks the right {_RIGHTS[f]}" if is_denied(error) else "the settings do not allow it")
+            self.gap(f"{f} of {key} was refused with {error}: {why}")
+        return super().finish()

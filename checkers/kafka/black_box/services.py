@@ -1,0 +1,62 @@
+"""Whether clients are served again once the faults have ended.
+
+*EventuallyWriteAcked*, *EventuallyReadable*, *GroupEventuallyJoined*, *CommitEventuallyAccepted*,
+*CommitEventuallyReadable*, *EventuallyAdministered*: after the heal a client that asks again and again is answered ok
+at last: each partition is written and read, each group joined, topics are created. The heal says how long to ask
+(`quiet_us`). Example: all faults ended at 120 s, and until 242 s no write to orders-0 was acknowledged.
+
+A service that nobody asked for in vain for so long is not checked. Neither is one that was refused because of rights
+or settings.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.findings import BaseChecker, Result, seconds
+from fencepost.checkers.kafka.black_box.gaps import is_recovery_checked
+from fencepost.checkers.kafka.black_box.refusals import is_refusal
+from fencepost.checkers.kafka.recovery.services import SERVICES
+from fencepost.histories.event import INVOKE, OK, Event
+
+
+class Services(BaseChecker):
+    """Checks the rules above at the end of the history."""
+
+    name = "services"
+    consumes = frozenset({"heal", *SERVICES})
+
+    def __init__(self, header: dict[str, Any]) -> None:
+        super().__init__(header)
+        self._heal: Event | None = None
+        #: Topic -> whether its creation was only ever refused. Clients then ask in vain for what does not exist.
+        self._lacking: dict[str | None, bool] = {}
+        #: (operation, key) -> the last late failure; None once one succeeded
+        self._refused: dict[tuple[str, str], Event | None] = {}
+
+    def feed(self, event: Event) -> None:
+        """Take the next event."""
+        if event.f == "create-topic" and (event.type == OK or is_refusal(event.error)):
+            self._lacking[event.key] = event.type != OK and self._lacking.get(event.key, True)
+        if event.f == "heal":
+            self._heal = event
+        elif self._heal is not None and event.type != INVOKE:
+            about = (event.f, event.key or "" if SERVICES[event.f].about != "cluster" else "")
+            if event.type == OK:
+                self._refused[about] = None
+            elif self._refused.setdefault(about, event) is not None:
+                self._refused[about] = event
+
+    def finish(self) -> Result:
+        """Judge what was asked for until the time was over."""
+        for (f, key), last in sorted(self._refused.items()):
+            assert self._heal is not None
+            if last is None or is_refusal(last.error) or (
+                    last.time_us < self._heal.time_us + self._heal.value["quiet_us"]):
+                continue
+            service = SERVICES[f]
+            words = (f"no {service.words} {key or last.key} succeeded from {seconds(self._heal.time_us)}, when all "
+                     f"faults had ended, to {seconds(last.time_us)}; the last one ended with {last.error}")
+            if any(self._lacking.values()) or not is_recovery_checked(self.header):
+                self.gap(words)
+            else:
+                self.violate(service.rule, words, last, (self._heal.index,), key=last.key)
+        return super().finish()

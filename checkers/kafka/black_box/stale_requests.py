@@ -1,0 +1,27 @@
+"""*EpochFencing.* A request whose epochs are over is refused, whoever sends it.
+
+Once clients are done, Fencepost sends a cluster of its own what a server would send that had slept through a fail-over.
+Example: a heartbeat of broker 2 under the broker epoch that it had before it was restarted; the controller answers
+STALE_BROKER_EPOCH.
+"""
+
+from fencepost.checkers.core.findings import BaseChecker, seconds
+from fencepost.histories.event import Event
+
+RULE = "EpochFencing"
+
+
+class StaleRequests(BaseChecker):
+    """Checks the rule in constant time per event."""
+
+    name = "stale-requests"
+    needs = frozenset({"stale-request"})
+    consumes = frozenset({"stale-request"})
+
+    def feed(self, event: Event) -> None:
+        """Take the next event."""
+        if event.error is None:
+            epochs = ", ".join(f"{name.replace('_', ' ')} {epoch}" for name, epoch in (event.epochs or {}).items())
+            self.violate(
+                RULE, f"At {seconds(event.time_us)} node {event.node} accepted {event.value['request']} with {epochs}, "
+                "though that is over.", event)

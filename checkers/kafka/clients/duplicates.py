@@ -1,0 +1,68 @@
+"""Records that a producer without idempotence wrote more than once.
+
+*duplicate*, with `enable.idempotence=false` and `retries` above 0: the producer sends a batch again when the response
+is lost or is a retriable error, and the leader cannot know that it has the batch. Example: broker 1 appends "p1-7" at
+offset 9 of orders-0 and the connection breaks; the retry is appended at offset 10.
+
+Kafka documents this as at-least-once delivery, so each such record is an expected outcome with the reason
+`duplicate-without-idempotence`, and a violation with `--no-excuses`. Only committed copies count.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.findings import KEPT_PER_RULE, BaseChecker, Result
+from fencepost.checkers.kafka.clients.logs import DUPLICATE
+from fencepost.checkers.state.partition_ledger import PartitionLedger
+from fencepost.checkers.state.records import Ledger
+from fencepost.checkers.state.replica_logs import Entry
+from fencepost.histories.event import INVOKE, Event
+
+RETRIES = "duplicate-without-idempotence"
+
+
+class Duplicates(BaseChecker):
+    """Checks the rule above at the end of the history, with one finding for each record."""
+
+    name = "duplicates"
+    needs = frozenset({"log-append", "leader-start", "high-watermark", "metadata-applied"})
+    consumes = frozenset({"produce"})
+
+    def __init__(self, header: dict[str, Any], ledger: Ledger) -> None:
+        super().__init__(header)
+        self._ledger = ledger
+        #: record of a producer that retries without idempotence -> its invocation
+        self._sent: dict[str, Event] = {}
+
+    def feed(self, event: Event) -> None:
+        """Take the next event of the history."""
+        self._ledger.take(event)
+        if event.type == INVOKE and event.value.get("retries"):
+            self._sent.update(dict.fromkeys(event.value["records"], event))
+
+    def finish(self) -> Result:
+        """Report each record that is committed at several offsets."""
+        found = [(partition, copies) for partition in self._ledger.partitions.values()
+                 for copies in self._copies(partition) if len(copies) > 1]
+        for partition, copies in found:
+            self._report(partition, copies)
+        if len(found) > KEPT_PER_RULE:
+            self.notes.append(f"{len(found)} records were written more than once; the first {KEPT_PER_RULE} are listed")
+        return super().finish()
+
+    def _copies(self, partition: PartitionLedger) -> list[list[Entry]]:
+        copies: dict[str, list[Entry]] = {}
+        for entry in () if partition.forked else partition.committed:
+            if entry.record in self._sent:
+                copies.setdefault(entry.record, []).append(entry)
+        return list(copies.values())
+
+    def _report(self, partition: PartitionLedger, copies: list[Entry]) -> None:
+        invocation = self._sent[copies[0].record]
+        offsets = ", ".join(str(entry.offset) for entry in copies[:-1])
+        message = (f"{copies[0].record} is duplicated at offsets {offsets} and {copies[-1].offset} of "
+                   f"{partition.key}: its producer retried with enable.idempotence=false")
+        commits = [index for index in map(partition.committed_by, copies) if index is not None]
+        if self.header.get("excuses", True):
+            self.excuse(DUPLICATE, RETRIES, message, invocation, commits)
+        else:
+            self.violate(DUPLICATE, message, invocation, commits)

@@ -1,0 +1,109 @@
+"""A rule about brokers that are still on ZooKeeper once the quorum decides: it tells them what to delete.
+
+*NoStrayReplica.* A broker soon deletes what it is no replica of any more. Example: orders-0 was reassigned from broker
+3 to broker 4, and broker 3 was told to stop, but not to delete its replica (KAFKA-16120). When a new topic of that name
+comes to broker 3, the old log is in its way.
+
+It counts from when the broker was last changed in the quorum's metadata, and the driver that writes to ZooKeeper was at
+work and connected to a majority of either side, and to the broker.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.findings import BaseChecker, seconds
+from fencepost.checkers.state.disturbances import FaultWindows
+from fencepost.checkers.state.metadata_view import MetadataView, identity
+from fencepost.histories.event import FAULT, Event
+
+STRAY = "NoStrayReplica"
+
+#: The broker, and the replica: "orders-0/<topic id>".
+Replica = tuple[int, str]
+
+
+class Strays(BaseChecker):
+    """Keeps which replicas brokers on ZooKeeper have, and since when the quorum has not placed them there."""
+
+    name = "migration-strays"
+    needs = frozenset({"log-opened", "replica-stopped", "metadata-applied", "migration-state"})
+    #: All: faults are known by their type, not by their names.
+    consumes = None
+
+    def __init__(self, header: dict[str, Any]) -> None:
+        super().__init__(header)
+        self._within_us = (header.get("recovery_us") or {}).get("connections", 0)
+        self._controllers, self._ensemble = tuple(header["controllers"]), tuple(header["zookeepers"])
+        self._view = MetadataView(header)
+        self._disturbances = FaultWindows()
+        self._held: dict[Replica, None] = {}
+        self._strays: dict[Replica, int] = {}
+        #: Broker -> when its registration changed last.
+        self._changed_us: dict[int, int] = {}
+        #: Broker -> what the operator has restarted it for last.
+        self._steps: dict[int, str] = {}
+        #: Who writes to ZooKeeper, and since when.
+        self._driver: tuple[int, int] | None = None
+
+    def feed(self, event: Event) -> None:
+        """Take the next event."""
+        if self._strays and self._driver is not None and self._within_us:
+            self._judge(event, *self._driver)
+        if event.type == FAULT or event.f in FaultWindows.CONSUMES:
+            self._disturbances.take(event)
+        if event.f in ("migration-state", "node-stopped"):
+            self._take_state(event)
+        elif event.f in ("log-opened", "replica-stopped", "disk-lost", "migration-step", "metadata-applied"):
+            self._take(event)
+            self._look(event.time_us)
+
+    def _take_state(self, event: Event) -> None:
+        assert event.node is not None
+        if event.value.get("state") == "DUAL_WRITE":
+            self._driver = (event.node, event.time_us)
+        elif self._driver is not None and self._driver[0] == event.node:
+            self._driver = None
+
+    def _take(self, event: Event) -> None:
+        node, value = event.node or 0, event.value
+        if event.f == "metadata-applied":
+            changes = self._view.apply(event) if node in self._controllers else None
+            for change in () if changes is None else changes.brokers:
+                self._changed_us[change.broker] = event.time_us
+        elif event.f == "log-opened" and self._is_on_zookeeper(node):
+            self._held[node, identity(event.key or "", value["topic_id"])] = None
+        elif event.f == "replica-stopped":
+            self._held.pop((node, identity(event.key or "", value["topic_id"])), None)
+        elif event.f == "disk-lost" and value.get("wiped"):
+            self._held.pop((node, event.key or ""), None)
+        elif event.f == "migration-step":
+            self._steps[value["node"]] = value["step"]
+            self._held = {replica: None for replica in self._held if self._is_on_zookeeper(replica[0])}
+
+    def _is_on_zookeeper(self, broker: int) -> bool:
+        """A broker that starts in KRaft mode deletes them itself; one that has left the migration is told nothing."""
+        return self._steps.get(broker, "hybrid") == "hybrid" and (
+            not self._view.is_migrated or self._view.on_zookeeper.get(broker, False))
+
+    def _look(self, time_us: int) -> None:
+        """Find the replicas that are none, as far as the quorum decides; it tells only unfenced brokers."""
+        partitions = self._view.partitions if self._view.is_migrated else None
+        self._strays = {} if partitions is None else {
+            (node, name): self._strays.get((node, name), time_us) for node, name in self._held
+            if self._is_unfenced(node) and (name not in partitions or node not in partitions[name].replicas)}
+
+    def _is_unfenced(self, broker: int) -> bool:
+        return broker in self._view.brokers and not self._view.brokers[broker].fenced
+
+    def _judge(self, event: Event, driver: int, since_us: int) -> None:
+        for (node, name), stray_us in list(self._strays.items()):
+            calm_us = max(
+                since_us, stray_us, self._changed_us.get(node, 0),
+                *(self._disturbances.calmest_majority(members, driver, node)[0]
+                  for members in (self._controllers, self._ensemble)))
+            if event.time_us > calm_us + self._within_us:
+                del self._held[node, name], self._strays[node, name]
+                self.violate(
+                    STRAY, f"broker {node} still has its replica of {name.partition('/')[0]} at "
+                    f"{seconds(event.time_us)}, although it is no replica of it since {seconds(stray_us)}, and nothing "
+                    f"has hindered controller {driver} from telling it since {seconds(calm_us)}", event, (), node,
+                    name.partition("/")[0])

@@ -1,0 +1,106 @@
+"""Metadata records as a table of what they come to, so that what two sides hold can be compared entry by entry.
+
+An entry is ("topic", name), ("replicas", topic id, partition), ("state", topic id, partition), ("config", type, name,
+key), ("quota", type, name, key), ("credential", user, mechanism), ("acl", *fields) or ("producer-ids",). A partition
+has two, for ZooKeeper keeps them in two places. Partition epochs are left out: each side counts its own writes.
+"""
+
+from typing import Any
+
+from fencepost.checkers.state.metadata_view import PRE_MIGRATION
+
+Entry = tuple[Any, ...]
+
+#: PartitionChangeRecord.leader: the leader stays, and its epoch.
+_NO_LEADER_CHANGE = -2
+_REPLICAS = ("replicas", "adding_replicas", "removing_replicas")
+_STATE = ("leader", "leader_epoch", "isr", "leader_recovery_state")
+
+
+class MetadataTables:
+    """entries: what there is. topics: topic id -> name, of all that there ever were."""
+
+    def __init__(self) -> None:
+        self.entries: dict[Entry, Any] = {}
+        self.topics: dict[str, str] = {}
+
+    def apply(self, kind: str, fields: dict[str, Any]) -> list[Entry]:
+        """Take a record; the entries that it sets or removes."""
+        if kind == "TopicRecord":
+            self.topics[fields["topic_id"]] = fields["name"]
+        if kind == "RemoveTopicRecord":
+            return self._remove_topic(fields["topic_id"])
+        said = self._changed(fields) if kind == "PartitionChangeRecord" else said_by(kind, fields)
+        changed = [entry for entry, value in said if self.entries.get(entry) != value]
+        for entry, value in said:
+            if value is None:
+                self.entries.pop(entry, None)
+            else:
+                self.entries[entry] = value
+        return changed
+
+    def holds(self, kind: str, fields: dict[str, Any]) -> bool:
+        """Whether the record says nothing but what there is."""
+        said = said_by(kind, fields)
+        return bool(said) and all(self.entries.get(entry) == value for entry, value in said)
+
+    def _changed(self, fields: dict[str, Any]) -> list[tuple[Entry, Any]]:
+        partition = (fields["topic_id"], fields["partition"])
+        before = dict(zip(_REPLICAS, self.entries[("replicas", *partition)], strict=True))
+        before |= zip(_STATE, self.entries[("state", *partition)], strict=True)
+        after = before | {name: fields[name] for name in before if fields.get(name) is not None}
+        if fields["leader"] == _NO_LEADER_CHANGE:
+            after["leader"] = before["leader"]
+        else:
+            after["leader_epoch"] = before["leader_epoch"] + 1
+        return _partition(*partition, after)
+
+    def _remove_topic(self, topic_id: str) -> list[Entry]:
+        name = self.topics.get(topic_id, "")
+        gone = [
+            entry for entry in self.entries
+            if entry[1:2] == (topic_id,) or entry[:3] == ("config", "topic", name)]
+        if self.entries.get(("topic", name)) == topic_id:
+            gone.append(("topic", name))
+        for entry in gone:
+            del self.entries[entry]
+        return gone
+
+
+def said_by(kind: str, fields: dict[str, Any]) -> list[tuple[Entry, Any]]:
+    """What a record says as a whole of entries: (entry, value, None for none); nothing for other records."""
+    if kind == "TopicRecord":
+        return [(("topic", fields["name"]), fields["topic_id"])]
+    if kind == "PartitionRecord":
+        return _partition(fields["topic_id"], fields["partition"], fields)
+    if kind == "ConfigRecord":
+        return [(("config", fields["resource_type"], fields["resource_name"], fields["name"]), fields["value"])]
+    if kind == "ClientQuotaRecord":
+        return [(("quota", fields["entity_type"], fields["entity_name"], fields["key"]), fields["value"])]
+    if kind in ("UserScramCredentialRecord", "RemoveUserScramCredentialRecord"):
+        return [(("credential", fields["name"], fields["mechanism"]), fields.get("salt"))]
+    if kind in ("AccessControlEntryRecord", "RemoveAccessControlEntryRecord"):
+        return [(("acl", *fields.values()), True if kind == "AccessControlEntryRecord" else None)]
+    return [(("producer-ids",), fields["next_producer_id"])] if kind == "ProducerIdsRecord" else []
+
+
+def takes_over(kind: str, fields: dict[str, Any]) -> bool:
+    """Whether it is the record by which the quorum takes the metadata over."""
+    return kind == "ZkMigrationStateRecord" and bool(fields["zk_migration_state"] != PRE_MIGRATION)
+
+
+def _partition(topic_id: str, index: int, fields: dict[str, Any]) -> list[tuple[Entry, Any]]:
+    return [
+        ((name, topic_id, index), tuple(_plain(fields[field]) for field in parts))
+        for name, parts in (("replicas", _REPLICAS), ("state", _STATE))]
+
+
+def _plain(value: Any) -> Any:
+    return tuple(value) if isinstance(value, list) else value
+
+
+def words(entry: Entry) -> str:
+    """What an entry is about."""
+    if entry[0] in ("replicas", "state"):
+        return f"the {entry[0]} of {entry[1].rpartition('@')[0]}-{entry[2]}"
+    return f"the {entry[0]} {' '.join(str(part) or '<default>' for part in entry[1:])}".strip()

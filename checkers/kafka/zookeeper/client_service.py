@@ -1,0 +1,54 @@
+"""Whether an ensemble serves everybody again once nothing keeps it from that.
+
+*ServesAfterHeal.* After the faults every client has an update answered before the run ends, each by servers of its own.
+Example: the servers never agree on a leader again, or one of them does not start any more.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
+from fencepost.checkers.kafka.black_box.gaps import is_recovery_checked
+from fencepost.histories.event import OK, Event
+
+SERVES = "ServesAfterHeal"
+
+
+class ClientService(BaseChecker):
+    """Checks the rule above; knows who was served since the heal."""
+
+    name = "service-after-heal"
+    consumes = frozenset({"write", "heal", "quiet-end", "node-started", "node-stopped"})
+
+    def __init__(self, header: dict[str, Any]) -> None:
+        super().__init__(header)
+        self._heal: Event | None = None
+        self._served: dict[int, None] = {}
+        #: Servers that have ended since the heal, when nothing strikes any more, and when they did.
+        self._down_us: dict[int, int] = {}
+
+    def feed(self, event: Event) -> None:
+        """Take the next event."""
+        clients = len(self.header.get("clients") or ())
+        if event.f == "heal":
+            self._heal = event
+        elif event.f == "node-stopped" and event.node is not None:
+            if self._heal is not None:
+                self._down_us[event.node] = event.time_us
+        elif event.f == "node-started" and event.node is not None:
+            self._down_us.pop(event.node, None)
+        elif event.f == "write":
+            if self._heal is not None and event.type == OK and event.process is not None:
+                self._served[event.process % clients] = None
+        elif self._heal is not None and is_recovery_checked(self.header):
+            down = "".join(f"; ZooKeeper server {node} has ended by itself at {seconds(down_us)}"
+                           for node, down_us in self._down_us.items())
+            for client in range(clients):
+                if client not in self._served:
+                    self.violate(
+                        SERVES, f"client {client} had no write answered from the end of the faults at "
+                        f"{seconds(self._heal.time_us)} to the end of the run{down}", event, (self._heal.index,))
+
+
+def build(header: dict[str, Any]) -> list[Checker]:
+    """The checker of this module, for histories of an ensemble's own clients."""
+    return [ClientService(header)]

@@ -1,0 +1,1 @@
+"""Runs the checkers of a history together, and concludes its verdict."""

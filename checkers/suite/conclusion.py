@@ -1,0 +1,54 @@
+"""The verdict on a run, simulated, stored or real, from the results of its checkers."""
+
+from collections.abc import Iterable, Sequence
+from typing import Any, NamedTuple
+
+from fencepost.checkers.core.decision import INVALID, Evidence, decide
+from fencepost.checkers.core.findings import Result
+from fencepost.histories.event import FAULT, Event
+from fencepost.histories.vocabulary import MARKS
+
+#: The gap of a run whose schedule has faults of which none was injected. Among many generated runs such a run is left
+#: out, because the others have tested the cluster.
+NO_FAULT_INJECTED = "no fault of the schedule was injected, so the run says nothing about faults"
+
+
+class Conclusion(NamedTuple):
+    """A verdict and what it rests on."""
+
+    verdict: str
+    evidence: Evidence
+
+
+def conclude(
+    header: dict[str, Any], events: Sequence[Event], results: Sequence[Result], gaps: Iterable[str] = ()
+) -> Conclusion:
+    """The verdict on a history that the checkers have read.
+
+    The evidence counts, for each checker that had something to check, the events that it read.
+    gaps: what the caller knows against VALID, such as a crash of the model or a history without its end.
+    """
+    evidence = Evidence()
+    evidence.gap(*gaps)
+    for result in results:
+        evidence.gap(*(f"{result.checker}: {gap}" for gap in result.gaps))
+        evidence.leave_out("expected losses", len(result.excused))
+        if result.is_applicable:
+            evidence.check(f"events for {result.checker}", result.events_checked)
+        else:
+            evidence.leave_out("checkers with nothing to check")
+    injected = injected_faults(events)
+    scheduled = header.get("scheduled_faults", 0)
+    evidence.leave_out("faults that were not injected", max(0, scheduled - len(injected)))
+    violated = any(result.verdict == INVALID for result in results)
+    if scheduled and not injected and not violated and not evidence.gaps:
+        evidence.gap(NO_FAULT_INJECTED)
+    return Conclusion(decide(violated, evidence), evidence)
+
+
+def injected_faults(events: Iterable[Event]) -> set[int]:
+    """The places, in the schedule, of the faults that were injected."""
+    return {
+        event.value["fault"] for event in events
+        if event.type == FAULT and event.error is None and event.f not in MARKS and isinstance(event.value, dict)
+        and event.value.get("fault") is not None}

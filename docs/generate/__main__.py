@@ -1,0 +1,44 @@
+"""`python -m docs.generate docs/reference` writes the pages. With `--check` it only lists those that are outdated."""
+
+import sys
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+from docs.generate import anomalies, bugs, configuration, formats, history_format, models, rules, schedules
+
+PAGES: dict[str, Callable[[], str]] = {
+    "anomalies.md": anomalies.render,
+    "bugs.md": bugs.render,
+    "configuration.md": configuration.render,
+    "formats.md": formats.render,
+    "history-format.md": history_format.render,
+    "models.md": models.render,
+    "rules.md": rules.render,
+    "schedules.md": schedules.render,
+}
+
+
+def stale_pages(directory: Path) -> list[Path]:
+    """The pages that differ from what the code generates."""
+    return [
+        directory / name for name, render in PAGES.items()
+        if not (directory / name).is_file() or (directory / name).read_text(encoding="utf-8") != render()]
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Write or check the pages, and return the exit code."""
+    check = "--check" in arguments
+    directory = Path(next(argument for argument in arguments if argument != "--check"))
+    if check:
+        stale = stale_pages(directory)
+        for path in stale:
+            print(f"{path} is outdated; run `make docs`", file=sys.stderr)
+        return 1 if stale else 0
+    directory.mkdir(parents=True, exist_ok=True)
+    for name, render in PAGES.items():
+        (directory / name).write_text(render(), encoding="utf-8")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

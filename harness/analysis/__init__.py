@@ -1,0 +1,1 @@
+"""What a history shows besides violations: coverage, outages and causes."""

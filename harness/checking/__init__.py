@@ -1,0 +1,1 @@
+"""Checking the history of any system against a model."""

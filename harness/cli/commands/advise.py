@@ -1,0 +1,145 @@
+"""`fencepost advise`: which failures lose data or stop this cluster, and which changes help?"""
+
+import textwrap
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Any
+
+import click
+
+from fencepost.harness.advice.rows import ROWS
+from fencepost.harness.cli.options import build_spec, live_options, spec_options
+from fencepost.harness.cli.values import TIME, Choice, IntRange, Name
+from fencepost.histories.errors import EXIT_CODES, InputError
+
+#: Shared options that would change the question, with what they are here.
+_FIXED: dict[str, Any] = {"schedule": None, "bugs": (), "no_excuses": True}
+#: Those that have another default here, or none.
+_OWN = ("duration", "faults", "verbose", "as_json")
+#: An enumerated failure is small already, so a few runs remove most of what is not needed.
+_SHRINK_SECONDS, _SHRINK_RUNS = 20, 16
+
+
+def _without(*names: str) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
+    """Take some of the shared options away again."""
+    def take(command: Callable[..., Any]) -> Callable[..., Any]:
+        options = command.__click_params__  # type: ignore[attr-defined]
+        options[:] = [option for option in options if option.name not in names]
+        return command
+    return take
+
+
+_ROW_NAMES = Name("rows", lambda _: ROWS, "broker,disk", many=True)
+_ROW_LIST = "\b\nRows:\n" + "\n".join(textwrap.wrap(
+    ", ".join(ROWS), 76, initial_indent="  ", subsequent_indent="  ", break_on_hyphens=False))
+
+
+@click.command(short_help="Answer whether your cluster can lose data, and what to change.", epilog=_ROW_LIST)
+@click.option("--must-survive", type=_ROW_NAMES, multiple=True, metavar="ROW,...",
+              help="For CI: exit with 1 only if one of these rows loses data.")
+@click.option("--must-stay-writable", type=_ROW_NAMES, multiple=True, metavar="ROW,...",
+              help="For CI: exit with 1 only if writes do not resume without a repair in one of these rows.")
+@click.option("--kafka-version", metavar="X.Y",
+              help="Your release of Apache Kafka.  [default: as your files say, else 4.0, or 3.9 with ZooKeeper]")
+@click.option("--migration", is_flag=True,
+              help="Answer for the way from ZooKeeper to KRaft instead: what each step takes, what strikes worst, and "
+              "the way back.")
+@click.option("--partitions", type=IntRange(1, 1000), help="With --migration: how many there are.  [default: 1000]")
+@click.option("--topics", type=IntRange(1, 100),
+    help="With --migration: how many there are.  [default: a tenth of that]")
+@click.option("--seeds", type=IntRange(1, 30), default=12, show_default=True,
+              help="How many runs with random faults, on top of the enumerated failures.")
+@click.option("--first", type=IntRange(0, 100), default=0, show_default=True, help="The first seed.")
+@click.option("--duration", type=TIME, default="15s", show_default=True,
+              help="Virtual time in which random faults begin.")
+@click.option("--faults", default="core", show_default=True, metavar="all|core|KIND,...",
+              help="The kinds of random faults (see `fencepost faults`).")
+@click.option("--budget", type=TIME, help="Wall-clock time to shrink the mildest loss; 0 to leave that out.  "
+              f"[default: {_SHRINK_SECONDS}s, and at most {_SHRINK_RUNS} runs]")
+@click.option("--jobs", type=IntRange(1, 4), help="How many processes.  [default: one a processor]")
+@click.option("--format", "form", type=Choice(["text", "markdown", "json"]), default="text", show_default=True,
+              help="Text, Markdown for a ticket, or one JSON object.")
+@click.option("--json", "as_json", is_flag=True, help="As --format json.")
+@live_options
+@_without(*_FIXED, *_OWN)
+@spec_options
+def advise(
+    migration: bool, partitions: int | None, topics: int | None, jobs: int | None, form: str, as_json: bool,
+    **options: Any,
+) -> int:
+    """Find out which failures lose data or stop your cluster, and which changes help.
+
+    \b
+    fencepost advise --server-properties server.properties
+    fencepost advise --cluster-file compose.yaml --must-survive broker,disk
+    fencepost advise --bootstrap-server localhost:9092 --format markdown
+    fencepost advise --server-properties server.properties --migration --partitions 4000
+
+    Each kind of failure is simulated on each role, alone, in pairs and during maintenance. The answer is one table,
+    mildest failure first. The exit code is 1 if any row loses data, unless --must-survive or --must-stay-writable
+    names the rows that count.
+    """
+    from fencepost.harness.cli.commands import migration_advice
+    from fencepost.harness.search.campaign import available_cpus
+
+    form, jobs = "json" if as_json else form, jobs or available_cpus()
+    if not migration:
+        migration_advice.refuse_without_migration(partitions, topics)
+        return _advise_failures({**options, **_FIXED}, jobs, form)
+    for name in ("must_survive", "must_stay_writable", "kafka_version"):
+        if options[name]:
+            raise InputError(f"--{name.replace('_', '-')}: cannot be used with --migration, which has no table")
+    counts = migration_advice.numbers(partitions, topics)
+    migration_advice.check_files(options)
+    own = {"mode": "migration", "profile": options["profile"] or "kafka-defaults"}
+    asked = build_spec(options["first"], {**options, **_FIXED, **own}, lists_preconditions=True)
+    return migration_advice.advise_migration(asked, *counts, jobs, form)
+
+
+def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
+    from fencepost.harness.advice import assessment, releases
+    from fencepost.harness.advice.subjects import subjects
+    from fencepost.harness.advice.table import on_ephemeral_storage
+    from fencepost.harness.cli.commands import advise_output, shrink_output
+    from fencepost.harness.runs.cluster_under_test import cluster_under_test
+    from fencepost.harness.search.campaign import check_store
+    from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.progress import Progress
+    from fencepost.model.configuration.effective import SHORTENED_BY
+
+    first, budget_us = options["first"], options["budget"]
+    plan = assessment.Plan(
+        range(first, first + options["seeds"]), jobs, options["store"],
+        _SHRINK_SECONDS if budget_us is None else budget_us / 1_000_000,
+        _rows(options, "must_survive"), _rows(options, "must_stay_writable"),
+        explains_threats=form == "json", shrink_runs=_SHRINK_RUNS if budget_us is None else None)
+    asked = build_spec(first, options, each_topic=True)
+    release = releases.release_of(asked.spec.mode, options["kafka_version"], asked.release)
+    spec = releases.following(replace(asked.spec, draws_cluster=False), release)
+    groups = subjects(spec, asked.topics, asked.weak_partitions)
+    assessment.check_gates(groups, plan)
+    check_store(plan.store)
+    cluster = replace(cluster_under_test(spec), release=release.name)
+    if form == "text":
+        output.print_config(advise_output.as_shown(cluster, asked), asked, names=False)
+    with Progress() as watch:
+        advice = assessment.advise(groups, release, plan, watch, shrink_output.telling(watch))
+    for group in advice.groups if asked.is_ephemeral else ():
+        group.table = on_ephemeral_storage(group.table)
+    # Without files the timeouts are a tenth of Kafka's defaults, unless the user has asked for exactly those.
+    times = SHORTENED_BY if spec.profile == "campaign" and options["profile"] is None else cluster.times_divided_by
+    answer = advise_output.Answer(advice, asked, cluster, times)
+    if form == "json":
+        output.print_json(advise_output.to_data(answer))
+    else:
+        (advise_output.print_markdown if form == "markdown" else advise_output.print_text)(answer)
+    output.tell_unstored([advice.shrunk.unstored] if advice.shrunk is not None and advice.shrunk.unstored else [])
+    return EXIT_CODES[advice.gate_verdict or advice.verdict]
+
+
+def _rows(options: dict[str, Any], name: str) -> tuple[str, ...]:
+    """The rows that an option names. An empty list, as from an unset variable, must not pass as a gate."""
+    rows = [row.strip().lower() for given in options[name] for row in given.split(",")]
+    if not all(rows):
+        raise InputError(f"--{name.replace('_', '-')}: a row's name is empty; give names such as broker,disk")
+    return tuple(dict.fromkeys(rows))

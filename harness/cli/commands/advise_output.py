@@ -1,0 +1,152 @@
+"""What `fencepost advise` shows: the answer as text, as Markdown for a ticket, or as JSON."""
+
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from fencepost.harness.advice import words
+from fencepost.harness.advice.assessment import Advice
+from fencepost.harness.advice.consumers import consumer_lines
+from fencepost.harness.advice.data import advice_data
+from fencepost.harness.advice.flaws import exposures
+from fencepost.harness.advice.rows import ROWS
+from fencepost.harness.advice.words import Section
+from fencepost.harness.cli.options import RunOptions
+from fencepost.harness.cluster_files.placement import weak_lines
+from fencepost.harness.runs.cluster_under_test import ClusterUnderTest
+from fencepost.harness.terminal import output
+from fencepost.harness.text.plain import say
+from fencepost.harness.text.printer import Printer
+from fencepost.harness.text.words import count, joined
+from fencepost.model.configuration.explained import OWN_PRODUCERS
+
+
+@dataclass(frozen=True, slots=True)
+class Answer:
+    """The advice, with the question that it answers. times: by how much the simulation divided the cluster's times."""
+
+    advice: Advice
+    asked: RunOptions
+    cluster: ClusterUnderTest
+    times: int
+
+    @property
+    def directory(self) -> Path | None:
+        """Where the shrunk run is stored."""
+        return None if self.advice.shrunk is None else self.advice.shrunk.result.run_directory
+
+    def sections(self) -> list[Section]:
+        """All but the cluster, the run to replay and the gates."""
+        advice, weak = self.advice, weak_lines(self.asked.weak_partitions)
+        partitions = Section("Partitions that are worse off than their topic's settings suggest",
+                             lines=[("", line) for line in (*weak, "The tables assume that every replica is in sync.")])
+        return [
+            *(section for group in advice.groups for section in words.group_sections(group, self.times, advice)),
+            *([partitions] if weak else []),
+            Section("When a consumer group loses its position",
+                    lines=consumer_lines(advice, self.asked.auto_offset_reset)),
+            words.flaws_section(advice)]
+
+    def minimal_failure(self) -> str | None:
+        """The shrunk run in a sentence."""
+        shrunk = self.advice.shrunk
+        if shrunk is None:
+            return None
+        faults = joined(" ".join([fault["kind"], *map(str, (fault.get("target") or {}).values())])
+                        for fault in shrunk.result.spec.faults or ())
+        return (f"{count(shrunk.after.faults, 'fault')} and {count(shrunk.after.operations, 'operation')} are enough "
+                f"for a loss: {faults}")
+
+
+def as_shown(cluster: ClusterUnderTest, asked: RunOptions) -> ClusterUnderTest:
+    """The header without what does not hold for the tables.
+
+    They are in the user's own seconds, their producers are listed as an assumption, and given topics have their own
+    replicas.
+    """
+    if not cluster.is_own:
+        return cluster
+    unused = ["default.replication.factor"] if asked.topics and all(topic.replicas for topic in asked.topics) else []
+    return replace(
+        cluster, times_divided_by=1,
+        settings=tuple(one for one in cluster.settings if one.name not in unused and one.source != OWN_PRODUCERS),
+        surprises=tuple(line for line in cluster.surprises if not any(name in line for name in unused)))
+
+
+def print_text(answer: Answer) -> None:
+    """For a terminal, below the lines that describe the cluster."""
+    page = Printer()
+    page.listed("assumed", words.assumptions(answer.advice))
+    _print_sections(page, answer.sections())
+    minimal = answer.minimal_failure()
+    if minimal is not None:
+        page.line()
+        page.line(minimal, hang=2)
+    if answer.directory is not None:
+        output.print_replay_lines(page, output.replay_line(str(answer.directory)), explains=True)
+        output.print_report_line(page, answer.directory)
+    _print_sections(page, words.gates_section(answer.advice))
+
+
+def _print_sections(page: Printer, sections: Sequence[Section]) -> None:
+    for section in sections:
+        page.line()
+        if section.answer:
+            page.line((section.heading, "bold"), "  ", (section.answer, output.COLOURS[str(section.verdict)]))
+        elif section.heading:
+            page.line((section.heading, "bold"), hang=2)
+        if section.rows:
+            page.table(words.HEADS, section.rows)
+        for label, text in section.lines:
+            if label:
+                page.listed(label, [text], 2)
+            else:
+                page.line(f"  {text}", hang=4)
+
+
+def print_markdown(answer: Answer) -> None:
+    """For a ticket."""
+    asked, cluster = answer.asked, as_shown(answer.cluster, answer.asked)
+    given = [*cluster.lines(), *cluster.surprises, *output.may_matter(asked), *asked.notes,
+             *(f"assumed: {line}" for line in words.assumptions(answer.advice))]
+    lines = [f"> {escaped(line)}  " for line in given]
+    for section in [*answer.sections(), *words.gates_section(answer.advice)]:
+        if section.heading:
+            lines += ["", f"**{escaped(section.heading)}** {section.answer}".rstrip()]
+        if section.rows:
+            table = [(*words.HEADS, "what happens"), ("---",) * (len(words.HEADS) + 1),
+                     *((*row, ROWS[row[0]].failure) for row in section.rows)]
+            lines += ["", *(f"| {' | '.join(map(escaped, row))} |" for row in table)]
+        lines += [""] * bool(section.lines) + [
+            f"{'  ' * label.startswith(' ')}- {f'**{escaped(label.strip())}** ' if label else ''}{escaped(text)}"
+            for label, text in section.lines]
+    minimal, report = answer.minimal_failure(), output.report_file(answer.directory)
+    if minimal is not None:
+        lines += ["", escaped(minimal)]
+    if answer.directory is not None:
+        lines += ["", f"    {output.replay_line(str(answer.directory))}"]
+    if report is not None:
+        lines += ["", f"Report: {escaped(str(report))}"]
+    say(*lines)
+
+
+def escaped(text: str) -> str:
+    """Text for Markdown, in which names keep their underscores and stars."""
+    return "".join(f"\\{letter}" if letter in "\\`*_<>[]|" else letter for letter in text)
+
+
+def to_data(answer: Answer) -> dict[str, Any]:
+    """For programs."""
+    advice, asked, directory = answer.advice, answer.asked, answer.directory
+    report = output.report_file(directory)
+    return {
+        **advice_data(advice, answer.times), "judged": answer.cluster.to_data(), "may_decide": asked.may_decide,
+        "shrunk": None if advice.shrunk is None else {
+            **advice.shrunk.to_data(), "faults": advice.shrunk.result.spec.faults,
+            "replay": None if directory is None else output.replay_line(str(directory)),
+            "report": None if report is None else str(report)},
+        "release": advice.release.name, "assumed": [*words.assumptions(advice), *asked.notes],
+        "flaws": [flaw._asdict() for flaw in exposures(advice.release, [group.subject for group in advice.groups])],
+        "consumers": dict(consumer_lines(advice, asked.auto_offset_reset)),
+        "weak_partitions": [asdict(weak) for weak in asked.weak_partitions]}

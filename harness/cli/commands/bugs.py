@@ -1,0 +1,128 @@
+"""`fencepost bugs`: the known bugs, the story of each, the run that shows it, and the hunt for them."""
+
+import contextlib
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from fencepost.harness.cli import completion
+from fencepost.harness.cli.options import path_type
+from fencepost.harness.cli.values import TIME, Choice, IntRange, Name
+from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID, InputError
+
+if TYPE_CHECKING:
+    from fencepost.model.bugs.registry import KnownBug
+
+_bug_id = click.argument("bug_id", type=Name("id", completion.bug_ids, "KAFKA-1211"), metavar="ID")
+
+@click.group(invoke_without_command=True)
+@click.option("--mode", help="Only the bugs of this mode.")
+@click.option("--json", "as_json", is_flag=True, help="Print a JSON array instead of text.")
+@click.pass_context
+def bugs(context: click.Context, mode: str | None, as_json: bool) -> int:
+    """List the known bugs that --bug can switch on; or `show`, `replay` or `hunt` them."""
+    if context.invoked_subcommand is not None:
+        if mode is not None or as_json:
+            raise InputError(f"{'--json' if as_json else '--mode'}: put it after {context.invoked_subcommand}")
+        return EXIT_VALID
+    from fencepost.harness.terminal import output
+    from fencepost.model.bugs.catalogue import all_bugs
+
+    known = [bug for bug in all_bugs().values() if mode in (None, bug.mode)]
+    if not known:
+        raise InputError(f"--mode {mode}: there is no known bug of that mode; must be one of kraft, zk, migration")
+    output.print_bugs(known, as_json)
+    return EXIT_VALID
+
+
+@bugs.command(short_help="Tell one bug's story: what, where, why, and how to see it.")
+@_bug_id
+@click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
+def show(bug_id: str, as_json: bool) -> int:
+    """Tell the story of a known bug: what went wrong and in which versions, the least that triggers it, what mended it,
+    the guard that it removes here, the rules that catch it, and the command that shows it."""
+    from fencepost.harness.cli.commands import bug_output
+    from fencepost.harness.schedules.bug_reproductions import bug_reproduction
+    from fencepost.harness.terminal import output
+
+    bug = _known(bug_id)
+    data = bug_output.story_data(bug, bug_reproduction(bug.bug_id))
+    output.print_json(data) if as_json else bug_output.print_story(data)
+    return EXIT_VALID
+
+
+@bugs.command(name="replay", short_help="Run the least that shows one bug.")
+@_bug_id
+@click.option("--without", is_flag=True, help="The same faults and operations on a cluster without the bug.")
+@click.option("--store", type=path_type(), default="store", show_default=True, help="Where runs are kept.")
+@click.option("--verbose", is_flag=True, help="As of `run`.")
+@click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
+def replay_bug(bug_id: str, without: bool, store: Path, verbose: bool, as_json: bool) -> int:
+    """Run the stored schedule of a known bug, with the bug switched on.
+
+    It is a run like any other: judged, stored, and open to `report` and `debug`.
+    """
+    from fencepost.harness.cli.commands.one_run import run_and_tell
+    from fencepost.harness.cli.options import RunOptions
+    from fencepost.harness.schedules.bug_reproductions import bug_reproduction
+
+    story = bug_reproduction(_known(bug_id).bug_id)
+    return run_and_tell(RunOptions(story.sound_run if without else story.run, [], {}, []), store, as_json, verbose)
+
+
+def _known(bug_id: str) -> "KnownBug":
+    """The bug of that id, in capitals or not. Raises InputError, with the nearest names."""
+    from fencepost.histories.suggestions import did_you_mean
+    from fencepost.model.bugs.catalogue import all_bugs
+
+    known = all_bugs()
+    if bug_id.upper() not in known:
+        raise InputError(f"{bug_id}: there is no such bug; {did_you_mean(bug_id, known, listed_by='fencepost bugs')}")
+    return known[bug_id.upper()]
+
+
+@bugs.command(short_help="Find each bug by the default campaign, and shrink the failure.")
+@click.argument("ids", type=Name("id", completion.bug_ids, "KAFKA-1211"), metavar="[ID]...", nargs=-1)
+@click.option("--mode", type=Choice(["kraft", "zk", "migration"]),
+              help="Only the bugs of this mode; those of any mode are hunted in it (without --mode: in kraft).")
+@click.option("--budget", type=TIME, default="5m", show_default=True,
+              help="Wall-clock time for each bug and first seed, to find it and to shrink what was found.")
+@click.option("--runs", type=IntRange(1, 300), help="Give a search up after so many runs.  [default: no limit]")
+@click.option("--first", "first_seeds", type=IntRange(0, 10000), multiple=True,
+              help="The first seed. Give it several times for as many searches, and their median.  [default: 0]")
+@click.option("--shrink/--no-shrink", default=True, show_default=True, help="Shrink what was found.")
+@click.option("--guide", type=Choice(["coverage"]), help="As of `campaign`.")
+@click.option("--jobs", type=IntRange(1, 4), help="How many processes.  [default: one a processor]")
+@click.option("--store", type=path_type(), default="store", show_default=True, help="Where runs are kept.")
+@click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of a table.")
+def hunt(
+    ids: tuple[str, ...], mode: str | None, budget: int, guide: str | None, jobs: int | None, store: Path,
+    as_json: bool, runs: int | None, first_seeds: tuple[int, ...], shrink: bool,
+) -> int:
+    """Run the default campaign against each bug until it is found, and shrink what was found."""
+    from fencepost.harness.cli.commands import hunt_output, shrink_output
+    from fencepost.harness.search.campaign import available_cpus, check_store
+    from fencepost.harness.search.hunt import Hunted
+    from fencepost.harness.search.hunt import hunt as hunts
+    from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.progress import Progress
+    from fencepost.model.bugs.catalogue import all_bugs, find_bug
+
+    known = all_bugs()
+    hunted = [find_bug(bug_id, known[bug_id].mode if bug_id in known else "kraft") for bug_id in ids or known]
+    hunted = [bug for bug in hunted if mode is None or bug.mode in ("any", mode)]
+    if not hunted:
+        raise InputError(f"--mode {mode}: none of these bugs is of that mode")
+    check_store(store)
+    done: list[Hunted] = []
+    with contextlib.suppress(KeyboardInterrupt), Progress() as watch:
+        for one in hunts(hunted, jobs or available_cpus(), store, budget / 1_000_000,
+                         hunt_output.telling(watch, hunted, budget / 1_000_000), shrink_output.telling(watch),
+                         guided=guide is not None, mode=mode or "kraft", first_seeds=first_seeds or (0,),
+                         most_runs=runs, shrinks=shrink):
+            done.append(one)
+    interrupted = len(done) < len(hunted) or any(one.interrupted for one in done)
+    hunt_output.print_hunted(done, len(hunted), interrupted, as_json)
+    output.tell_unstored(dict.fromkeys(line for one in done for line in one.unstored))
+    return EXIT_UNKNOWN if interrupted or any(one.rule is None for one in done) else EXIT_VALID

@@ -1,0 +1,218 @@
+"""What a campaign shows: how far it is, failures by rule, and at its end a verdict in words and what to try next."""
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
+from fencepost.harness.analysis.explain import coverage_words, never_reached
+from fencepost.harness.analysis.outages.totals import away_words
+from fencepost.harness.analysis.skips import skip_counts
+from fencepost.harness.cli.typed import typed_options
+from fencepost.harness.runs.cluster_under_test import cluster_under_test
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.search.campaign import Campaign, SeedOutcome
+from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
+from fencepost.harness.terminal import output
+from fencepost.harness.text.printer import Printer
+from fencepost.harness.text.words import clock, count, duration, joined, shape_words
+from fencepost.nemesis.generators.selection import ALL, selected_kinds
+
+if TYPE_CHECKING:
+    from fencepost.harness.search.shrinking.shrinker import Shrunk
+
+#: The options that a seed's run shares with its campaign, but for mode, bugs and faults.
+_OF_RUNS = (
+    "controllers", "zookeepers", "brokers", "clients", "combined", "duration", "profile", "schedule",
+    "server_properties", "env_file", "zookeeper_properties", "producer_properties", "consumer_properties",
+    "cluster_file", "client_library", "spring_profile", "topic_config", "consumer_property", "no_excuses")
+#: How many seeds of one rule get a line.
+MAX_SEEDS = 10
+#: A bug of each mode that a campaign catches within its first seeds.
+_EXAMPLES = {
+    "kraft": "--bug KAFKA-1211", "zk": "--mode zk --bug ZOMBIE-CTRL", "migration": "--mode migration --bug KAFKA-15010"}
+
+
+def telling(watch: ProgressListener, what: str, first: int, seeds: int) -> Callable[[Campaign], None]:
+    """What to call after every run of a campaign, or of several over these seeds."""
+    watch.begin(what, "runs", seeds)
+
+    def show(campaign: Campaign) -> None:
+        failed = "".join(f"   {verdict} {number}" for verdict in ("invalid", "unknown")
+                         if (number := campaign.count(verdict)))
+        watch.at(campaign.order.first - first + len(campaign.outcomes), failed.lstrip())
+    return show
+
+
+def print_campaign(campaign: Campaign, verbose: bool = False) -> None:
+    """What was run and reached, and each failure; with `verbose`, what never was, too, and each excused loss."""
+    page, order = Printer(), campaign.order
+    spec = order.spec
+    bugs = f"  with {', '.join(spec.bugs)}" if spec.bugs else ""
+    shape = BROKERS_WORDS if spec.draws_cluster else shape_words(spec.mode, spec.shape)
+    page.line(f"{spec.mode}  {shape}, {duration(spec.duration_us)} each{bugs}   "
+              f"{len(campaign.outcomes)}/{order.seeds} seeds   {clock(campaign.ended - campaign.started)}", hang=9)
+    reached = coverage_words(campaign.coverage().to_data(), *_known(campaign))
+    page.listed("reached", reached if verbose else reached[:1])
+    ends = sorted(campaign.coverage().migrations.items())
+    page.listed("ended", [", ".join(f"{runs:,} {end}" for end, runs in ends)] if ends else [])
+    page.listed("away", away_words(campaign.away().to_data(), verbose, cluster_under_test(spec).times_divided_by))
+    excused = [{**excuse, "message": f"seed {seed}: {excuse['message']}"}
+               for excuses in campaign.excused_by_reason().values() for seed, excuse in excuses]
+    output.print_excused(page, excused, verbose)
+    if verbose or spec.faults is not None:
+        page.listed("skipped", skip_counts(campaign.coverage().skips))
+    if verbose:
+        page.listed("digest", [campaign.digest])
+        page.listed("summary", [str(campaign.summary)] if campaign.summary is not None else [])
+    _print_failures(page, campaign)
+    _print_unknown(page, campaign)
+    if campaign.deaths:
+        page.line(f"{count(campaign.deaths, 'worker')} died; new ones took over", style="yellow")
+    if campaign.stopped is not None:
+        page.line(f"ended early: {campaign.stopped} after {len(campaign.outcomes)} of {order.seeds} seeds",
+                  style="yellow" if campaign.interrupted else "")
+
+
+def _print_failures(page: Printer, campaign: Campaign) -> None:
+    """By rule: the first seed in full, the others with their replay line."""
+    for rule, outcomes in campaign.failures_by_rule().items():
+        page.line()
+        page.line(("INVALID", output.COLOURS["invalid"]), f"  {rule}  {count(len(outcomes), 'seed')}")
+        first = outcomes[0]
+        output.print_violation(page, first.violations[0])
+        others = [other for other in output.rules(first.violations) if other != rule]
+        if others:
+            page.listed("it then broke", [", ".join(others)], 4)
+        for outcome in outcomes[:MAX_SEEDS]:
+            explains = outcome is first and outcome.run_directory is not None
+            page.line(f"  seed {outcome.seed}")
+            output.print_replay_lines(page, replay_of(campaign, outcome), explains, 4)
+            output.print_report_line(page, outcome.run_directory, 4)
+        if len(outcomes) > MAX_SEEDS:
+            page.line(f"  and {count(len(outcomes) - MAX_SEEDS, 'more seed')}")
+
+
+def _print_unknown(page: Printer, campaign: Campaign) -> None:
+    """By what went wrong, numbers aside: the lowest seed in full, of the others how many there are."""
+    groups: dict[str, list[SeedOutcome]] = {}
+    for outcome in campaign.sorted_outcomes():
+        is_left_out = outcome.trouble == NO_FAULT_INJECTED and campaign.order.spec.faults is None
+        if outcome.trouble is not None and not is_left_out:
+            groups.setdefault(re.sub(r"\d+", "#", outcome.trouble), []).append(outcome)
+    for outcomes in groups.values():
+        first = outcomes[0]
+        more = f"   (and {count(len(outcomes) - 1, 'more seed')} like it)" if len(outcomes) > 1 else ""
+        page.line(("UNKNOWN", output.COLOURS["unknown"]), f"  seed {first.seed}: {first.trouble}{more}", hang=9)
+        output.print_replay_lines(page, replay_of(campaign, first), False, 4)
+
+
+def print_end(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> None:
+    """The last lines: the verdict in words, and what to try next."""
+    page = Printer()
+    page.line()
+    page.line((campaign.verdict.upper(), output.COLOURS[campaign.verdict]), f": {verdict_words(campaign)}", hang=0)
+    page.line()
+    why, command, reading = _next(campaign, shrunk)
+    page.line(f"{why}:")
+    page.command("", command, 2)
+    page.line(f"Read on, in Fencepost's source tree: {reading}")
+
+
+def verdict_words(campaign: Campaign) -> str:
+    """The verdict on all runs, in one sentence."""
+    runs, spec = len(campaign.outcomes), campaign.order.spec
+    failed, unknown = campaign.count("invalid"), campaign.count("unknown")
+    if failed:
+        broken = joined(campaign.failures_by_rule())
+        caught = f"{joined(spec.bugs)} was caught" if campaign.found() else f"{joined(spec.bugs)} was not caught"
+        return f"{failed} of {count(runs, 'run')} broke a rule ({broken})" + (f": {caught}." if spec.bugs else ".")
+    evidence = campaign.evidence()
+    if unknown > sum(evidence.left_out.values()):
+        return f"{unknown} of {count(runs, 'run')} could not be judged; no other broke a rule."
+    faults = count(sum(campaign.coverage().faults.values()), "fault")
+    words = f"{count(runs - unknown, 'run')} of {duration(spec.duration_us)} each, with {faults}, broke no rule"
+    if campaign.interrupted:
+        return f"interrupted after {runs} of {campaign.order.seeds} runs, none of which broke a rule."
+    if evidence.reasons:
+        return f"{evidence.reasons[0]}."
+    if unknown:
+        words += f" ({unknown} more had no fault injected)"
+    return f"{words}: {joined(spec.bugs)} was not caught." if spec.bugs else f"{words}."
+
+
+def _next(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> tuple[str, str, str]:
+    """What to try next: what it does, the command, and the page to read."""
+    order = campaign.order
+    failures = campaign.found() or [
+        outcome for outcome in campaign.sorted_outcomes() if outcome.verdict != "valid" != campaign.verdict]
+    stored = [
+        *(str(one.result.run_directory) for one in shrunk.values() if one.result.run_directory is not None),
+        *(outcome.run_directory for outcome in failures if outcome.violations and outcome.run_directory is not None)]
+    if stored:
+        return "Next, step back from the violation to its cause (`why` tells it)", (
+            output.debug_line(output.replay_line(stored[0]))), "docs/how-to/read-a-failure.md"
+    if failures:
+        return "Next, run the first of them again", replay_of(campaign, failures[0]), "docs/how-to/read-a-failure.md"
+    if order.spec.bugs:
+        wanted = " ".join(f"--bug {bug}" for bug in order.spec.bugs)
+        return "Next, try seeds that were not tried yet", (
+            f"fencepost campaign --mode {order.spec.mode} {wanted} --first {order.first + order.seeds} --seeds 300 "
+            f"--until-failure{typed_options(_OF_RUNS)}"), "docs/explanation/what-it-takes-to-find-a-bug.md"
+    return "Next, see a bug that Kafka really had being caught", (
+        f"fencepost campaign {_EXAMPLES[order.spec.mode]} --until-failure"), "docs/tutorial/first-failure.md"
+
+
+def replay_of(campaign: Campaign, outcome: SeedOutcome) -> str:
+    """The line that replays a seed; one that was not stored is run."""
+    if outcome.run_directory is not None:
+        return output.replay_line(outcome.run_directory)
+    spec = campaign.order.spec
+    bugs = "".join(f" --bug {bug}" for bug in spec.bugs)
+    faults = f" --faults {spec.draw_from}" if spec.draw_from != ALL else ""
+    return f"fencepost run --mode {spec.mode} --seed {outcome.seed}{bugs}{faults}{typed_options(_OF_RUNS)}"
+
+
+def _known(campaign: Campaign) -> tuple[Sequence[str], Sequence[str], Sequence[str]]:
+    """The kinds of fault that may be drawn, the error codes, and the branches of the mode's protocol."""
+    from fencepost.harness.simulation.execution import branches_of
+    from fencepost.model.protocol import errors
+
+    spec = campaign.order.spec
+    codes = sorted(value for name, value in vars(errors).items() if name.isupper() and isinstance(value, str))
+    return selected_kinds(spec.draw_from, spec.mode), codes, branches_of(spec.mode)
+
+
+def print_json(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> None:
+    """One JSON object on standard output; `shrunk` by rule."""
+    outcomes, reached = campaign.sorted_outcomes(), campaign.coverage().to_data()
+    output.print_json({
+        "verdict": campaign.verdict, "digest": campaign.digest, "mode": campaign.order.spec.mode,
+        "first": campaign.order.first, "seeds": campaign.order.seeds, "done": len(outcomes),
+        "counts": {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
+        "violations": [
+            {"seed": outcome.seed, "run_directory": outcome.run_directory,
+             "replay": replay_of(campaign, outcome), **violation}
+            for outcome in outcomes for violation in outcome.violations
+        ],
+        "excused": [{"seed": outcome.seed, **excuse} for outcome in outcomes for excuse in outcome.excused],
+        "failures": [
+            {"rule": rule, "seeds": [outcome.seed for outcome in failing],
+             "replay": replay_of(campaign, failing[0])}
+            for rule, failing in campaign.failures_by_rule().items()
+        ],
+        "shrunk": {rule: one.to_data() for rule, one in shrunk.items()},
+        "unknown": [{"seed": outcome.seed, "why": outcome.trouble} for outcome in outcomes if outcome.trouble],
+        "evidence": campaign.evidence().to_json(),
+        "digests": {str(outcome.seed): outcome.digest for outcome in outcomes},
+        "away": campaign.away().to_data(), "coverage": reached, "never": never_reached(reached, *_known(campaign)),
+        "judged": cluster_under_test(campaign.order.spec).to_data(),
+        "not_modelled": list(campaign.order.not_modelled), "may_decide": campaign.order.may_decide,
+        "sought": list(campaign.order.sought), "found": [outcome.seed for outcome in campaign.found()],
+        "stopped": campaign.stopped, "interrupted": campaign.interrupted, "workers_died": campaign.deaths,
+        "summary": None if campaign.summary is None else str(campaign.summary), "unstored": campaign.unstored,
+        "wall_seconds": round(campaign.ended - campaign.started, 3),
+        "cpu_seconds": round(sum(outcome.cpu_seconds for outcome in outcomes), 3),
+        "kernel_events": sum(outcome.kernel_events for outcome in outcomes),
+        "virtual_us": sum(outcome.virtual_us for outcome in outcomes),
+    })

@@ -1,0 +1,151 @@
+"""`fencepost check`: a stored run judged again, or anybody's history judged by a named contract."""
+
+import json
+from pathlib import Path
+from typing import Any
+
+import click
+
+from fencepost.harness.cli import completion
+from fencepost.harness.cli.history_options import name_options, refusing_without_memory
+from fencepost.harness.cli.options import path_type
+from fencepost.harness.cli.run_argument import chosen_run, store_to_look_in
+from fencepost.harness.cli.values import SIZE, TIME, Choice, FileOrName, Name
+from fencepost.harness.text.plain import say
+from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
+from fencepost.histories.names import Names, mapping_of
+
+
+@click.command()
+@click.argument("history", metavar="[RUN_DIR|HISTORY|-]", type=FileOrName(completion.run_directories), required=False)
+@store_to_look_in
+@click.option("--model", type=Name("name", completion.contracts, "register"),
+              help="Judge the history by this contract (see --models).")
+@click.option("--models", is_flag=True, help="List the contracts.")
+@click.option("--format", "format_", type=Name("name", completion.formats, "edn"),
+              help="The history's format.  [default: recognised]")
+@click.option("--per-key/--whole", "per_key", default=None,
+              help="Values are [key value], each key an object; or the object as one whole.")
+@click.option("--initial", metavar="JSON", help="The object's first content, such as 0 or '{\"x\": 0}'.")
+@click.option("--only", metavar="F,F", help="Keep only these functions.")
+@name_options
+@click.option("--timeout", type=TIME, help="After that the verdict is unknown.  [default: 60s]")
+@click.option("--memory", type=SIZE, help="For the history and the search; beyond that, unknown.  [default: 2GiB]")
+@click.option("--option", "options_", type=Name("name=value", completion.contract_options, "x=yes"), multiple=True,
+              help="An option of the anomalies looked for, such as consistency_models=serializable.")
+@click.option("--engine", type=Choice(["auto", "pure", "compiled"]), help="Which search.  [default: auto]")
+@click.option("--explain", is_flag=True, help="Tell the whole counterexample.")
+@click.option("--report", type=path_type(), help="Write a page that shows the history and what is wrong with it.")
+@click.option("--no-excuses", is_flag=True, help="Of a run: losses that Kafka as configured can have are violations.")
+@click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
+def check(
+    history: Path | None, store: Path, models: bool, report: Path | None, no_excuses: bool, as_json: bool,
+    **options: Any
+) -> int:
+    """Judge a stored run again, or any history by a named contract.
+
+    \b
+    fencepost check store/kraft-7
+    fencepost check history.edn --model cas-register --initial 0
+    zcat history.jsonl.gz | fencepost check - --model kv --timeout 5m
+
+    Without --model the history is a run of Fencepost's, the latest if none is named, and all its checkers judge it.
+    EDN, JSON Lines, Porcupine's operations in JSON and Jepsen's log lines are recognised, gzipped or not.
+    """
+    options["format"] = options.pop("format_")
+    options["option"] = options.pop("options_") or None
+    options["field"], options["function"] = options["field"] or None, options["function"] or None
+    if models:
+        return _list(as_json)
+    if options["model"] is not None:
+        if history is None:
+            raise InputError("--model: say which history to judge: a file, a run directory, or - for standard input")
+        if no_excuses:
+            raise InputError("--no-excuses: cannot be used with --model; it is for runs of Fencepost")
+        with refusing_without_memory(history):
+            return _judge(history, options, report, as_json)
+    for name, value in options.items():
+        if value is not None and not (name == "explain" and not value):
+            raise InputError(f"--{name.replace('_', '-')}: use it with --model")
+    return _recheck(chosen_run(history, store), no_excuses, report, as_json)
+
+
+def _recheck(history: Path, no_excuses: bool, report: Path | None, as_json: bool) -> int:
+    from fencepost.harness.report.writing import judged_again, write_report
+    from fencepost.harness.runs import recheck
+    from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.progress import Progress
+    from fencepost.histories.formats import RUN, format_of
+
+    found = format_of(history)
+    if found not in (RUN, None):
+        raise InputError(f"{history}: this is a history in {found}, not a run of Fencepost; say with --model what to "
+                         "judge it by, such as --model register (`fencepost check --models` lists them all)")
+    with Progress() as watch:
+        data = recheck.recheck(history, False if no_excuses else None, watch)
+        if report is not None:
+            watch.begin(f"drawing {history}")
+            write_report(judged_again(history, data), report)
+    output.print_json(data) if as_json else output.print_check(data)
+    _tell(None if as_json else report)
+    return EXIT_CODES[data["verdict"]]
+
+
+def _judge(history: Path, options: dict[str, Any], report: Path | None, as_json: bool) -> int:
+    from fencepost.harness.checking import history_check
+    from fencepost.harness.cli.commands import check_output
+    from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.progress import Progress
+
+    if report is not None and str(history) == "-":
+        raise InputError("--report: standard input is read only once; save the history in a file first")
+    fields, functions = (mapping_of(f"--{name}", options[name] or ()) for name in ("field", "function"))
+    timeout_s = history_check.TIMEOUT_S if options["timeout"] is None else options["timeout"] / 1_000_000
+    with Progress(limit_s=timeout_s) as watch:
+        data = history_check.check_history(
+            history, options["model"], format=options["format"], per_key=options["per_key"],
+            initial=_initial(options["initial"]), only=[f for f in (options["only"] or "").split(",") if f],
+            fields=fields, functions=functions, options=options["option"] or (), engine=options["engine"] or "auto",
+            timeout_s=timeout_s, explain=options["explain"], watch=watch,
+            memory_bytes=history_check.MEMORY_BYTES if options["memory"] is None else options["memory"]).data
+    if report is not None and data["engine"] == "none":
+        data["notes"].append("no report was written, because the check did not finish")
+        report = None
+    if report is not None:
+        _write_report(report, history, options["format"], Names(fields, functions), data)
+    output.print_json(data) if as_json else check_output.print_judgement(data, options["explain"])
+    _tell(None if as_json else report)
+    return EXIT_CODES[data["verdict"]]
+
+
+def _write_report(report: Path, history: Path, format_: str | None, names: Names, data: dict[str, Any]) -> None:
+    from fencepost.harness.checking.check import Question, lines_as_checked
+    from fencepost.harness.report.judgement import write_judgement
+    from fencepost.harness.terminal.progress import Progress
+
+    with Progress() as watch:
+        watch.begin(f"drawing {history}")
+        write_judgement(report, lines_as_checked(Question(history, data["model"], format_, names=names)), data)
+
+
+def _tell(report: Path | None) -> None:
+    """Where the report is, if one was asked for."""
+    if report is not None:
+        say(f"report   {report}")
+
+
+def _initial(text: str | None) -> Any:
+    if text is None:
+        return None
+    try:
+        return json.loads(text)
+    except (ValueError, RecursionError):
+        raise InputError(f"--initial {text}: not JSON; a text needs quotation marks, as in '\"a\"'") from None
+
+
+def _list(as_json: bool) -> int:
+    from fencepost.harness.checking.check import contracts
+    from fencepost.harness.cli.commands import check_output
+
+    check_output.print_contracts(contracts(), as_json)
+    return EXIT_VALID

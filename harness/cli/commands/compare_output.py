@@ -1,0 +1,110 @@
+"""What a comparison shows: how far it is, then a table and bars for each measurement, and what it assumed."""
+
+from collections.abc import Callable
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+from fencepost.harness.compare import assumptions
+from fencepost.harness.compare.comparison import Comparison, Order
+from fencepost.harness.compare.published import CLAIMS, growth_us
+from fencepost.harness.compare.scene import modes_of
+from fencepost.harness.compare.tables import MODE_NAMES, TABLES, duration_text, growth_lines
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.terminal import output
+from fencepost.harness.text.printer import Printer
+from fencepost.harness.text.words import clock
+
+#: The longest bar of a plot in text, in characters.
+BAR = 50
+
+
+def telling(watch: ProgressListener, order: Order) -> Callable[[Comparison], None]:
+    """What to call after every measurement."""
+    watch.begin("measuring", "partitions", Comparison(order).work()[1])
+    return lambda comparison: watch.at(comparison.work()[0])
+
+
+# --- text -------------------------------------------------------------------------------------------------------------
+
+
+def print_comparison(comparison: Comparison, plot: Path | None) -> None:
+    """The whole comparison in words, tables and bars."""
+    page = Printer()
+    for what in comparison.order.what:
+        _print_measurement(page, comparison, what)
+    page.line("assumed", style="bold")
+    for assumption in assumptions.listed():
+        page.line(f"  {assumption.name}: {assumption.value} ({assumption.source})", hang=4)
+    if plot is not None:
+        page.listed("plot", [str(plot)])
+    page.line(f"measured in {clock(comparison.ended - comparison.started)} of wall-clock time, seed "
+              f"{comparison.order.seed}")
+
+
+def _print_measurement(page: Printer, comparison: Comparison, what: str) -> None:
+    table = TABLES[what]
+    page.line((what, "bold"), f"  {table.title}")
+    rows = [
+        [f"{partitions:,}", MODE_NAMES[mode],
+         *(duration_text(comparison.figures(what, mode, partitions)[column.figure]) for column in table.columns)]
+        for partitions in comparison.order.partitions for mode in modes_of(what)]
+    page.line()
+    page.table(["partitions", "mode", *(column.head for column in table.columns)], rows, indent=2)
+    page.line()
+    for line in bars(comparison, what, page):
+        page.line(f"  {line}")
+    for line in growth_lines(comparison, what):
+        page.line(f"  {line}", hang=4)
+    for claim in CLAIMS:
+        here = claim.here(comparison) if claim.what == what else None
+        if claim.what == what:
+            page.line(f"  published: {claim.says} ({claim.source})", hang=4, style="dim")
+        if here is not None:
+            page.line(f"       here: {here}", hang=13)
+    page.line()
+
+
+def bars(comparison: Comparison, what: str, page: Printer) -> list[str]:
+    """The headline figure as bars of one scale."""
+    headline = TABLES[what].headline
+    values = [
+        (partitions, mode, comparison.figures(what, mode, partitions)[headline])
+        for partitions in comparison.order.partitions for mode in modes_of(what)]
+    longest = max(value for _, _, value in values) or 1
+    width = max(len(f"{partitions:,}") for partitions in comparison.order.partitions)
+    # Beside a bar stand the number of partitions, the mode and the figure.
+    room = BAR if page.width is None else min(BAR, page.width - width - 24)
+    return [
+        f"{f'{partitions:,}' if mode == modes_of(what)[0] else '':>{width}} {MODE_NAMES[mode]:<9} "
+        f"{page.block * max(1, round(room * value / longest))} {duration_text(value)}"
+        for partitions, mode, value in values]
+
+
+# --- JSON -------------------------------------------------------------------------------------------------------------
+
+
+def comparison_data(comparison: Comparison) -> dict[str, Any]:
+    """The comparison as plain data; all but `wall_seconds` is a function of the order."""
+    order = comparison.order
+    return {
+        "seed": order.seed, "partitions": list(order.partitions), "what": list(order.what),
+        "assumed": [asdict(assumption) for assumption in assumptions.listed()],
+        "measured": [
+            {"what": each.what, "mode": each.mode, "partitions": each.partitions, "figures_us": each.figures_us,
+             "trials_us": list(each.trials)}
+            for each in comparison.measured],
+        "growth": [
+            {"what": what, "mode": mode, "figure": column.figure, "since": column.since,
+             "us_per_partition": growth_us(comparison, what, mode, column.figure, column.since)}
+            for what in order.what for mode in modes_of(what) for column in TABLES[what].columns],
+        "published": [
+            {"what": claim.what, "says": claim.says, "source": claim.source, "here": claim.here(comparison)}
+            for claim in CLAIMS if claim.what in order.what],
+        "wall_seconds": round(comparison.ended - comparison.started, 3),
+    }
+
+
+def print_json(comparison: Comparison) -> None:
+    """One JSON object on standard output."""
+    output.print_json(comparison_data(comparison))

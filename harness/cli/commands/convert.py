@@ -1,0 +1,124 @@
+"""`fencepost convert`: a history of any format that is read, written as EDN or JSON Lines for other tools."""
+
+import io
+import os
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import IO, TYPE_CHECKING, TypeVar
+
+import click
+
+from fencepost.harness.cli import completion
+from fencepost.harness.cli.history_options import name_options, refusing_without_memory
+from fencepost.harness.cli.options import path_type
+from fencepost.harness.cli.values import Choice, FileOrName, Name
+from fencepost.harness.text.plain import say
+from fencepost.histories.errors import InputError, StoreError
+from fencepost.histories.names import Names, mapping_of
+from fencepost.histories.reading import Reading
+
+if TYPE_CHECKING:
+    from fencepost.histories.operations import HistoryOp
+
+T = TypeVar("T")
+
+#: Formats of histories, and of viewers that show a run of Fencepost's.
+WRITTEN = ("edn", "jsonl")
+VIEWERS = ("perfetto", "shiviz")
+
+
+@click.command()
+@click.argument("history", metavar="RUN_DIR|HISTORY|-", type=FileOrName(completion.run_directories))
+@click.option("--to", type=Choice((*WRITTEN, *VIEWERS)), required=True, help="The format to write.")
+@click.option("--format", "format_", type=Name("name", completion.formats, "edn"),
+              help="The history's format.  [default: recognised]")
+@click.option("--output", "-o", type=path_type(), help="Where to write, a file that is not there yet.  "
+              "[default: standard output]")
+@name_options
+def convert(
+    history: Path, to: str, format_: str | None, output: Path | None, field: tuple[str, ...], function: tuple[str, ...]
+) -> int:
+    """Write a history as EDN or JSON Lines, or a run for another viewer.
+
+    \b
+    fencepost convert store/kraft-7 --to edn -o kraft-7.edn
+    zcat history.edn.gz | fencepost convert - --to jsonl
+    fencepost convert store/kraft-7 --to perfetto -o kraft-7.json
+
+    Whatever `fencepost check` reads is read. Events are written in their order, EDN as Knossos, Elle and Jepsen read
+    it. Of a run of Fencepost's only the clients' operations are written; Perfetto (ui.perfetto.dev) and ShiViz show the
+    whole run.
+    """
+    if to in VIEWERS:
+        if field or function:
+            raise InputError(f"--to {to}: --field and --function are for --to edn and --to jsonl; leave them out")
+        return _write_for_viewer(history, to, output)
+    from fencepost.harness.terminal.progress import Progress
+    from fencepost.histories.formats import read_operations, write_edn, write_json_lines
+    from fencepost.histories.formats.in_order import as_in_jepsen, in_order
+
+    reading = Reading(Names(mapping_of("--field", field), mapping_of("--function", function)))
+    notes = reading.notes
+    with Progress(hidden=output is None and sys.stdout.isatty()) as watch, refusing_without_memory(history):
+
+        def ordered() -> Iterator["HistoryOp"]:
+            """The operations, read once the output is open."""
+            watch.begin("reading", "lines")
+            operations = in_order(watch.each(read_operations(history, format_, reading=reading)))
+            watch.begin("writing", "lines", len(operations))
+            if to == "edn":
+                operations = as_in_jepsen(operations)
+                keys = len({str(operation.key) for operation in operations if operation.key is not None})
+                if keys > 1:
+                    notes.append(f"the {keys} keys are in the field :key, which Knossos does not look at")
+            yield from watch.each(operations)
+
+        _write({"edn": write_edn, "jsonl": write_json_lines}[to], ordered(), output)
+    for note in (*notes, *reading.gaps):
+        say(f"note: {note}", err=True)
+    return 0
+
+
+def _write_for_viewer(history: Path, to: str, output: Path | None) -> int:
+    from fencepost.harness.report.perfetto import write_perfetto
+    from fencepost.harness.report.shiviz import write_shiviz
+    from fencepost.harness.report.writing import judged_again
+    from fencepost.harness.terminal.progress import Progress
+    from fencepost.histories.formats import RUN, format_of
+
+    if str(history) == "-" or format_of(history) not in (RUN, None):
+        raise InputError(f"--to {to}: {history} is no run of Fencepost; give a run directory, such as store/kraft-7")
+    with Progress(hidden=output is None and sys.stdout.isatty()) as watch:
+        watch.begin(f"drawing {history}")
+        _write({"perfetto": write_perfetto, "shiviz": write_shiviz}[to], judged_again(history, {}), output)
+    return 0
+
+
+def _write(write: Callable[[T, IO[str]], None], operations: T, output: Path | None) -> None:
+    """Write to a new file, or to standard output."""
+    if output is None:
+        if isinstance(sys.stdout, io.TextIOWrapper):
+            # EDN and JSON are UTF-8, whatever a terminal has.
+            sys.stdout.reconfigure(encoding="utf-8")
+        write(operations, sys.stdout)
+    else:
+        with _whole(output) as file:
+            write(operations, file)
+
+
+@contextmanager
+def _whole(path: Path) -> Iterator[IO[str]]:
+    """A new file that is there once all of it is written. Raises InputError and StoreError, in one line."""
+    if path.exists():
+        raise InputError(f"--output {path}: this file exists already; give another name")
+    unfinished = path.with_name(f".unfinished-{path.name}")
+    try:
+        with unfinished.open("w", encoding="utf-8") as file:
+            yield file
+        os.replace(unfinished, path)
+    except OSError as error:
+        raise StoreError(f"--output {path}: it cannot be written: {error.strerror or error}") from None
+    finally:
+        unfinished.unlink(missing_ok=True)

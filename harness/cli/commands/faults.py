@@ -1,0 +1,94 @@
+"""`fencepost faults`: the names that a schedule is written with."""
+
+import inspect
+import json
+from typing import Any
+
+import click
+
+from fencepost.harness.cli.values import Choice
+from fencepost.histories.errors import EXIT_VALID
+from fencepost.nemesis.core.modes import supports_mode
+
+WHAT = ("kinds", "targets", "points", "examples")
+
+
+@click.command(short_help="List the kinds of fault, and what else schedules have.")
+@click.argument("what", type=Choice(WHAT), default="kinds")
+@click.option("--mode", type=Choice(["kraft", "zk", "migration"]), help="Only what there is in this mode.")
+@click.option("--json", "as_json", is_flag=True, help="Print a JSON array instead of text.")
+def faults(what: str, mode: str | None, as_json: bool) -> int:
+    """List the kinds of fault; or the targets that they strike, the points of the protocol that they can wait for, or
+    the example schedules.
+
+    \b
+    fencepost faults
+    fencepost faults points --mode zk
+    """
+    rows = {"kinds": _kinds, "targets": _targets, "points": _points, "examples": _examples}[what]()
+    rows = [row for row in rows if mode is None or supports_mode(row["modes"], mode)]
+    if as_json:
+        click.echo(json.dumps(rows, indent=2))
+        return EXIT_VALID
+    formatter = click.HelpFormatter(max_width=100)
+    for heading in dict.fromkeys(row["heading"] for row in rows):
+        with formatter.section(heading.capitalize()):
+            formatter.write_dl([(row["name"], _words(row)) for row in rows if row["heading"] == heading])
+    click.echo(formatter.getvalue().strip())
+    return EXIT_VALID
+
+
+def _words(row: dict[str, Any]) -> str:
+    only = "" if len(row["modes"]) != 1 else f" (--mode {row['modes'][0]} only)"
+    needs = f"; needs {', '.join(row['needs'])}" if row.get("needs") else ""
+    return f"{row['meaning']}{only}{needs}"
+
+
+def _kinds() -> list[dict[str, Any]]:
+    from fencepost.nemesis.kinds import KINDS
+
+    return [
+        {"name": kind.name, "heading": kind.plane, "modes": kind.modes,
+         "needs": [*(["target"] if kind.has_target else []), *(name.removesuffix("_us") for name in kind.needs)],
+         "meaning": _event(kind)}
+        for kind in KINDS.values() if kind.modes]
+
+
+def _event(kind: object) -> str:
+    """The real event that a kind stands for; the reference says what happens."""
+    return " ".join(inspect.cleandoc(type(kind).__doc__ or "").split()).partition("Stands for: ")[2].rstrip(".")
+
+
+def _targets() -> list[dict[str, Any]]:
+    from fencepost.nemesis.core.targets import ROLE_NEEDS, ROLES
+
+    examples = {"partition": "PARTITION", "id": "ID", "name": "FAULT", "rack": "NAME"}
+    meanings = _role_meanings()
+    return [
+        {"name": f"{role} {examples[ROLE_NEEDS[role]]}" if role in ROLE_NEEDS else role, "heading": "targets",
+         "modes": ["zk"] if role.startswith("zookeeper") else ["kraft", "zk"], "meaning": meanings[role]}
+        for role in ROLES]
+
+
+def _role_meanings() -> dict[str, str]:
+    """Role -> who it is, from the table that the module's docstring has."""
+    from fencepost.nemesis.core import targets
+
+    rows = [line.split("|")[1:3] for line in (targets.__doc__ or "").splitlines() if line.startswith("| ")]
+    return {name.strip(): who.strip() for name, who in rows}
+
+
+def _points() -> list[dict[str, Any]]:
+    from fencepost.nemesis.core.failpoints import POINTS
+
+    return [{"name": point.name, "heading": "points", "modes": point.modes, "meaning": point.meaning}
+            for point in POINTS.values()]
+
+
+def _examples() -> list[dict[str, Any]]:
+    from fencepost.harness.schedules.example_schedules import examples
+    from fencepost.histories.store import read_json
+
+    found = {name: read_json(path) for name, path in examples().items()}
+    return [{"name": name, "heading": "examples", "modes": [data["mode"]] if "mode" in data else ["kraft", "zk"],
+             "meaning": data["about"]} for name, data in found.items()]

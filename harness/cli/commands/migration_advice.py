@@ -1,0 +1,115 @@
+"""`fencepost advise --migration`: what the way from ZooKeeper to KRaft takes, and what it shows."""
+
+from dataclasses import replace
+from typing import Any
+
+from fencepost.harness.cli.options import RunOptions
+from fencepost.harness.text.plain import say
+from fencepost.histories.errors import EXIT_INVALID, EXIT_VALID, InputError
+
+MOST_PARTITIONS = 100_000
+_PARTITIONS_PER_TOPIC = 10
+_NOT_READY = "NOT READY: Kafka refuses to migrate this configuration"
+
+
+def refuse_without_migration(partitions: int | None, topics: int | None) -> None:
+    """Raises InputError for options that mean nothing elsewhere."""
+    for name, value in (("partitions", partitions), ("topics", topics)):
+        if value is not None:
+            raise InputError(f"--{name}: use it with --migration")
+
+
+def check_files(options: dict[str, Any]) -> None:
+    """Raises InputError for a cluster that is in KRaft mode already."""
+    if options["mode"] not in (None, "migration"):
+        raise InputError(f"--mode {options['mode']}: leave it out with --migration, which is a mode of its own")
+    from fencepost.harness.cli.configuration_files import mode_of_nodes, node_files
+
+    nodes = node_files(options)
+    if mode_of_nodes(nodes) == "kraft":
+        raise InputError(f"{nodes[0][0]}: process.roles is for KRaft, so there is nothing to migrate; give the file "
+                         "that a broker on ZooKeeper reads, or leave --migration out")
+
+
+def numbers(partitions: int | None, topics: int | None) -> tuple[int, int]:
+    """(partitions, topics), with what is usual for what was not given. Raises InputError."""
+    count = partitions or (1_000 if topics is None else topics * _PARTITIONS_PER_TOPIC)
+    if count > MOST_PARTITIONS:
+        raise InputError(f"--partitions {count}: must be at most {MOST_PARTITIONS:,}")
+    if topics is not None and topics > count:
+        raise InputError(f"--topics {topics}: there are only {count} partitions; each topic has at least one")
+    return count, topics or -(-count // _PARTITIONS_PER_TOPIC)
+
+
+def advise_migration(asked: RunOptions, partitions: int, topics: int, jobs: int, form: str) -> int:
+    """Answer, in the form that was asked for. The exit code is 1 if a setting blocks the migration."""
+    from fencepost.harness.advice import migration, migration_words
+    from fencepost.harness.runs.cluster_under_test import cluster_under_test
+    from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.progress import Progress
+    from fencepost.model.configuration.migration import PROTOCOL_VERSION
+
+    spec = replace(asked.spec, draws_cluster=False)
+    cluster = cluster_under_test(spec)
+    is_blocked = any(each.blocks for each in asked.preconditions)
+    upgraded = {name: value for name, value in spec.properties.items() if not is_blocked or name != PROTOCOL_VERSION}
+    plant = migration.plant_of(replace(spec, properties=upgraded), partitions, topics)
+    if form == "text":
+        output.print_config(cluster, asked, names=False)
+    with Progress() as watch:
+        advice = migration.advise_migration(plant, jobs, watch)
+    if form == "json":
+        output.print_json({
+            "judged": cluster.to_data(), **migration_words.to_data(advice), "may_decide": asked.may_decide,
+            "ready": not is_blocked, "preconditions": [each._asdict() for each in asked.preconditions]})
+    elif form == "markdown":
+        _print_markdown(advice, [*cluster.lines(), *cluster.surprises, *output.may_matter(asked)], asked)
+    else:
+        _print_text(advice, asked)
+    return EXIT_INVALID if is_blocked else EXIT_VALID
+
+
+def _preconditions(asked: RunOptions, blocks: bool) -> list[str]:
+    return [f"{each.setting}: {each.problem}; {each.remedy}" for each in asked.preconditions if each.blocks == blocks]
+
+
+def _print_text(advice: Any, asked: RunOptions) -> None:
+    from fencepost.harness.advice.migration_words import WORDS, basis, sizes, totals, worst
+    from fencepost.harness.compare.tables import duration_text
+    from fencepost.harness.text.printer import Printer
+
+    page = Printer()
+    page.line()
+    if blocking := _preconditions(asked, True):
+        page.line((_NOT_READY, "bold"))
+        page.listed("change", blocking, 2)
+        page.line()
+    heading = "After these changes, with" if blocking else "From ZooKeeper to KRaft with"
+    page.line((f"{heading} {sizes(advice)}", "bold"),
+              "  ", (f"ABOUT {duration_text(advice.figures_us['total'])}", "bold"))
+    if notes := _preconditions(asked, False):
+        page.listed("check", notes, 2)
+    page.listed("away", [totals(advice)], 2)
+    for number, (step, words) in enumerate(WORDS.items(), 1):
+        page.line((f"  {number} {words.does}", "bold"), f"  {duration_text(advice.figures_us[step])}")
+        page.listed("worst", [worst(advice.strikes[step])], 4)
+        page.listed("back", [words.back], 4)
+    page.line(f"  Times are {basis(advice)}; your own pauses come on top.", hang=2, style="dim")
+
+
+def _print_markdown(advice: Any, cluster: list[str], asked: RunOptions) -> None:
+    from fencepost.harness.advice.migration_words import WORDS, basis, sizes, totals, worst
+    from fencepost.harness.cli.commands.advise_output import escaped
+    from fencepost.harness.compare.tables import duration_text
+
+    blocking, notes = ([f"- {escaped(line)}" for line in _preconditions(asked, blocks)] for blocks in (True, False))
+    lines = [*(f"> {escaped(line)}  " for line in cluster), "",
+             *([f"**{_NOT_READY}**", "", *blocking, ""] if blocking else []),
+             *(["Check before you begin:", "", *notes, ""] if notes else []),
+             f"**From ZooKeeper to KRaft with {sizes(advice)}** about "
+             f"{duration_text(advice.figures_us['total'])}; {totals(advice)}", "",
+             "| step | takes | the worst if one node dies | way back |", "| --- | --- | --- | --- |"]
+    lines += [
+        f"| {number}. {words.does} | {duration_text(advice.figures_us[step])} | {worst(advice.strikes[step])} | "
+        f"{words.back} |" for number, (step, words) in enumerate(WORDS.items(), 1)]
+    say(*lines, "", f"Times are {basis(advice)}; your own pauses come on top.")

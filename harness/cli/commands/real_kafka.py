@@ -1,0 +1,176 @@
+"""`fencepost real kafka`: a Kafka cluster of our own, or one that runs already."""
+
+import os
+from collections.abc import Callable
+from importlib.util import find_spec
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+from click.core import ParameterSource
+
+from fencepost.harness.cli.commands.real import COMMANDS, own_setup, real, trial_options
+from fencepost.harness.cli.options import path_type
+from fencepost.harness.cli.values import Choice, IntRange
+from fencepost.harness.text.plain import say
+from fencepost.histories.errors import InputError
+
+if TYPE_CHECKING:
+    from fencepost.model.configuration.cluster import GivenCluster
+    from fencepost.model.configuration.shape import Shape
+
+#: The release that is tried where none is named, by mode.
+_RELEASES = {"kraft": "4.1.0", "zk": "3.9.1"}
+
+
+#: Options for one's own cluster, and for one that runs already.
+_OF_OWN = ("mode", "controllers", "brokers", "combined", "zookeepers", "kafka_version", "kafka_home",
+           "server_properties")
+_OF_EXISTING = ("bootstrap_server", "command_config", *COMMANDS)
+
+
+def _command(name: str, does: str) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
+    return click.option(f"--{name}", metavar="COMMAND", help=f"Your command that {does}.")
+
+
+@real.command(short_help="A Kafka cluster.")
+@click.option("--mode", type=Choice(["kraft", "zk"]),
+              help="With a quorum of controllers, or on ZooKeeper.  [default: as your files say, else kraft]")
+@click.option("--controllers", type=IntRange(1, 3),
+              help="How many controllers (KRaft).  [default: as your files say, else 3]")
+@click.option("--brokers", type=IntRange(1, 3), help="How many brokers.  [default: as your files say, else 3]")
+@click.option("--combined", is_flag=True, help="Each controller is a broker, too.")
+@click.option("--zookeepers", type=IntRange(1, 3), default=3, show_default=True,
+    help="How many servers (ZooKeeper mode).")
+@click.option("--clients", type=IntRange(1, 6), default=6, show_default=True, help="How many clients.")
+@click.option("--rate", type=IntRange(0, 100), default=100, show_default=True,
+              help="How many writes and reads a second, beside the drawn operations.")
+@click.option("--kafka-version", metavar="VERSION",
+              help=f"The release, from Maven Central.  [default: {_RELEASES['kraft']}; on ZooKeeper {_RELEASES['zk']}]")
+@click.option("--kafka-home", type=path_type(), help="An unpacked distribution instead.  [default: KAFKA_HOME]")
+@click.option("--server-properties", type=path_type(), multiple=True,
+              help="Your own server.properties, again for each other node, or a folder of them; ids, addresses and "
+                   "folders are ours.")
+@click.option("--producer-properties", type=path_type(), help="Your own producer.properties; all producers use it.")
+@click.option("--bootstrap-server", metavar="HOST:PORT,...",
+              help="A cluster that runs already; only topics, groups and ACLs of its own are touched, and removed.")
+@click.option("--command-config", type=path_type(),
+              help="For TLS and SASL, the properties file that Kafka's own tools take.")
+@_command("kill", "kills a broker of that cluster, such as 'docker kill kafka-{node}'")
+@_command("stop", "stops one in order")
+@_command("start", "starts one again")
+@_command("pause", "pauses one, such as 'docker pause kafka-{node}'")
+@_command("resume", "lets one go on")
+@trial_options
+def kafka(**options: Any) -> int:
+    """Strike a real Kafka cluster, and judge what its clients saw.
+
+    \b
+    fencepost real kafka --duration 2m
+    fencepost real kafka --mode zk --faults kill,isolate
+    fencepost real kafka --bootstrap-server localhost:9092
+
+    What was acknowledged must be there in the end, in one order; commits, settings and topics must be kept; after the
+    faults everybody must be served again.
+    """
+    for package, module in (("kafka-python", "kafka"), ("kio", "kio"), ("kazoo", "kazoo")):
+        if find_spec(module) is None:
+            raise InputError(f"this takes {package}, which is not installed; pip install 'fencepost[real]'")
+    if options["bootstrap_server"] is not None:
+        return _try_existing(options)
+    for name in _OF_EXISTING:
+        if options.pop(name) is not None:
+            raise InputError(f"--{name.replace('_', '-')}: use it with --bootstrap-server")
+    from fencepost.harness.cli.commands.one_real_run import run_and_tell
+    from fencepost.harness.real.distributions import kafka_class_path
+    from fencepost.harness.real.kafka.codecs import require_codec
+
+    setup = {name: options.pop(name) for name in (
+        "mode", "controllers", "brokers", "combined", "zookeepers", "clients", "rate", "kafka_version", "kafka_home",
+        "server_properties", "producer_properties")}
+    if None not in (setup["kafka_version"], setup["kafka_home"]):
+        raise InputError("--kafka-version: cannot be used with --kafka-home; the distribution has its own")
+    mode, cluster = _given_cluster(setup, options["schedule"])
+    producer = _producer_settings(setup["producer_properties"], mode)
+    own = {name: item.value for name, item in cluster.given.items.items()}
+    require_codec(own.get("compression.type"), "--server-properties")
+    unpacked = setup["kafka_home"] or os.environ.get("KAFKA_HOME")
+    class_path = kafka_class_path(
+        setup["kafka_home"], setup["kafka_version"] or (None if unpacked else _RELEASES[mode]))
+    from fencepost.harness.real.kafka.target import KafkaTarget, release_of
+
+    if mode == "zk" and not release_of(class_path).startswith(("2.", "3.")):
+        raise InputError(f"--mode zk: Kafka {release_of(class_path)} cannot run on ZooKeeper; the last that can is 3.9")
+    return run_and_tell(KafkaTarget(
+        mode, _shape(setup, cluster), class_path, own, {}, producer, setup["rate"], own_setup(setup)), options)
+
+
+def _try_existing(options: dict[str, Any]) -> int:
+    """Judge a cluster that runs already."""
+    from fencepost.harness.cli.commands.one_real_run import run_and_tell
+    from fencepost.harness.real.kafka.access import addresses
+    from fencepost.harness.real.kafka.command_config import read_command_config
+    from fencepost.harness.real.kafka.commands import Commands
+    from fencepost.harness.real.kafka.existing import ExistingTarget
+
+    context = click.get_current_context()
+    for name in _OF_OWN:
+        if context.get_parameter_source(name) is ParameterSource.COMMANDLINE:
+            raise InputError(f"--{name.replace('_', '-')}: cannot be used with --bootstrap-server; that cluster runs")
+        options.pop(name)
+    setup = {name: options.pop(name) for name in (*_OF_EXISTING, "clients", "rate", "producer_properties")}
+    commands = Commands({name: setup[name] for name in COMMANDS if setup[name] is not None})
+    config = setup["command_config"]
+    security = {} if config is None else read_command_config(config)
+    return run_and_tell(ExistingTarget(
+        addresses(setup["bootstrap_server"]), security, commands, setup["clients"],
+        _producer_settings(setup["producer_properties"], "kraft"), setup["rate"], own_setup(setup)), options)
+
+
+def _given_cluster(setup: dict[str, Any], schedule: Path | None) -> "tuple[str, GivenCluster]":
+    """The mode, and what the servers' files say. Raises InputError, a line for each thing that Kafka refuses."""
+    from fencepost.harness.cli.commands.one_real_run import given_schedule
+    from fencepost.harness.cli.configuration_files import mode_of_nodes, node_files
+    from fencepost.harness.schedules.schedule_file import mode_for
+    from fencepost.model.configuration.cluster import GivenCluster, read_cluster
+
+    nodes = node_files({"server_properties": setup["server_properties"], "env_file": ()})
+    mode = setup["mode"] or mode_of_nodes(nodes) or "kraft"
+    if schedule is not None:
+        data, where = given_schedule(schedule)
+        mode = mode_for(data, setup["mode"] or mode_of_nodes(nodes), where)
+    if mode not in _RELEASES:
+        raise InputError(f"--schedule {schedule}: is for --mode {mode}, which is simulated only; use `fencepost run`")
+    if mode == "zk":
+        setup["mode"] = mode  # the run that is stored must say it, for its schedule is for any mode
+    return mode, read_cluster(nodes, mode) if nodes else GivenCluster()
+
+
+def _shape(setup: dict[str, Any], cluster: "GivenCluster") -> "Shape":
+    from fencepost.harness.simulation.spec import check_shape
+    from fencepost.model.configuration.shape import Shape
+
+    combined = setup["combined"] or bool(cluster.combined)
+    controllers = setup["controllers"] or cluster.controllers or 3
+    brokers = setup["brokers"] or cluster.brokers or max(3, cluster.replicas)
+    shape = Shape(
+        controllers, max(brokers, controllers if combined else 1), setup["clients"], combined, setup["zookeepers"])
+    check_shape(shape, "options")
+    return shape
+
+
+def _producer_settings(path: Path | None, mode: str) -> dict[str, str]:
+    """The same of producers."""
+    from fencepost.harness.cluster_files.clients import read_client
+    from fencepost.harness.real.kafka.codecs import require_codec
+    from fencepost.model.configuration.known import RELEASE_OF_MODE
+
+    if path is None:
+        return {}
+    given = read_client(path, "producer", RELEASE_OF_MODE[mode])
+    for remark in given.remarks:
+        say(f"fencepost: {remark}", err=True)
+    items = given.items
+    if "compression.type" in items:
+        require_codec(items["compression.type"].value, items["compression.type"].origin)
+    return {name: item.value for name, item in items.items()}

@@ -1,0 +1,147 @@
+"""The commands. Each imports what it needs when it is called, so that `--help` need not wait for it."""
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from fencepost.harness.cli import completion
+from fencepost.harness.cli.commands.debug import open_session
+from fencepost.harness.cli.commands.one_run import run_and_tell
+from fencepost.harness.cli.options import build_spec, path_type, spec_options
+from fencepost.harness.cli.run_argument import DEFAULT_STORE, chosen_run, run_argument, store_to_look_in
+from fencepost.harness.cli.values import TIME, Choice, IntRange, Name
+from fencepost.harness.text.plain import say
+from fencepost.harness.text.words import read_duration
+from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
+
+
+@click.command(short_help="Drive one cluster through one schedule of faults.")
+@click.option("--seed", type=IntRange(0, 7),
+              help="Everything random comes from it: the same seed gives the same run.  [default: 1, or that of a "
+              "stored run]")
+@spec_options
+def run(seed: int | None, as_json: bool, verbose: bool, **options: Any) -> int:
+    """Drive one cluster through one schedule of faults and judge what happened."""
+    asked = build_spec(1 if seed is None else seed, options, has_seed=seed is not None)
+    return run_and_tell(asked, options["store"], as_json, verbose)
+
+
+@click.command(short_help="Run many seeds in parallel; group failures by rule.")
+@click.option("--seeds", type=IntRange(1, 60), default=60, show_default=True, help="How many seeds.")
+@click.option("--first", type=IntRange(0, 100), default=0, show_default=True, help="The first seed.")
+@click.option("--jobs", type=IntRange(1, 4), help="How many processes.  [default: one a processor]")
+@click.option("--until-failure", is_flag=True,
+              help="End at the first failing seed; with --bug, at the first that breaks a rule which must catch it.")
+@click.option("--guide", type=Choice(["coverage"]),
+              help="Let schedules near to those that reached rare states of the protocol strike beside the drawn.")
+@click.option("--keep", type=Choice(["failures", "all"]), default="failures", show_default=True,
+              help="Which runs' directories are kept.")
+@click.option("--shrink/--no-shrink", "shrinks", default=True, show_default=True,
+              help="Shrink the first failure of each rule; of a hunt, the one that was hunted.")
+@click.option("--budget", type=TIME, default="1m", show_default=True,
+              help="Wall-clock time to shrink one failure.")
+@spec_options
+def campaign(
+    seeds: int, first: int, jobs: int | None, until_failure: bool, guide: str | None, keep: str, shrinks: bool,
+    budget: int, as_json: bool, verbose: bool, **options: Any
+) -> int:
+    """Run many seeds in parallel; failures are grouped by the rule that was broken."""
+    asked = build_spec(first, options)
+    spec = asked.spec
+    if guide is not None and spec.faults is not None:
+        raise InputError(f"--guide {guide}: cannot be used with --schedule; a guide writes schedules of its own")
+    from fencepost.harness.cli.commands import campaign_output, shrink_output
+    from fencepost.harness.runs.cluster_under_test import cluster_under_test
+    from fencepost.harness.search import campaign as campaigns
+    from fencepost.harness.search.shrinking import shrink_failures
+    from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.progress import Progress
+    from fencepost.model.bugs.catalogue import all_bugs
+
+    sought = tuple(dict.fromkeys(rule for bug in spec.bugs for rule in all_bugs()[bug].rules))
+    order = campaigns.Order(
+        spec, first, seeds, jobs or campaigns.available_cpus(), options["store"], until_failure, keep,
+        tuple(asked.not_modelled), sought, guide is not None, asked.may_decide)
+    if not as_json:
+        output.print_config(cluster_under_test(spec), asked)
+    with Progress() as watch:
+        done = campaigns.run_campaign(order, campaign_output.telling(watch, "campaign", first, seeds))
+    campaigns.raise_if_nothing(done)
+    if not as_json:
+        campaign_output.print_campaign(done, verbose)
+    shrunk = {}
+    if shrinks and not done.interrupted:
+        with Progress() as watch:
+            shrunk = shrink_failures(done, budget / 1_000_000, shrink_output.telling(watch), order.jobs)
+    if as_json:
+        campaign_output.print_json(done, shrunk)
+    else:
+        for one in shrunk.values():
+            say()
+            shrink_output.print_shrunk(one)
+    output.tell_unstored(
+        dict.fromkeys([*done.unstored, *(one.unstored for one in shrunk.values() if one.unstored is not None)]))
+    if not as_json:
+        campaign_output.print_end(done, shrunk)
+    return EXIT_CODES[done.verdict]
+
+
+@click.command(short_help="Run a stored run again, and compare event by event.")
+@run_argument
+@store_to_look_in
+@click.option("--at", type=Name("time", lambda _: ["violation"], "12.5s"), metavar="TIME|violation",
+              help="Show every node at that moment (such as 12.5s) instead.")
+@click.option("--interactive", is_flag=True, help="Step through the run, as `fencepost debug` does.")
+@click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
+def replay(run_dir: Path | None, store: Path, at: str | None, interactive: bool, as_json: bool) -> int:
+    """Run a stored run again, the latest if none is named, and compare it event by event."""
+    if interactive and (at is not None or as_json):
+        raise InputError(f"--interactive: cannot be used with {'--json' if as_json else '--at; `goto` is for that'}")
+    run_dir = chosen_run(run_dir, store)
+    if interactive:
+        return open_session(run_dir)
+    from fencepost.harness.runs import replay as replays
+    from fencepost.harness.terminal import output, replay_output
+    from fencepost.harness.terminal.progress import Progress
+
+    if at is not None:
+        with Progress() as watch:
+            moment = replays.moment(run_dir, at, None if at == "violation" else read_duration(at), watch)
+        output.print_json(replay_output.moment_data(moment)) if as_json else replay_output.print_moment(moment)
+        return EXIT_VALID
+    with Progress() as watch:
+        result = replays.replay(run_dir, watch)
+    output.print_json(replay_output.replay_data(result)) if as_json else replay_output.print_replay(result)
+    return EXIT_CODES[result.verdict]
+
+
+@click.command(short_help="Find the smallest run that still breaks the rule.")
+@run_argument
+@click.option("--rule", type=Name("rule", completion.broken_rules, "WeakIsr"),
+              help="The broken rule to keep broken.  [default: the one that was broken first]")
+@click.option("--budget", type=TIME, default="2m", show_default=True,
+              help="Wall-clock time; then the smallest run so far is it.")
+@click.option("--jobs", type=IntRange(1, 4), help="How many processes.  [default: one a processor]")
+@click.option("--store", type=path_type(),
+              help="Where the result is kept, and the latest run looked for.  [default: beside the run]")
+@click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
+def shrink(
+    run_dir: Path | None, rule: str | None, budget: int, jobs: int | None, store: Path | None, as_json: bool
+) -> int:
+    """Find the smallest run that still breaks the rule: fewer faults, operations, nodes, less time."""
+    from fencepost.harness.cli.commands import shrink_output
+    from fencepost.harness.search.campaign import available_cpus, check_store
+    from fencepost.harness.search.shrinking import shrink_run
+    from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.progress import Progress
+
+    run_dir = chosen_run(run_dir, store or DEFAULT_STORE)
+    store = store or run_dir.resolve().parent
+    check_store(store)
+    with Progress() as watch:
+        shrunk = shrink_run(
+            run_dir, store, rule, budget / 1_000_000, shrink_output.telling(watch), jobs or available_cpus())
+    output.print_json(shrunk.to_data()) if as_json else shrink_output.print_shrunk(shrunk)
+    output.tell_unstored([shrunk.unstored] if shrunk.unstored else [])
+    return EXIT_VALID

@@ -1,0 +1,76 @@
+"""`fencepost soak`: seeds that nobody has seen before, over many sittings."""
+
+import contextlib
+from pathlib import Path
+
+import click
+
+from fencepost.harness.cli.options import path_type
+from fencepost.harness.cli.values import TIME, Choice, IntRange
+from fencepost.harness.text.plain import say
+from fencepost.histories.errors import EXIT_CODES, InputError
+
+
+@click.command()
+@click.option("--mode", type=Choice(["kraft", "zk", "migration"]), default="kraft", show_default=True)
+@click.option("--seeds", type=IntRange(1, 2000), default=2000, show_default=True, help="How many more.")
+@click.option("--duration", type=TIME, default="30s", show_default=True,
+              help="Virtual time in which faults strike in each run.")
+@click.option("--jobs", type=IntRange(1, 4), help="How many processes.  [default: one a processor]")
+@click.option("--ledger", type=path_type(), default="store/soak.jsonl", show_default=True,
+              help="What was run so far; a later sitting goes on from there.")
+@click.option("--store", type=path_type(), default="store", show_default=True, help="Where failing runs are kept.")
+@click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
+def soak(
+    mode: str, seeds: int, duration: int, jobs: int | None, ledger: Path, store: Path, as_json: bool
+) -> int:
+    """Run seeds that were never run before and note them in a ledger."""
+    from dataclasses import asdict
+
+    from fencepost.checkers.core.decision import INVALID, UNKNOWN, Evidence, decide
+    from fencepost.harness.cli.commands import campaign_output
+    from fencepost.harness.search import soak as soaks
+    from fencepost.harness.search.campaign import Order, available_cpus, check_store
+    from fencepost.harness.simulation.spec import RunSpec
+    from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.progress import Progress
+
+    if duration < 1_000_000:
+        raise InputError("--duration: must be at least 1s; a cluster needs that long to start")
+    check_store(store)
+    jobs = jobs or available_cpus()
+    known = soaks.read_ledger(ledger)
+    if known.torn is not None:
+        say(f"fencepost: {known.torn}: not written to its end: left out, and its seeds are run again", err=True)
+    whole = Order(RunSpec(seed=0, mode=mode), soaks.next_seed(known, mode), seeds, jobs, store)
+    verdicts, done, unnoted, unstored = [], 0, None, list[str]()
+    with contextlib.suppress(KeyboardInterrupt), Progress() as watch:
+        show = campaign_output.telling(watch, f"soak {mode}", whole.first, seeds)
+        for campaign, stretch, noted in soaks.soak(ledger, mode, seeds, jobs, store, show, duration):
+            verdicts.append(campaign.verdict)
+            unstored += campaign.unstored
+            if noted:
+                done += stretch.seeds
+            else:
+                unnoted = stretch
+            if not as_json and not (noted and campaign.verdict == "valid"):
+                with watch.aside():
+                    campaign_output.print_campaign(campaign)
+    sums = soaks.totals(soaks.read_ledger(ledger).stretches)
+    if as_json:
+        output.print_json({
+            "mode": mode, "first": whole.first, "done": done,
+            "interrupted": None if unnoted is None else asdict(unnoted), "unstored": unstored,
+            "ledger": [
+                {"mode": of, "commit": commit, "duration_us": duration_us, **total.verdicts, "excused": total.excused,
+                 "unnoted": total.unnoted}
+                for (of, commit, duration_us), total in sums.items()]})
+    else:
+        output.print_ledger(sums)
+        if done < seeds:
+            say(f"{'ended early' if unstored else 'interrupted'}: {done} of {seeds} seeds are in the ledger; a "
+                "later sitting goes on from there")
+    output.tell_unstored(dict.fromkeys(unstored))
+    ran = done + (unnoted.seeds if unnoted is not None else 0)
+    gaps = ["a batch is unknown, or not all seeds were run"] if UNKNOWN in verdicts or ran < seeds else []
+    return EXIT_CODES[decide(INVALID in verdicts, Evidence({"seeds": ran}, gaps=gaps))]

@@ -1,0 +1,1 @@
+"""One run: running, checking, storing and replaying it."""

@@ -1,0 +1,88 @@
+"""What is judged, said before anything is: the release, the nodes, and the settings that decide about losses.
+
+A cluster by the user's own files is told setting by setting, each with where its value comes from. One of Fencepost's
+own takes a line.
+"""
+
+from collections.abc import Iterable
+from dataclasses import asdict, dataclass, field
+from pathlib import PurePath
+from typing import Any
+
+from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS, DRAWN, REPLICAS_WORDS, release_of
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.text.words import shape_words
+from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, SHORTENED_BY
+from fencepost.model.configuration.explained import OWN_PRODUCERS, Setting, explained, surprises
+from fencepost.model.configuration.known import KAFKAS_DEFAULT
+from fencepost.model.configuration.modelled import NEVER
+
+_MODE_WORDS = {"kraft": "KRaft", "zk": "ZooKeeper", "migration": "from ZooKeeper to KRaft"}
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterUnderTest:
+    """What a run or a campaign judges.
+
+    is_own: the user set something of the cluster, its topics or its producers.
+    times_divided_by: 1, or by how much every time is shortened. surprises: what the settings do together, a line each.
+    drawn: what a seed has drawn of the cluster, in words. varies: each seed generates its own cluster, and `settings`
+    are those of a seed that changes none. racks: rack -> the ids of its nodes.
+    """
+
+    mode: str
+    release: str
+    nodes: str
+    is_own: bool
+    times_divided_by: int
+    settings: tuple[Setting, ...]
+    surprises: tuple[str, ...]
+    drawn: tuple[str, ...] = ()
+    varies: bool = False
+    racks: dict[str, tuple[int, ...]] = field(default_factory=dict)
+
+    def to_data(self) -> dict[str, Any]:
+        """As plain data."""
+        return {**asdict(self), "settings": [setting._asdict() for setting in self.settings]}
+
+    def lines(self) -> list[str]:
+        """In words, a line for each source of settings."""
+        cluster = f"Kafka {self.release} ({_MODE_WORDS[self.mode]})"
+        members = [f"{name} ({', '.join(map(str, nodes))})" for name, nodes in self.racks.items()]
+        racks = [f"racks: {', '.join(members)}"] if members else []
+        if not self.is_own:
+            values = {setting.name: setting.value for setting in self.settings}
+            least = values["min.insync.replicas"]
+            replicas = REPLICAS_WORDS if self.varies else f"{values['default.replication.factor']} replicas"
+            return [f"{cluster}, {replicas}, min.insync.replicas={least}",
+                    *([f"{DRAWN}: {', '.join(self.drawn)}"] if self.drawn else []), *racks]
+        shortened = f"; all times divided by {self.times_divided_by}" if self.times_divided_by > 1 else ""
+        return [f"{cluster}, {self.nodes}{shortened}", *racks, *_by_source(self.settings)]
+
+
+def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
+    """What a spec judges. Raises InputError where its configuration contradicts itself."""
+    config = config_of(spec)
+    settings = explained(
+        config, spec.profile, spec.properties, spec.sources, spec.topic_config, spec.producer_properties)
+    drawn = [f"{name}={value}" for name, value in spec.properties.items() if spec.sources.get(name) == DRAWN]
+    is_own = spec.profile in (AS_CONFIGURED, SHORTENED) or len(spec.sources) > len(drawn) or bool(spec.topic_config)
+    if drawn or spec.draws_cluster:
+        drawn.insert(0, f"{BROKERS_WORDS}, and some time-outs and features" if spec.draws_cluster else
+                     f"{spec.shape.brokers} brokers")
+    nodes = BROKERS_WORDS if spec.draws_cluster else shape_words(spec.mode, spec.shape)
+    return ClusterUnderTest(
+        spec.mode, release_of(spec), nodes, is_own,
+        SHORTENED_BY if spec.profile == SHORTENED else 1, tuple(settings),
+        tuple(surprises(config, spec.properties, spec.shape.brokers)), tuple(drawn), spec.draws_cluster,
+        spec.shape.rack_members())
+
+
+def _by_source(settings: Iterable[Setting]) -> list[str]:
+    groups: dict[str, list[str]] = {}
+    places = {KAFKAS_DEFAULT: 1, OWN_PRODUCERS: 2}
+    for setting in sorted(settings, key=lambda setting: places.get(setting.source, 0)):
+        source = PurePath(setting.source.partition(" line ")[0]).name
+        value = "never" if setting.value in ("", str(NEVER)) else setting.value
+        groups.setdefault(source, []).append(f"{setting.name}={value}")
+    return [f"{source}: {', '.join(told)}" for source, told in groups.items()]

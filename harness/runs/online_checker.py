@@ -1,0 +1,44 @@
+"""Judging a run while it goes on, to end it once a rule is broken."""
+
+from collections.abc import Collection
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.suite.registry import CheckerSet, build_checkers
+from fencepost.harness.simulation.execution import Execution
+from fencepost.histories.event import Event
+
+
+class OnlineChecker:
+    """Feeds the checkers and stops the run at the first violation (of one of the rules, if any).
+
+    batch_events: how many events are gathered before the checkers get them.
+    """
+
+    def __init__(self, execution: Execution, rules: Collection[str], batch_events: int = 1) -> None:
+        self._execution = execution
+        self._rules = rules
+        self._checkers = CheckerSet(build_checkers(execution.header))
+        self._batch_events = batch_events
+        self._batch: list[Event] = list(execution.recorder.events)
+        self.failed = False
+        execution.recorder.subscribe(self._gather)
+
+    def results(self) -> list[Result]:
+        """What each checker has found, once the run is over."""
+        self._feed()
+        return self._checkers.finish()
+
+    def _gather(self, event: Event) -> None:
+        if self.failed:
+            return
+        self._batch.append(event)
+        if len(self._batch) >= self._batch_events:
+            self._feed()
+            if self._checkers.violated(self._rules):
+                self.failed = True
+                self._execution.stop()
+
+    def _feed(self) -> None:
+        for event in self._batch:
+            self._checkers.feed(event)
+        self._batch.clear()

@@ -1,0 +1,43 @@
+"""Judging a stored history again: nothing is run, the checkers see only what is in the file."""
+
+from pathlib import Path
+from typing import Any
+
+from fencepost.checkers.suite.conclusion import conclude
+from fencepost.harness.runs.run import judged, verdict_report
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.text.words import count
+from fencepost.histories.history import History, read_history
+from fencepost.histories.store import history_file
+
+
+def recheck(path: Path, excuses: bool | None = None, watch: ProgressListener = NO_PROGRESS) -> dict[str, Any]:
+    """The report on a history file or the history of a run directory.
+
+    excuses: overrides the header's, unless it is None. watch: told how far the work is.
+    Raises InputError, in one line, when it cannot be read. An unfinished or edited history is never `valid`.
+    """
+    watch.begin(f"reading {path}")
+    history = read_history(history_file(path))
+    header = history.header if excuses is None else {**history.header, "excuses": excuses}
+    results = judged(header, history.events, watch)
+    conclusion = conclude(header, history.events, results, _gaps(history))
+    report = verdict_report(conclusion, history.digest, header, history.events, results)
+    return {**report, "mode": header.get("mode"), "seed": header.get("seed"), "history": str(path),
+            "notes": history.notes}
+
+
+def _gaps(history: History) -> list[str]:
+    """What shows that the file is not the whole history of a run."""
+    events, gaps = history.events, []
+    is_recorded = "profile" in history.header or "target" in history.header
+    if not history.finished:
+        gaps.append("the history is unfinished: it has no end line")
+    elif is_recorded and all(event.f != "quiet-end" for event in reversed(events)):
+        gaps.append("the run ended before its final reads: it was stopped, or it crashed")
+    missing = events[-1].index + 1 - len(events) if is_recorded and events else 0
+    if missing > 0:
+        gaps.append(f"the history lacks {count(missing, 'event')}: their indexes are skipped")
+    if is_recorded and not gaps and any(note.startswith("changed since") for note in history.notes):
+        gaps.append("the history was changed after the run: its events do not match the digest in its end line")
+    return gaps

@@ -1,0 +1,239 @@
+"""Running a stored spec again: is it the same run, event by event, and how did the cluster look at a moment of it?
+
+The model changes from version to version, and a run with it. What was stored then stands for itself: its violations and
+its history are shown, and the difference is no failure of determinism.
+"""
+
+import contextlib
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from fencepost.checkers.core.findings import INVALID, UNKNOWN, VALID
+from fencepost.harness.analysis.known_state import state_at
+from fencepost.harness.runs.fingerprint import written_by
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec, spec_from_data
+from fencepost.histories.errors import FencepostError, InputError
+from fencepost.histories.event import Event
+from fencepost.histories.history import read_history
+from fencepost.histories.recorder import digest, event_line
+from fencepost.histories.store import HISTORY, RESULTS, SPEC, read_json, run_file
+
+#: How many events are shown before a moment, or of those that broke a rule.
+LAST_EVENTS = 5
+#: Whether the state of the model that wrote a run is the present one. Unknown: runs from before it was noted.
+SAME, CHANGED, UNKNOWN_MODEL = "same", "changed", "unknown"
+#: Why a run may go another way, by whether the state of the model is the same.
+SINCE = {
+    CHANGED: "the model has changed since this run was stored",
+    UNKNOWN_MODEL: "this run does not say which state of the model wrote it",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Replay:
+    """What a replay gave.
+
+    spec: that of the run, complete, or None where this version's model refuses it.
+    difference: the index of the first event that differs, or None; then `stored` and `replayed` are the two lines, and
+    None where one history has ended. notes: what is odd about the stored history, in words.
+    model: `same`, `changed` or `unknown`. refused: why this version's model cannot run the spec, or None; nothing was
+    replayed then. header, results: of the stored run. breaking: its events that broke the first rule.
+    """
+
+    spec: RunSpec | None
+    events: int
+    digest: str | None
+    stored_digest: str
+    difference: int | None
+    stored: str | None
+    replayed: str | None
+    notes: tuple[str, ...]
+    model: str
+    refused: str | None
+    results: dict[str, Any]
+    header: dict[str, Any]
+    breaking: list[Event]
+
+    @property
+    def verdict(self) -> str:
+        """`valid` if the run is the same, `invalid` if it differs though the model is the same, otherwise `unknown`."""
+        if self.difference is None and self.refused is None:
+            return VALID
+        return INVALID if self.model == SAME else UNKNOWN
+
+
+@dataclass(frozen=True, slots=True)
+class Moment:
+    """The cluster at one moment of a run: what it is, in words, and the state of every node as plain data.
+
+    is_replayed: False where the run goes another way now; the state is then what the stored history tells.
+    """
+
+    time_us: int
+    why: str
+    state: dict[str, Any]
+    header: dict[str, Any]
+    last_events: list[Event]
+    is_replayed: bool = True
+
+
+def stored_spec(run_directory: Path) -> RunSpec:
+    """The spec of a stored run. Raises InputError, in one line."""
+    return spec_from_data(*_spec_data(run_directory))
+
+
+def _spec_data(run_directory: Path) -> tuple[Any, str]:
+    """What a spec is read from, and where it stands."""
+    path = run_file(run_directory, SPEC)
+    return read_json(path), str(path)
+
+
+def stored_results(run_directory: Path) -> dict[str, Any]:
+    """What was found in a stored run. Raises InputError, in one line, where it is not what was written."""
+    path = run_file(run_directory, RESULTS)
+    results = read_json(path)
+    if not isinstance(results, dict):
+        raise InputError(f"{path}: a run's results are a JSON object, not {type(results).__name__}")
+    stopped_at, violations = results.get("stopped_at"), results.get("violations", [])
+    if stopped_at is not None and not _is_whole(stopped_at):
+        raise InputError(f"{path}: stopped_at is {stopped_at!r:.60}; it must be a whole number from 0, or null")
+    if not isinstance(violations, list):
+        raise InputError(f"{path}: violations is {violations!r:.60}; it must be a list")
+    for number, one in enumerate(violations):
+        if not (isinstance(one, dict) and isinstance(one.get("rule"), str) and isinstance(one.get("message"), str)
+                and _is_whole(one.get("time_us"))):
+            raise InputError(f"{path}: violation {number} must be an object with a rule, a message and a time_us")
+        events = one.get("events") or []
+        if not (isinstance(events, list) and all(map(_is_whole, events))):
+            raise InputError(f"{path}: the events of violation {number} are {events!r:.60}; they must be a list of "
+                             "whole numbers")
+    return results
+
+
+def _is_whole(value: Any) -> bool:
+    return isinstance(value, int) and not isinstance(value, bool) and value >= 0
+
+
+def model_of(results: dict[str, Any]) -> str:
+    """Whether stored results were written by the present state of the model: `same`, `changed` or `unknown`."""
+    writer = results.get("written_by")
+    model = writer.get("model") if isinstance(writer, dict) else None
+    if model is None:
+        return UNKNOWN_MODEL
+    return SAME if model == written_by()["model"] else CHANGED
+
+
+def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS) -> Replay:
+    """Run a stored spec again and compare. watch: told how far it is.
+
+    Raises InputError when the directory holds no whole run.
+    """
+    spec_data = _spec_data(run_directory)
+    watch.begin(f"reading {run_directory}")
+    history = read_history(run_file(run_directory, HISTORY))
+    results = stored_results(run_directory)
+    model = model_of(results)
+    events: list[Event] = []
+    spec = refused = difference = stored = replayed = None
+    try:
+        execution = Execution(spec_from_data(*spec_data)).watched(watch)
+        spec, events = execution.spec, _run(execution, results)
+    except Exception as error:
+        if model == SAME:
+            raise
+        refused = str(error) if isinstance(error, FencepostError) else f"{type(error).__name__}: {error}"
+    else:
+        watch.begin("comparing")
+        difference = first_difference(history.events, events)
+    if difference is not None:
+        stored = _line(history.events, difference)
+        replayed = _line(events, difference)
+    broken = next((violation.get("events") for violation in results.get("violations", [])), None)
+    return Replay(
+        spec, len(events), digest(events) if refused is None else None, history.digest, difference, stored, replayed,
+        tuple(history.notes), model, refused, results, history.header,
+        [event for event in history.events if isinstance(broken, list) and event.index in broken][-LAST_EVENTS:])
+
+
+def first_difference(stored: list[Event], replayed: list[Event]) -> int | None:
+    """The position of the first event that is not the same in both histories, or None."""
+    for position, (one, other) in enumerate(zip(stored, replayed, strict=False)):
+        if one != other and event_line(one) != event_line(other):
+            return position
+    return None if len(stored) == len(replayed) else min(len(stored), len(replayed))
+
+
+def moment(run_directory: Path, at: str, time_us: int | None, watch: ProgressListener = NO_PROGRESS) -> Moment:
+    """Run a stored spec up to a moment and look at every node.
+
+    at: "violation" for the first violation that was found, otherwise how `time_us` was written.
+    Where the model has changed since and the run goes another way, the stored history tells of the moment.
+    watch: told how far it is.
+    Raises InputError when the run has no violation, or no whole run is there.
+    """
+    spec_data, results = _spec_data(run_directory), stored_results(run_directory)
+    why = f"at {at}"
+    if time_us is None:
+        violations = results.get("violations", [])
+        if not violations:
+            raise InputError(f"{run_directory}: this run has no violation; give --at a time, such as 12.5s")
+        time_us = int(violations[0]["time_us"])
+        why = f"at the first violation: {violations[0]['rule']}: {violations[0]['message']}"
+    if model_of(results) == SAME:
+        return _replayed_moment(Execution(spec_from_data(*spec_data)).watched(watch, time_us), time_us, why)
+    history = read_history(run_file(run_directory, HISTORY))
+    with contextlib.suppress(Exception):  # what another model's run cannot be is no matter here
+        execution = Execution(spec_from_data(*spec_data)).watched(watch, time_us)
+        replayed = _replayed_moment(execution, time_us, why)
+        pairs = zip(history.events, execution.recorder.events, strict=False)
+        if all(one == other or event_line(one) == event_line(other) for one, other in pairs):
+            return replayed
+    known = [event for event in history.events if event.time_us <= time_us]
+    return Moment(
+        time_us, why, state_at(history.header, known), history.header, known[-LAST_EVENTS:], is_replayed=False)
+
+
+def _replayed_moment(execution: Execution, time_us: int, why: str) -> Moment:
+    execution.run_until(time_us)
+    cluster = execution.cluster
+    return Moment(
+        cluster.now_us, why, cluster.describe(), execution.header, execution.recorder.events[-LAST_EVENTS:])
+
+
+def stop_as_stored(execution: Execution, results: dict[str, Any]) -> None:
+    """Let a run that was stopped early stop there again."""
+    stop_at = results.get("stopped_at")
+    if stop_at is not None:
+        execution.recorder.subscribe(_Stop(execution, int(stop_at)).feed)
+
+
+def _run(execution: Execution, results: dict[str, Any]) -> list[Event]:
+    """Run to where the stored run ended; a run that crashed or was stopped early does so again."""
+    events = execution.recorder.events
+    stop_as_stored(execution, results)
+    try:
+        execution.run_to_end()
+    except Exception:
+        if "crash" not in results:
+            raise
+    return events
+
+
+class _Stop:
+    """Ends an execution after so many events."""
+
+    def __init__(self, execution: Execution, events: int) -> None:
+        self._execution = execution
+        self._events = events
+
+    def feed(self, event: Event) -> None:
+        """Called with every event."""
+        if event.index + 1 >= self._events:
+            self._execution.stop()
+
+
+def _line(events: list[Event], position: int) -> str | None:
+    return event_line(events[position]) if position < len(events) else None

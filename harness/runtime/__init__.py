@@ -1,0 +1,1 @@
+"""Worker processes, time and memory budgets, and progress reporting."""

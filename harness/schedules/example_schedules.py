@@ -1,0 +1,28 @@
+"""The schedules that come with Fencepost, each a file of the folder `schedules`; `--schedule` takes them by name."""
+
+from pathlib import Path
+
+from fencepost.histories.errors import InputError
+from fencepost.histories.suggestions import nearest
+
+_FOLDER = Path(__file__).with_name("examples")
+
+
+def examples() -> dict[str, Path]:
+    """Name -> file, sorted by name."""
+    return {path.stem: path for path in sorted(_FOLDER.glob("*.json"))}
+
+
+def schedule_file(given: Path) -> Path:
+    """The file that is meant: the one given, or, where there is none, the example of that name.
+
+    Raises InputError, in one line, when there is neither.
+    """
+    known = examples()
+    if given.exists():
+        return given
+    if str(given) in known:
+        return known[str(given)]
+    near = nearest(given.stem, known)
+    hint = f"did you mean {near[0]}?" if near else f"the examples are {', '.join(known)}"
+    raise InputError(f"--schedule {given}: there is no such file, and no example of that name; {hint}")

@@ -1,0 +1,63 @@
+"""`--schedule` with what a run stored: its whole `spec.json`, or the list of faults copied out of it.
+
+Both give the same run again, so that a user can take one fault out and see what it changes. The faults alone are not
+enough for that, because a seed also generates the cluster and the workload.
+"""
+
+from dataclasses import replace
+from typing import Any
+
+from fencepost.harness.simulation.execution import complete
+from fencepost.harness.simulation.generated_cluster import with_drawn_cluster
+from fencepost.harness.simulation.spec import RunSpec, config_of, spec_from_data, with_its_quorum
+from fencepost.harness.simulation.timing import phases
+
+
+def is_generated(faults: list[dict[str, Any]]) -> bool:
+    """Whether some of these faults were generated from a seed: such a fault names its random stream."""
+    return any("draws" in fault for fault in faults)
+
+
+def with_stored_run(
+    given: RunSpec, data: dict[str, Any], source: str, *, has_seed: bool, has_cluster: bool, has_duration: bool
+) -> tuple[RunSpec, list[str]]:
+    """The stored run with the changes that the options ask for, and a line for each way in which it differs.
+
+    given: the spec by the options alone, with the stored faults. has_*: the options say that part.
+    Raises InputError, in one line, if the stored spec cannot be read.
+    """
+    if "target" in data:
+        return given, []  # Of real servers: only the faults can be simulated.
+    stored = spec_from_data({**data, "faults": given.faults}, source)
+    duration_us = given.duration_us if has_duration else stored.duration_us
+    same_mode = given.mode == stored.mode
+    changes: dict[str, Any] = {
+        "seed": given.seed if has_seed else stored.seed, "bugs": given.bugs or (stored.bugs if same_mode else ()),
+        "excuses": given.excuses and stored.excuses, "duration_us": duration_us}
+    if not same_mode or (has_cluster and _cluster(with_its_quorum(given)) != _cluster(stored)):
+        return replace(given, **changes), [
+            f"{source}: the options describe another cluster, so this is another run with the stored faults"]
+    if duration_us != stored.duration_us:
+        return replace(stored, **changes, workload=None), [
+            f"{source}: --duration differs from the stored one, so this is another run with the stored faults"]
+    return replace(stored, **changes), []
+
+
+def with_generated_faults(generating: RunSpec, faults: list[dict[str, Any]], source: str) -> tuple[RunSpec, list[str]]:
+    """The run that the options generate, with these faults in place of its own; a line if they are of another run.
+
+    generating: the spec by the same options without a schedule.
+    """
+    spec = with_its_quorum(with_drawn_cluster(generating))
+    config = config_of(spec)
+    spec = complete(spec, config, phases(spec.mode, spec.duration_us, config, spec.shape))
+    is_own = any(fault in (spec.faults or ()) for fault in faults)
+    return replace(spec, faults=faults), [] if is_own else [
+        f"{source}: seed {spec.seed} with these options generates other faults, so this may be another run than the "
+        "one they are from; give that run's whole spec.json to repeat it"]
+
+
+def _cluster(spec: RunSpec) -> RunSpec:
+    """The part of a spec that the options about the cluster and its clients say."""
+    return replace(
+        spec, seed=0, duration_us=1, bugs=(), excuses=True, workload=None, faults=None, steady=False, sources={})

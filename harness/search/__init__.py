@@ -1,0 +1,1 @@
+"""Searching for failures with many seeds, and shrinking them."""

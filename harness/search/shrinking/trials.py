@@ -1,0 +1,58 @@
+"""Trying smaller specs: each is run, in this process or in several, until the first in their order breaks the rule.
+
+The order decides, not the clock: but for where the time is up, the number of processes does not change what is found.
+"""
+
+from dataclasses import dataclass
+
+from fencepost.harness.runs.run import RunResult, run_until_broken
+from fencepost.harness.runtime.workers import Workers
+from fencepost.harness.simulation.spec import RunSpec, check_spec
+from fencepost.histories.errors import InputError
+from fencepost.histories.event import FAULT
+
+
+@dataclass(frozen=True, slots=True)
+class Trial:
+    """A spec to be run until it breaks the rule. until_us: virtual time at which to give up; None: the run's end."""
+
+    spec: RunSpec
+    rule: str
+    until_us: int | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """A run that broke the rule. spec: the complete one. end_us: when; told_early: before the run's end.
+
+    struck: the places, in the schedule, of the faults that struck before.
+    """
+
+    spec: RunSpec
+    end_us: int
+    told_early: bool
+    struck: frozenset[int]
+
+
+def attempt(trial: Trial) -> Failure | None:
+    """Run it; None if it does not break the rule, or cannot be run at all."""
+    try:
+        check_spec(trial.spec, trial.spec.name)
+        result = run_until_broken(trial.spec, trial.rule, trial.until_us)
+    except InputError:
+        return None
+    return None if result is None else _failure(result)
+
+
+def _failure(result: RunResult) -> Failure:
+    struck = frozenset(
+        event.value["fault"] for event in result.events
+        if event.type == FAULT and event.error is None and isinstance(event.value, dict) and "fault" in event.value)
+    return Failure(result.spec, result.end_us, result.stopped_at is not None, struck)
+
+
+class Trials(Workers[Trial, Failure | None]):
+    """Where trials are run, in their order; a worker that died found nothing."""
+
+    def __init__(self, jobs: int = 1) -> None:
+        super().__init__(attempt, jobs)

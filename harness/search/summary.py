@@ -1,0 +1,52 @@
+"""A campaign's summary: of every seed the verdict, the digest and the coverage, as a JSON file in the store.
+
+It says which options it was made with. The same campaign replaces its own summary; another one of the same seeds gets a
+file beside it, and so does one that ended earlier, for it knows less.
+"""
+
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from fencepost.harness.runs.fingerprint import written_by
+from fencepost.histories.errors import InputError
+from fencepost.histories.store import read_json, store_summary
+
+if TYPE_CHECKING:
+    from fencepost.harness.search.campaign import Campaign, Order
+
+#: The version of the format, in the summary's `format`.
+FORMAT = 1
+
+
+def store_campaign(campaign: "Campaign") -> Path:
+    """Write the summary of a campaign and return its file. Raises StoreError."""
+    order = campaign.order
+    name = f"campaign-{order.spec.name.rpartition('-')[0]}-{order.first}-to-{order.first + order.seeds - 1}"
+    summary = {
+        "format": FORMAT, "written_by": written_by(), "options": options(order), "verdict": campaign.verdict,
+        "digest": campaign.digest, "stopped": campaign.stopped,
+        "seeds": [
+            {"seed": outcome.seed, "verdict": outcome.verdict, "digest": outcome.digest,
+             "run_directory": outcome.run_directory, "coverage": outcome.coverage.to_data()}
+            for outcome in campaign.sorted_outcomes()
+        ],
+    }
+
+    def is_earlier(path: Path) -> bool:
+        try:
+            earlier = read_json(path)
+        except InputError:
+            return False
+        return (isinstance(earlier, dict) and earlier.get("options") == summary["options"]
+                and len(earlier.get("seeds", ())) <= len(campaign.outcomes))
+
+    return store_summary(order.store, name, summary, is_earlier)
+
+
+def options(order: "Order") -> dict[str, Any]:
+    """All that decides what a campaign gives and keeps: the spec without its seed, and which seeds are run how."""
+    spec = order.spec.to_data()
+    del spec["seed"]
+    return {
+        "first": order.first, "seeds": order.seeds, "until_failure": order.until_failure, "sought": list(order.sought),
+        "guided": order.guided, "keep": order.keep, "draw_from": order.spec.draw_from, "spec": spec}

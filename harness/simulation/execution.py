@@ -1,0 +1,231 @@
+"""One run in the making: the cluster, its clients and its nemesis, built from a spec and driven through the phases.
+
+The phases are scheduled in virtual time like everything else, so a run can be driven to any moment and looked at there.
+"""
+
+from dataclasses import replace
+from typing import Any, Self
+
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.client_settings import draw_client_settings
+from fencepost.harness.simulation.generated_cluster import with_drawn_cluster
+from fencepost.harness.simulation.recovered import has_recovered
+from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec, asked_in_header, config_of, with_its_quorum
+from fencepost.harness.simulation.timing import Phases, phases, physics, recovery_us
+from fencepost.harness.simulation.workload import (
+    PARTITIONS,
+    TOPICS,
+    draw_workload,
+    hastened,
+    keeping_placement,
+    sent_as_configured,
+    services_us,
+    without_load,
+)
+from fencepost.histories.recorder import Recorder
+from fencepost.model.bugs.catalogue import composer_with
+from fencepost.model.cluster.kraft_cluster import KRaftCluster
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.cluster.zk_cluster import ZkCluster
+from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY, EffectiveConfig
+from fencepost.model.kernel.randomness import Stream
+from fencepost.model.migration.migration_cluster import MigrationCluster
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.faults import fault_from_data
+from fencepost.nemesis.generators.selection import ALL, draw_schedule
+from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
+from fencepost.nemesis.schedule.injector import Injector
+
+#: How often the end of the run is looked for once the final reads have begun.
+_END_CHECK_US = 50_000
+#: How often it is looked whether the cluster has recovered.
+_LOOK_US = 500_000
+
+
+def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
+    """The spec with its schedule and workload drawn from the seed, where it had none."""
+    faults = spec.faults
+    if faults is None:
+        has_several = spec.draw_from == ALL and config.kafka.log_directories > 1
+        kinds = f"{ALL},{LogDirectoryFailure.name}" if has_several else spec.draw_from
+        drawn = draw_schedule(lambda name: Stream(spec.seed, name), rhythm_of(spec, config, times), kinds, spec.seed)
+        faults = [fault.to_data() for fault in drawn]
+    workload = spec.workload
+    if workload is None:
+        workload = draw_workload(
+            Stream(spec.seed, "workload"), spec.shape, config.kafka, config.client, times, spec.topic_config,
+            spec.draws_cluster)
+        if spec.mode == "migration":
+            workload += draw_client_settings(Stream(spec.seed, "client settings"), spec.shape.clients, times)
+            workload.sort(key=lambda operation: operation["at_us"])
+        workload = keeping_placement(workload, spec.shape, spec.assignments)
+        if spec.producer_properties:
+            workload = sent_as_configured(workload, config.producer)
+    return replace(spec, faults=faults, workload=workload, draws_cluster=False)
+
+
+def rhythm_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> FaultTiming:
+    """The time-outs that a schedule for this spec plays against. In a migration, which has both, every other seed is
+    about ZooKeeper."""
+    kafka = config.kafka
+    offsets = [f"__consumer_offsets-{index}" for index in range(min(3, kafka.offsets_topic_num_partitions))]
+    topics = [f"{topic}-{index}" for topic in TOPICS for index in range(PARTITIONS)]
+    on_zookeeper = spec.mode == "zk" or (spec.mode == "migration" and spec.seed % 2 == 0)
+    return FaultTiming(
+        begin_us=times.faults_us, end_us=times.heal_us,
+        fetch_timeout_us=kafka.controller_quorum_fetch_timeout_us,
+        session_timeout_us=(
+            config.zookeeper_session_timeout_us if on_zookeeper else kafka.broker_session_timeout_us),
+        replica_lag_us=kafka.replica_lag_time_max_us, client_session_us=config.client.session_timeout_us,
+        partitions=(*topics, *offsets), quorum="zookeepers" if on_zookeeper else "controllers",
+        is_migration=spec.mode == "migration",
+        request_timeout_us=kafka.request_timeout_us if on_zookeeper else kafka.controller_socket_timeout_us,
+    )
+
+
+def make_cluster(spec: RunSpec, config: EffectiveConfig, recorder: Recorder) -> SimulatedCluster:
+    """The cluster of the spec's mode, with its bugs."""
+    composer, world = composer_with(spec.bugs, spec.mode), physics(spec.profile, spec.steady)
+    if spec.mode == "zk":
+        return ZkCluster(
+            spec.seed, spec.shape, config.kafka, config.client, config.zookeeper, config.consumer, world,
+            composer, recorder)
+    if spec.mode == "migration":
+        return MigrationCluster(
+            spec.seed, spec.shape, config.kafka, config.client, config.zookeeper, config.consumer, world,
+            composer, recorder, spec.duration_us)
+    return KRaftCluster(spec.seed, spec.shape, config.kafka, config.client, world, composer, recorder)
+
+
+_CLUSTERS: dict[str, type[SimulatedCluster]] = {"kraft": KRaftCluster, "zk": ZkCluster, "migration": MigrationCluster}
+
+
+def branches_of(mode: str) -> list[str]:
+    """The branches of the protocol that a run in that mode can take: what its cluster can tell of itself."""
+    return _CLUSTERS[mode].observations()
+
+
+def _retries(operation: dict[str, Any]) -> bool:
+    return bool(operation.get("retries")) and not operation.get("idempotent")
+
+
+class Execution:
+    """A run that can be driven. `spec` is the complete one; `header` is what checkers are told."""
+
+    def __init__(self, spec: RunSpec) -> None:
+        spec = with_its_quorum(with_drawn_cluster(spec))
+        config = config_of(spec)
+        self.phases = phases(spec.mode, spec.duration_us, config, spec.shape)
+        #: When the final reads begin, and when it is next looked whether they may come sooner: never before a client
+        #: that is gone was missed.
+        self._final_us = self.phases.final_us
+        self._look_us = self.phases.heal_us + recovery_us(spec.mode, config)["groups"]
+        self._pause_us = config.client.session_timeout_us // 3
+        self.spec = complete(spec, config, self.phases)
+        self.recorder = Recorder()
+        self.cluster = make_cluster(spec, config, self.recorder)
+        self.cluster.simulation.placement.pinned = spec.assignments
+        for client in self.cluster.clients:
+            client.producer_config = config.producer
+        self.header = self._header(config)
+        self.finished = False
+        self._load_clients()
+        faults = [fault_from_data(fault, f"fault {index}") for index, fault in enumerate(self.spec.faults or ())]
+        self.injector = Injector(self.cluster, faults, self._fault_stream)
+        self.cluster.start()
+        self.injector.start()
+        self.cluster.schedule(self.phases.heal_us, self.injector.heal, self.phases.final_us - self.phases.heal_us)
+        #: Operations that were due before then are no use late; those that somebody has written are kept.
+        self._stale_us = 0
+        if any(operation.get("quiet") == "load" for operation in self.spec.workload or ()):
+            self._stale_us = self.phases.heal_us
+            self.cluster.schedule(services_us(self.phases), self._end_load)
+
+    def run_until(self, time_us: int) -> None:
+        """Drive the run to a moment, at most to its end."""
+        if self.finished:
+            return
+        cluster = self.cluster
+        while cluster.now_us < min(time_us, self._final_us) and not self.is_over:
+            cluster.run_until(min(time_us, self._final_us, self._look_us))
+            if cluster.now_us == self._look_us and not self.is_over:
+                self._look_whether_recovered()
+        final_us, end_us = self._final_us, self._final_us + self.phases.end_us - self.phases.final_us
+        while cluster.now_us < time_us and not self.is_over:
+            since_check_us = (cluster.now_us - final_us) % _END_CHECK_US
+            if cluster.now_us >= end_us or (
+                    since_check_us == 0 and all(client.idle for client in cluster.clients)):
+                self.finished = True
+                self.recorder.fault(cluster.now_us, "quiet-end", None, cluster.describe())
+            else:
+                cluster.run_until(min(cluster.now_us + _END_CHECK_US - since_check_us, end_us, time_us))
+
+    def _end_load(self) -> None:
+        for client in self.cluster.clients:
+            client.reload(without_load(client.to_come, self._stale_us))
+
+    def _look_whether_recovered(self) -> None:
+        """Nothing more comes of waiting once the cluster has recovered: what is left to do is done at once."""
+        cluster, clients, now_us = self.cluster, self.cluster.clients, self.cluster.now_us
+        self._look_us = now_us + _LOOK_US
+        if not has_recovered(cluster.describe(), self.injector.outside()):
+            return
+        to_come = hastened(
+            [without_load(client.to_come, self._stale_us) for client in clients], now_us, self._pause_us)
+        final_us = max((operation["at_us"] for operations in to_come for operation in operations), default=now_us)
+        if final_us >= self._final_us:
+            return
+        self.recorder.fault(now_us, "recovered", None, None)
+        self._final_us, self._look_us = final_us, self.phases.end_us
+        for client, operations in zip(clients, to_come, strict=True):
+            client.reload(operations)
+
+    def watched(self, watch: ProgressListener, until_us: int | None = None) -> Self:
+        """Tell how far it is from now on, in virtual time on the way to `until_us`, or to the end."""
+        if watch is NO_PROGRESS:
+            return self
+        watch.begin("simulating", "virtual seconds", (until_us or self.phases.final_us) / 1_000_000)
+        self.recorder.subscribe(lambda event: watch.at(event.time_us / 1_000_000))
+        return self
+
+    def run_to_end(self) -> None:
+        """Drive the run to its end."""
+        self.run_until(self.phases.end_us + 1)
+
+    def stop(self) -> None:
+        """End the run after the event of the kernel that is under way."""
+        self.cluster.simulation.scheduler.stopped = True
+
+    @property
+    def is_over(self) -> bool:
+        """Whether the run has come to its end, or was stopped."""
+        return self.finished or self._stopped()
+
+    def _stopped(self) -> bool:
+        return self.cluster.simulation.scheduler.stopped
+
+    def _fault_stream(self, index: int) -> Stream:
+        """The draws of one fault: its own stream, so that the others do not feel its absence."""
+        return self.cluster.simulation.streams(f"fault {index}")
+
+    def _load_clients(self) -> None:
+        by_client: dict[int, list[dict[str, Any]]] = {}
+        for operation in self.spec.workload or ():
+            by_client.setdefault(operation["client"], []).append(operation)
+        for index, client in enumerate(self.cluster.clients):
+            client.load(by_client.get(index, []))
+
+    def _header(self, config: EffectiveConfig) -> dict[str, Any]:
+        spec = self.spec
+        return {
+            "mode": spec.mode, "seed": spec.seed, "profile": spec.profile, **self.cluster.header(),
+            "properties": config.properties, "topic_config": spec.topic_config,
+            "consumer_config": config.consumer_properties, "excuses": spec.excuses,
+            "recovery_us": recovery_us(spec.mode, config),
+            **({"times_divided_by": SHORTENED_BY} if spec.profile == SHORTENED else {}),
+            **({"producer_properties": {"acks": config.producer.acks}} if spec.producer_properties else {}),
+            **({"retries_without_idempotence": True} if any(map(_retries, spec.workload or ())) else {}),
+            "api_timeout_us": config.client.default_api_timeout_us,
+            **({"zookeeper_properties": config.zookeeper_properties} if spec.mode in ON_ZOOKEEPER else {}),
+            **asked_in_header(spec.faults or ()),
+        }

@@ -1,0 +1,423 @@
+"""The run's spec: everything that a run is a function of, as plain data.
+
+A spec without faults or workload has them drawn from its seed; `fencepost.harness.runs.run` then writes them
+out, so that a
+stored spec can be edited (a fault taken out, say) without anything else changing.
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from fencepost.harness.simulation.spec_placement import RACK_FIELDS, check_assignments, check_racks
+from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS
+from fencepost.harness.text.words import shape_words
+from fencepost.histories.errors import InputError
+from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.vocabulary import OPERATIONS
+from fencepost.model.bugs.catalogue import consumer_config_with, kafka_config_with
+from fencepost.model.configuration.checked import (
+    read_old_consumer_properties,
+    read_server_properties,
+    read_topic_properties,
+)
+from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
+from fencepost.model.configuration.client import read_client_file
+from fencepost.model.configuration.effective import (
+    AS_CONFIGURED,
+    PROFILES,
+    SHORTENED,
+    EffectiveConfig,
+    effective_config,
+)
+from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE
+from fencepost.model.configuration.properties_file import Property
+from fencepost.model.configuration.shape import FIRST_CLIENT_ID, Shape
+from fencepost.model.configuration.shape import MAX_ZOOKEEPERS as MAX_ZOOKEEPERS
+from fencepost.nemesis.core.faults import Fault, schedule_from_data
+from fencepost.nemesis.core.fields import FaultError
+from fencepost.nemesis.generators.selection import ALL
+from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.kinds.voters import VotersKind
+from fencepost.nemesis.schedule.lint import check_hand_written
+from fencepost.nemesis.schedule.validation import Topology, check_schedule
+
+VERSION = 1
+MODES = ("kraft", "zk", "migration")
+#: Those with ZooKeeper servers.
+ON_ZOOKEEPER = ("zk", "migration")
+#: Kafka's own advice is three or five voters; the model is tried with up to seven.
+MAX_CONTROLLERS, MAX_BROKERS, MAX_CLIENTS = 7, 100, 1000
+#: For how long faults strike where nobody says so. Drawn ones come in the same numbers in any time, so it is short.
+#: What somebody has written may come late, and Kafka's own time-outs and a migration's steps take long.
+DRAWN_DURATION_US, DEFAULT_DURATION_US = 15_000_000, 30_000_000
+_SHORT_TIMES = ("campaign", SHORTENED)
+
+
+@dataclass(frozen=True, slots=True)
+class RunSpec:
+    """One run. Times are virtual microseconds.
+
+    duration_us: for how long faults strike. Left out it is 15 s for a drawn schedule, unless the mode is `migration` or
+    the profile has Kafka's own time-outs, else 30 s.
+    properties, topic_config: what the user set, under Kafka's names; the profile gives the rest.
+    consumer_config: the same for consumers as they were before 0.9, in ZooKeeper mode.
+    zookeeper_properties: the same for the ensemble of ZooKeeper mode, under ZooKeeper's names.
+    producer_properties, consumer_properties: the same for today's clients; producers then all send as configured.
+    bugs: ids of the known bugs that are switched on.
+    workload, faults: lists as stored in `spec.json`, or None to draw them from the seed.
+    excuses: False turns losses that Kafka as configured can have into violations (`--no-excuses`).
+    steady: no latency is drawn, each is the least one; shrinking makes a run so where it can.
+    sources: where each of `properties` and `producer_properties` was given (a file and its line, an option).
+    draw_from: the kinds of fault that a schedule is drawn from (`core`, `all`, or names with commas between). It is not
+    stored: the schedule is.
+    draws_cluster: some settings and the number of brokers are drawn from the seed, too (see `drawn_cluster`), if shape
+    and properties are left as they are. It is not stored: what was drawn is.
+    assignments: topic -> the replicas of its partitions, the preferred leader first, in place of Kafka's placement. The
+    list is repeated if the topic has more partitions. For the workload's topics and `__consumer_offsets`.
+    """
+
+    seed: int
+    mode: str = "kraft"
+    profile: str = "campaign"
+    shape: Shape = field(default_factory=Shape)
+    duration_us: int = 0
+    properties: dict[str, str] = field(default_factory=dict)
+    topic_config: dict[str, str] = field(default_factory=dict)
+    consumer_config: dict[str, str] = field(default_factory=dict)
+    bugs: tuple[str, ...] = ()
+    excuses: bool = True
+    workload: list[dict[str, Any]] | None = None
+    faults: list[dict[str, Any]] | None = None
+    steady: bool = False
+    zookeeper_properties: dict[str, str] = field(default_factory=dict)
+    draw_from: str = ALL
+    sources: dict[str, str] = field(default_factory=dict)
+    producer_properties: dict[str, str] = field(default_factory=dict)
+    consumer_properties: dict[str, str] = field(default_factory=dict)
+    draws_cluster: bool = False
+    assignments: dict[str, list[list[int]]] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        if not self.duration_us:
+            is_short = (self.faults is None and self.workload is None and self.mode != "migration"
+                        and self.profile in _SHORT_TIMES)
+            object.__setattr__(self, "duration_us", DRAWN_DURATION_US if is_short else DEFAULT_DURATION_US)
+
+    def to_data(self) -> dict[str, Any]:
+        """The spec as `spec.json` holds it."""
+        ensemble = {"zookeeper_properties": self.zookeeper_properties} if self.mode in ON_ZOOKEEPER else {}
+        own = {name: given for name, given in (
+            ("sources", self.sources), ("producer_properties", self.producer_properties),
+            ("consumer_properties", self.consumer_properties), ("assignments", self.assignments)) if given}
+        return {
+            "version": VERSION, "mode": self.mode, "seed": self.seed, "profile": self.profile,
+            "shape": self._shape_data(), "duration_us": self.duration_us, "properties": self.properties, **own,
+            **ensemble,
+            "topic_config": self.topic_config, "consumer_config": self.consumer_config, "bugs": list(self.bugs),
+            "excuses": self.excuses, "steady": self.steady, "faults": self.faults, "workload": self.workload,
+        }
+
+    def _shape_data(self) -> dict[str, Any]:
+        shape = self.shape
+        own = {name: list(ids) for name, ids in (
+            ("broker_ids", shape.own_broker_ids), ("controller_ids", shape.own_controller_ids),
+            *((name, getattr(shape, name)) for name in RACK_FIELDS)) if ids}
+        if self.mode == "zk":
+            return {"zookeepers": shape.zookeepers, "brokers": shape.brokers, "clients": shape.clients, **own}
+        ensemble = {"zookeepers": shape.zookeepers} if self.mode == "migration" else {"combined": shape.combined}
+        return {
+            "controllers": shape.controllers, "brokers": shape.brokers, **ensemble, "clients": shape.clients, **own}
+
+    @property
+    def name(self) -> str:
+        """The run's name in the store."""
+        return "-".join([self.mode, *self.bugs, str(self.seed)])
+
+    @property
+    def replay_command(self) -> str:
+        """What runs it again, before the run's directory."""
+        return "fencepost replay"
+
+    @property
+    def nodes(self) -> str:
+        """The cluster in words."""
+        return shape_words(self.mode, self.shape)
+
+
+def spec_from_data(data: Any, where: str) -> RunSpec:
+    """Read a spec. Raises InputError, in one line, for anything missing, unknown or out of range."""
+    if isinstance(data, dict) and "target" in data:
+        raise InputError(f"{where}: real servers are not simulated, and never do the same twice; `fencepost real "
+                         f"{data['target']} --schedule RUN_DIR` strikes them the same way again")
+    reader = _Reader(data, where, "a spec")
+    if reader.take("version", _whole(1), VERSION) != VERSION:
+        raise InputError(f"{where}: version {data['version']} cannot be read; this Fencepost reads version {VERSION}")
+    mode = reader.take("mode", _one_of(MODES), "kraft")
+    shape = _shape(reader.take("shape", _is(dict, "an object"), {}), mode, where)
+    spec = RunSpec(
+        seed=reader.take("seed", _whole(0)),
+        mode=mode,
+        profile=reader.take("profile", _one_of(PROFILES), "campaign"),
+        shape=shape,
+        duration_us=reader.take("duration_us", _whole(1), 0),
+        properties=reader.take("properties", _texts, {}),
+        topic_config=reader.take("topic_config", _texts, {}),
+        consumer_config=reader.take("consumer_config", _texts, {}),
+        zookeeper_properties=reader.take("zookeeper_properties", _texts, {}) if mode in ON_ZOOKEEPER else {},
+        bugs=tuple(reader.take("bugs", _list_of_texts, [])),
+        excuses=reader.take("excuses", _is(bool, "true or false"), True),
+        workload=reader.take("workload", _is((list, type(None)), "a list or null"), None),
+        faults=reader.take("faults", _is((list, type(None)), "a list or null"), None),
+        steady=reader.take("steady", _is(bool, "true or false"), False),
+        sources=reader.take("sources", _texts, {}),
+        producer_properties=reader.take("producer_properties", _texts, {}),
+        consumer_properties=reader.take("consumer_properties", _texts, {}),
+        assignments=reader.take("assignments", _is(dict, "an object"), {}),
+    )
+    reader.finish()
+    check_spec(spec, where)
+    return spec
+
+
+def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_written: bool = False) -> None:
+    """Refuse a spec that could not be run: InputError (or one of its kind) in one line.
+
+    schedule: where the schedule stands, if not with the rest.
+    hand_written: somebody wrote the schedule; faults that could never strike are refused, too.
+    """
+    check_shape(spec.shape, where)
+    check_racks(spec.shape, spec.mode, where)
+    read_server_properties(Property(name, value, where) for name, value in spec.properties.items())
+    read_topic_properties(Property(name, value, where) for name, value in spec.topic_config.items())
+    read_old_consumer_properties(Property(name, value, where) for name, value in spec.consumer_config.items())
+    for scope, given in (("producer", spec.producer_properties), ("consumer", spec.consumer_properties)):
+        read_client_file((Property(name, value, where) for name, value in given.items()), scope,
+                         RELEASE_OF_MODE[spec.mode])
+    read_zookeeper_properties(
+        [Property(name, value, where) for name, value in spec.zookeeper_properties.items()], typed=True)
+    config = config_of(spec)
+    min_isr = spec.topic_config.get("min.insync.replicas")
+    if min_isr is not None and int(min_isr) > config.kafka.default_replication_factor:
+        raise InputError(f"{where}: min.insync.replicas={min_isr}: must be at most "
+                         f"default.replication.factor ({config.kafka.default_replication_factor})")
+    check_assignments(spec.assignments, spec.shape, config.kafka, where)
+    if spec.faults is not None:
+        _check_schedule(spec, config, schedule or where, hand_written)
+    if spec.workload is not None:
+        check_workload(spec.workload, spec.shape.clients, where)
+
+
+def config_of(spec: RunSpec) -> EffectiveConfig:
+    """The whole configuration of a run. Raises InputError where what was given contradicts itself."""
+    if spec.mode != "zk":
+        for name, value in spec.consumer_config.items():
+            raise InputError(f"{name}={value}: this consumer needs ZooKeeper; use it with --mode zk")
+    consumer = consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
+    return effective_config(
+        spec.profile, kafka_config_with(spec.bugs, spec.mode, spec.properties), spec.shape.brokers, consumer,
+        spec.zookeeper_properties, spec.producer_properties, spec.consumer_properties)
+
+
+def with_its_quorum(spec: RunSpec) -> RunSpec:
+    """The spec with a quorum whose voters can change, if its schedule is to change them or to lose their majority,
+    and nobody said whether they can."""
+    if spec.mode != "kraft" or DYNAMIC_QUORUM in spec.properties:
+        return spec
+    drawn = spec.draw_from.split(",") if spec.faults is None else [fault.get("kind") for fault in spec.faults]
+    if not any(isinstance(KINDS.get(str(name).strip()), VotersKind) for name in drawn) and not _loses_majority(spec):
+        return spec
+    return replace(spec, properties={**spec.properties, DYNAMIC_QUORUM: "true"})
+
+
+def _loses_majority(spec: RunSpec) -> bool:
+    """Whether a hand-written schedule wipes the disks of at least two controllers, and at least half of them.
+
+    A static quorum would not lose them, because a controller with an empty disk votes again. A stored spec, which has
+    a workload, and a cluster from the user's files keep the quorum that they have.
+    """
+    if spec.workload is not None or spec.profile in (AS_CONFIGURED, SHORTENED):
+        return False
+    targets = [fault.get("target", {}) for fault in spec.faults or ()
+               if fault.get("kind") == "wiped-disk" and fault.get("asked")]
+    by_id = {target.get("id") for target in targets}.intersection(spec.shape.controller_ids())
+    wiped: int = len(by_id) + sum(target.get("role", "").endswith("controller") for target in targets)
+    return wiped >= 2 and 2 * wiped >= spec.shape.controllers
+
+
+def check_faults(faults: Any, where: str) -> list[Fault]:
+    """Read a schedule; refuse one that cannot be read: InputError in one line that names the fault and the field."""
+    if not isinstance(faults, list):
+        raise InputError(f"{where}: a schedule must be a list of faults, as in [{{...}}, {{...}}], not "
+                         f"{_json_word(faults)}")
+    try:
+        schedule = schedule_from_data(faults, where)
+    except FaultError as error:
+        raise InputError(str(error)) from None
+    for index, fault in enumerate(schedule):
+        if fault.setting is not None:
+            name, _, value = fault.setting.partition("=")
+            read_topic_properties([Property(name, value, f"{where}: fault {index}: setting")])
+    return schedule
+
+
+def _json_word(value: Any) -> str:
+    return {dict: "an object without a list `faults`", str: "a text", type(None): "null"}.get(type(value), "a number")
+
+
+def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_written: bool) -> None:
+    """Refuse a schedule that the spec's cluster could not have."""
+    faults, shape = check_faults(spec.faults, where), spec.shape
+    setting = Topology(
+        spec.mode, () if spec.mode == "zk" else shape.controller_ids(), shape.broker_ids(),
+        shape.zookeeper_ids() if spec.mode in ON_ZOOKEEPER else (), shape.client_ids(), shape.rack_members(),
+        config.kafka.log_directories)
+    try:
+        check_schedule(faults, setting, where)
+        if hand_written:
+            partitions = {
+                **dict.fromkeys((*TOPICS, *EXTRA_TOPICS), PARTITIONS),
+                "__consumer_offsets": config.kafka.offsets_topic_num_partitions}
+            check_hand_written(faults, setting, partitions, spec.duration_us, where)
+    except FaultError as error:
+        raise InputError(str(error)) from None
+
+
+def asked_in_header(faults: Sequence[dict[str, Any]]) -> dict[str, Any]:
+    """What a history's header says of the schedule; a field that would be empty is left out.
+
+    `asked` and `beyond`: the kinds of such faults. `scheduled_faults`: how many faults there are. `requested_faults`:
+    the places of those that somebody wrote, and without which the run is not valid.
+    """
+    fields = {
+        **{why: sorted({fault["kind"] for fault in faults if fault.get(why)}) for why in ("asked", "beyond")},
+        "scheduled_faults": len(faults),
+        "requested_faults": [
+            place for place, fault in enumerate(faults)
+            if fault.get("asked") or (fault.get("beyond") and "draws" not in fault)]}
+    return {name: value for name, value in fields.items() if value}
+
+
+def check_workload(workload: list[dict[str, Any]], clients: int, where: str) -> None:
+    """Refuse operations that no client could run: InputError in one line that names the operation."""
+    for index, operation in enumerate(workload):
+        if not isinstance(operation, dict) or operation.get("f") not in OPERATIONS:
+            raise InputError(f"{where}: operation {index}: f must be one of {', '.join(OPERATIONS)}")
+        if operation.get("client") not in range(clients):
+            raise InputError(f"{where}: operation {index}: client is {operation.get('client')!r}; "
+                             f"it must be a whole number from 0 to {clients - 1}")
+        if not isinstance(operation.get("at_us"), int) or operation["at_us"] < 0:
+            raise InputError(f"{where}: operation {index}: at_us must be a whole number of microseconds")
+        for name, low in (("batches", 1), ("linger_us", 0)):
+            value = operation.get(name, low)
+            expected = _whole(low)(value)
+            if expected is not None:
+                raise InputError(f"{where}: operation {index}: {name} is {value!r:.60}; it must be {expected}")
+
+
+def check_shape(shape: Shape, where: str) -> None:
+    """Refuse a number of nodes that the model does not hold: InputError in one line."""
+    for name, value, highest in (
+        ("controllers", shape.controllers, MAX_CONTROLLERS), ("brokers", shape.brokers, MAX_BROKERS),
+        ("clients", shape.clients, MAX_CLIENTS), ("zookeepers", shape.zookeepers, MAX_ZOOKEEPERS),
+    ):
+        if not 1 <= value <= highest:
+            raise InputError(f"{where}: {name}={value}: must be a whole number from 1 to {highest}")
+    if shape.combined and shape.brokers < shape.controllers:
+        raise InputError(f"{where}: brokers={shape.brokers}: must be at least the number of controllers "
+                         f"({shape.controllers}); with --combined each of them is a broker too")
+    for name, ids, number in (("broker_ids", shape.own_broker_ids, shape.brokers),
+                              ("controller_ids", shape.own_controller_ids, shape.controllers)):
+        if ids and len(set(ids)) != number:
+            raise InputError(f"{where}: {name} must have one id for each of {number} nodes")
+    others = () if shape.combined else shape.controller_ids()
+    if len({*shape.broker_ids(), *others}) < shape.brokers + len(others) or not all(
+            0 <= node_id < FIRST_CLIENT_ID for node_id in (*shape.broker_ids(), *others)):
+        raise InputError(f"{where}: the ids of brokers and controllers must differ, and be from 0 to "
+                         f"{FIRST_CLIENT_ID - 1}")
+
+
+def _shape(data: dict[str, Any], mode: str, where: str) -> Shape:
+    reader = _Reader(data, where, "shape")
+    default = Shape()
+    brokers = reader.take("brokers", _whole(1), default.brokers)
+    clients = reader.take("clients", _whole(1), default.clients)
+    broker_ids = tuple(reader.take("broker_ids", _ids, []))
+    if mode == "zk":
+        zookeepers = reader.take("zookeepers", _whole(1), default.zookeepers)
+        shape = Shape(brokers=brokers, clients=clients, zookeepers=zookeepers, own_broker_ids=broker_ids)
+    else:
+        controllers = reader.take("controllers", _whole(1), default.controllers)
+        combined, zookeepers = default.combined, default.zookeepers
+        if mode == "migration":
+            zookeepers = reader.take("zookeepers", _whole(1), zookeepers)
+        else:
+            combined = reader.take("combined", _is(bool, "true or false"), combined)
+        controller_ids = tuple(reader.take("controller_ids", _ids, []))
+        shape = Shape(controllers, brokers, clients, combined, zookeepers, broker_ids, controller_ids)
+    racks: dict[str, Any] = {name: tuple(reader.take(name, _is(list, "a list"), [])) for name in RACK_FIELDS}
+    reader.finish()
+    return replace(shape, **racks)
+
+
+#: Says what is wrong with a value, or None when it will do.
+_Check = Callable[[Any], str | None]
+_REQUIRED = object()
+
+
+class _Reader:
+    """Takes the fields of one JSON object and complains about those nobody took."""
+
+    def __init__(self, data: Any, where: str, what: str) -> None:
+        if not isinstance(data, dict):
+            raise InputError(f"{where}: {what} must be a JSON object, not {type(data).__name__}")
+        self._rest = dict(data)
+        self._known: list[str] = []
+        self._where = where
+        self._what = what
+
+    def take(self, name: str, check: _Check, default: Any = _REQUIRED) -> Any:
+        """The field's value, or its default."""
+        self._known.append(name)
+        if name not in self._rest:
+            if default is _REQUIRED:
+                raise InputError(f"{self._where}: {self._what} has no {name}")
+            return default
+        value = self._rest.pop(name)
+        expected = check(value)
+        if expected is not None:
+            raise InputError(f"{self._where}: {name} is {value!r:.60}; it must be {expected}")
+        return value
+
+    def finish(self) -> None:
+        """Nothing may be left."""
+        for name in self._rest:
+            raise InputError(
+                f"{self._where}: {self._what} has an unknown field {name!r}; {did_you_mean(name, self._known)}")
+
+
+def _whole(low: int) -> _Check:
+    expected = f"a whole number from {low}"
+    return lambda value: None if isinstance(value, int) and not isinstance(value, bool) and value >= low else expected
+
+
+def _one_of(names: tuple[str, ...]) -> _Check:
+    return lambda value: None if value in names else " or ".join(names)
+
+
+def _is(kind: type | tuple[type, ...], expected: str) -> _Check:
+    return lambda value: None if isinstance(value, kind) else expected
+
+
+def _texts(value: Any) -> str | None:
+    fine = isinstance(value, dict) and all(isinstance(text, str) for text in value.values())
+    return None if fine else "an object of texts"
+
+
+def _ids(value: Any) -> str | None:
+    fine = isinstance(value, list) and all(type(node_id) is int for node_id in value)
+    return None if fine else "a list of whole numbers"
+
+
+def _list_of_texts(value: Any) -> str | None:
+    return None if isinstance(value, list) and all(isinstance(text, str) for text in value) else "a list of texts"

@@ -1,0 +1,1 @@
+"""Printing runs, verdicts and progress in a terminal."""

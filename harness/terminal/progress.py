@@ -1,0 +1,135 @@
+"""Progress of whatever takes longer than a second, on stderr: a live line on a terminal, else a line now and then."""
+
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import NamedTuple, Self
+
+from rich.console import Console
+from rich.live import Live
+from rich.text import Text
+
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.text.words import clock
+from fencepost.histories.escaping import printable
+
+#: Wall-clock seconds: work shorter than the first shows nothing; afterwards the line is renewed so often.
+TERMINAL_S = (1.0, 0.2)
+#: The same where stderr is no terminal, and each line stays.
+PLAIN_S = (10.0, 10.0)
+
+
+class Part(NamedTuple):
+    """A part of the work (see `ProgressListener.begin`); began: monotonic seconds."""
+
+    what: str
+    unit: str
+    total: float | None
+    limit_s: float | None
+    began: float
+
+
+class Done(NamedTuple):
+    """How much of a part is done, what else there is to say (see `ProgressListener.at`), and after how many
+    seconds that was."""
+
+    number: float
+    also: str
+    after_s: float
+
+
+class Progress(ProgressListener):
+    """Shows how far the work is while its block lasts, from a thread of its own: whoever works need not care when.
+
+    hidden: shows nothing, for output that moves on the same terminal is progress enough.
+    limit_s: after so many wall-clock seconds all of the work ends in any case.
+    """
+
+    def __init__(self, *, hidden: bool = False, limit_s: float | None = None) -> None:
+        self._hidden = hidden
+        self._ends = None if limit_s is None else time.monotonic() + limit_s
+        self._console = Console(stderr=True, highlight=False)
+        self._is_live = sys.stderr.isatty() and not self._console.is_dumb_terminal
+        self._live: Live | None = None
+        self._part = Part("starting", "", None, None, time.monotonic())
+        self._done = Done(0, "", 0.0)
+        self._over = threading.Event()
+        self._drawing = threading.Lock()
+        self._thread = threading.Thread(target=self._run, name="progress", daemon=True)
+
+    def begin(self, what: str, unit: str = "", total: float | None = None, limit_s: float | None = None) -> None:
+        """See `ProgressListener`."""
+        self._done = Done(0, "", 0.0)
+        now = time.monotonic()
+        if limit_s is None and self._ends is not None:
+            limit_s = self._ends - now
+        self._part = Part(what, unit, total, limit_s, now)
+
+    def at(self, done: float, also: str = "") -> None:
+        """See `ProgressListener`."""
+        self._done = Done(done, also, time.monotonic() - self._part.began)
+
+    def tell(self) -> None:
+        """Show where the work is now."""
+        with self._drawing:
+            words = printable(line(self._part, self._done, time.monotonic() - self._part.began))
+            if not self._is_live:
+                print(words, file=sys.stderr, flush=True)
+                return
+            if self._live is None:
+                self._live = Live(console=self._console, transient=True, auto_refresh=False, redirect_stdout=False,
+                                  redirect_stderr=False)
+                self._live.start()
+            self._live.update(Text(words, no_wrap=True, overflow="crop"), refresh=True)
+
+    @contextmanager
+    def aside(self) -> Iterator[None]:
+        """Inside the block others may write to the terminal."""
+        with self._drawing:
+            if self._live is not None:
+                self._live.update(Text(""), refresh=True)
+            yield
+
+    def __enter__(self) -> Self:
+        if not self._hidden:
+            self._thread.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._over.set()
+        if self._thread.is_alive():
+            self._thread.join()
+        if self._live is not None:
+            self._live.stop()
+
+    def _run(self) -> None:
+        first_s, next_s = TERMINAL_S if self._is_live else PLAIN_S
+        wait_s = first_s
+        while not self._over.wait(wait_s):
+            try:
+                self.tell()
+            except OSError:
+                # Nobody reads it any more.
+                return
+            wait_s = next_s
+
+
+def line(part: Part, done: Done, elapsed_s: float) -> str:
+    """ "12 of 60 seeds   1.6/s   0:30 left", as far as it can be known."""
+    words = [part.what]
+    number, rate = done.number, done.number / max(0.001, done.after_s)
+    if part.total is not None:
+        words.append(f"{number:,.0f} of {part.total:,.0f} {part.unit}")
+    elif number:
+        words.append(f"{number:,.0f} {part.unit}")
+    if number:
+        words.append(f"{rate:,.0f}/s" if rate >= 10 else f"{rate:.1f}/s" if rate >= 0.1 else f"{rate * 60:.1f}/min")
+    if part.total is not None and number:
+        words.append(f"{clock((part.total - number) / rate - (elapsed_s - done.after_s))} left")
+    elif part.limit_s is not None:
+        words.append(f"at most {clock(part.limit_s - elapsed_s)} left")
+    else:
+        words.append(clock(elapsed_s))
+    return "   ".join([*words, done.also] if done.also else words)

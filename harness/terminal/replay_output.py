@@ -1,0 +1,134 @@
+"""What `fencepost replay` prints: identical or the first difference, or every node at one moment."""
+
+from typing import TYPE_CHECKING, Any
+
+from fencepost.harness.terminal.output import print_verdict
+from fencepost.harness.text.printer import Printer
+from fencepost.harness.text.words import NodeNames, count, seconds
+from fencepost.histories.event import Event
+
+if TYPE_CHECKING:
+    from fencepost.harness.runs.replay import Moment, Replay
+
+_PARTITION_FACTS = ("role", "leader_epoch", "partition_epoch", "isr", "high_watermark", "log_end_offset")
+
+
+def replay_data(result: "Replay") -> dict[str, Any]:
+    """A replay as plain data. Violations are those stored, where the model has changed and the run goes another way."""
+    stands_alone = result.verdict == "unknown"
+    return {
+        "verdict": result.verdict, "identical": result.verdict == "valid", "model": result.model,
+        "written_by": result.results.get("written_by"), "refused": result.refused,
+        "digest": result.digest, "stored_digest": result.stored_digest, "events": result.events,
+        "violations": result.results.get("violations", []) if stands_alone else [],
+        "excused": result.results.get("excused", []) if stands_alone else [],
+        "difference": result.difference, "stored": result.stored,
+        "replayed": result.replayed, "notes": list(result.notes),
+    }
+
+
+def print_replay(result: "Replay") -> None:
+    """Identical, or the first difference; what was stored, where the model has changed and the run goes another way."""
+    page = Printer()
+    page.listed("note", result.notes, style="yellow")
+    if result.verdict == "unknown":
+        _print_stored(page, result)
+        return
+    if result.difference is None:
+        page.line(("identical", "green"), f"  {count(result.events, 'event')}  digest {result.digest}", hang=11)
+        return
+    page.line(("different", "bold red"), f"  from event {result.difference} on")
+    for what, event in (("stored", result.stored), ("replayed", result.replayed)):
+        page.listed(what, [event if event is not None else "(the history ends here)"], 2)
+
+
+def _print_stored(page: Printer, result: "Replay") -> None:
+    """Why the run is not the stored one, in one line, and what the stored one was."""
+    from fencepost.harness.runs.replay import SINCE
+
+    now = (f"this version cannot run it again: {result.refused}" if result.refused is not None else
+           f"run again it differs from event {result.difference} on")
+    page.line(f"{SINCE[result.model]}; {now}", style="yellow")
+    results = {"checkers": [], "excused": [], "violations": [], "verdict": "unknown", **result.results}
+    results["violations"] = [{"because": [], **violation} for violation in results["violations"]]
+    print_verdict(page, results, label="stored   ")
+    names = NodeNames(result.header)
+    if result.breaking:
+        page.line()
+        page.line("events that broke the first rule")
+    for event in result.breaking:
+        page.line(f"  {event_words(event, names)}", hang=24)
+
+
+def moment_data(moment: "Moment") -> dict[str, Any]:
+    """A moment as plain data."""
+    return {"time_us": moment.time_us, "why": moment.why, "replayed": moment.is_replayed, **moment.state}
+
+
+def print_moment(moment: "Moment") -> None:
+    """Every node at one moment: roles, epochs, ISRs, high watermarks, log ends."""
+    page = Printer()
+    names = NodeNames(moment.header)
+    page.line((f"{seconds(moment.time_us)}", "bold"), f"  {moment.why}", hang=2)
+    if not moment.is_replayed:
+        page.line("the model has changed, and run again this goes another way; the stored history tells:",
+                  style="yellow")
+    rows: list[tuple[str, ...]] = []
+    for node_id, node in moment.state["nodes"].items():
+        name = names(int(node_id))
+        process = "paused" if node.get("paused") else "running" if node.get("running") else "stopped"
+        page.line((f"{name:<22}", "bold"), process)
+        broker = dict(node.get("broker") or {})
+        partitions = broker.pop("partitions", None) or {}
+        known = broker.pop("cache", None)
+        if known is not None:
+            # What it knows of every partition would fill the screen; --json has it.
+            broker |= {"knows_controller": known["controller"], "knows_brokers": known["brokers"]}
+        for part, state in (("quorum", node.get("raft")), ("controller", node.get("controller")), ("broker", broker)):
+            if state:
+                page.line(f"  {part:<14}{facts(state)}", hang=16)
+        rows += [
+            # Only a leader maintains an ISR.
+            (partition, name, *(plain(None if fact == "isr" and state.get("role") != "leader" else state.get(fact))
+                                for fact in _PARTITION_FACTS))
+            for partition, state in partitions.items()
+        ]
+    if rows:
+        page.line()
+        page.table(("partition", "node", *(fact.replace("_", " ") for fact in _PARTITION_FACTS)), sorted(rows))
+    page.line()
+    page.line("last events")
+    for event in moment.last_events:
+        page.line(f"  {event_words(event, names)}", hang=24)
+
+
+def event_words(event: Event, names: NodeNames) -> str:
+    """An event in one line."""
+    who = f"process {event.process}" if event.process is not None else "nemesis"
+    if event.node is not None:
+        who = names(event.node)
+    facts = (event.key, event.error, event.epochs, event.value)
+    about = " ".join(plain(fact) for fact in facts if fact is not None)
+    return f"{event.index:>7}  {seconds(event.time_us):>12}  {who:<14} {event.type} {event.f} {about[:140]}"
+
+
+def facts(state: dict[str, Any]) -> str:
+    """A component's state in one line, without what is not the case."""
+    return ", ".join(f"{name.replace('_', ' ')} {plain(value)}" for name, value in state.items() if is_told(value))
+
+
+def is_told(value: Any) -> bool:
+    """Whether a value says more than that something is not the case."""
+    return value is not False and value not in ([], {})
+
+
+def plain(value: Any) -> str:
+    """A value of a state in a few characters."""
+    if value is None:
+        return "-"
+    if isinstance(value, dict):
+        return f"({facts({str(name): item for name, item in value.items()})})"
+    if isinstance(value, list | tuple):
+        return f"[{', '.join(plain(item) for item in value)}]"
+    text = str(value)
+    return f"{text[:12]}..." if len(text) > 40 and text.isalnum() else text

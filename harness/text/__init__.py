@@ -1,0 +1,1 @@
+"""Formatting and printing text for people."""

@@ -1,0 +1,67 @@
+"""Faults in words: as a schedule has them, and what a disk lost by one."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from fencepost.harness.text.words import count, duration
+from fencepost.nemesis.core.fields import FIELDS
+
+#: Roles that need more than an article.
+_TARGETS = {
+    "active-controller": "the active controller", "standby-controller": "a standby controller",
+    "zookeeper": "a ZooKeeper server", "zookeeper-leader": "the ZooKeeper leader",
+    "zookeeper-follower": "a ZooKeeper follower", "leader": "the leader of {partition}",
+    "follower": "a follower of {partition}", "coordinator": "the coordinator of {partition}", "node": "node {id}",
+    "here": "the node that hit the failpoint", "previous": "the node of the previous fault", "struck": "{name}",
+}
+
+
+def scheduled_fault_words(fault: Mapping[str, Any], schedule: Sequence[Mapping[str, Any]]) -> str:
+    """A fault of a schedule, without its time: "cut-roles of the leader of orders-0 for 5.301 s (others: brokers)"."""
+    # The names that the nemesis generates mean nothing to a reader.
+    names = {other["name"]: f"the node of {other['kind']} " + (
+        f"at {duration(other['at_us'])}" if "at_us" in other else f"at {other['at_point']['point']}")
+        for other in schedule if "name" in other}
+    words = str(fault["kind"])
+    if fault.get("target"):
+        words += f" of {_target_words(fault['target'], names)}"
+    if fault.get("remains"):
+        words += " to the end"
+    elif fault.get("duration_us"):
+        words += f" for {_rounded(fault['duration_us'])}"
+    details = [
+        f"{name.removesuffix('_us').replace('_', ' ')}: " + (
+            _target_words(value, names) if name == "other" else _rounded(value) if name.endswith("_us") else str(value))
+        for name in FIELDS if name != "remains" and (value := fault.get(name)) is not None]
+    return f"{words} ({', '.join(details)})" if details else words
+
+
+def _target_words(target: Mapping[str, Any], names: Mapping[str, str]) -> str:
+    facts = {name: names.get(value, value) if name in ("name", "but") else value for name, value in target.items()}
+    role, others = facts["role"], [str(value) for name, value in facts.items() if name not in ("role", "but")]
+    plain = " ".join([role, *others]) if others else f"a {role}"
+    words = _TARGETS[role].format_map(facts) if role in _TARGETS else plain
+    return f"{words} other than {facts['but']}" if "but" in facts else words
+
+
+def _rounded(time_us: int) -> str:
+    return duration(round(time_us, -3) or time_us)
+
+
+def disk_loss_words(value: dict[str, Any], who: str, file: str, when: str) -> str:
+    """What a disk lost (`disk-lost`), in words. when: at what time."""
+    if "from_offset" not in value:
+        if value.get("wiped"):
+            return f"{who} lost {file} with its disk {when}"
+        return f"{who} lost what it had not synced of {file} with its power {when}"
+    records = int(value["end_offset"]) - int(value["from_offset"])
+    what = f"of {file}, from offset {value['from_offset']} on,"
+    if value.get("damaged"):
+        return f"{who} cut {count(records, 'record')} {what} for a checksum did not fit {when}"
+    if value.get("wiped"):
+        return f"{who} lost {count(records, 'record')} {what} with its disk {when}"
+    if "failure" in value:
+        return f"{who} lost {count(records, 'unsynced record')} {what} for its disk was {value['failure']} {when}"
+    if value.get("torn"):
+        return f"{who} lost {count(records, 'record')} {what} which it was just writing, with its power {when}"
+    return f"{who} lost {count(records, 'unsynced record')} {what} with its power {when}"

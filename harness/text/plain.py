@@ -1,0 +1,10 @@
+"""Lines without style or wrapping. Unlike `Printer`, this imports nothing heavy."""
+
+import click
+
+from fencepost.histories.escaping import printable
+
+
+def say(*lines: str, err: bool = False) -> None:
+    """Print each line whole, with unsafe characters escaped; to standard error if `err`."""
+    click.echo("\n".join(map(printable, lines)), err=err)

@@ -1,0 +1,1 @@
+"""Whole simulated clusters, assembled from controllers, brokers, ZooKeeper servers and clients."""

@@ -1,0 +1,136 @@
+"""A Kafka process in KRaft mode: a controller, a broker, or both in one (process.roles)."""
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from fencepost.model.broker.server import IN_ORDER, UNREGISTERED, BrokerServer
+from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.controller.quorum_controller import QuorumController
+from fencepost.model.kernel.composition import Composer
+from fencepost.model.kernel.network import Network
+from fencepost.model.kernel.node import Node
+from fencepost.model.kernel.simulation import Simulation
+from fencepost.model.protocol.raft import Voter, VoterSet
+from fencepost.model.raft.replica import RaftReplica
+from fencepost.model.raft.voters import Membership, format_directory, formatted
+
+#: How long a process lives on after its last message, so that the message leaves the host.
+GOODBYE_US = 2_000
+#: The supervisor waits so long, as a part of the brokers' session time-out (of the defaults' 9 s a second and a half).
+RESTART_DIVISOR = 6
+
+
+class KafkaNode(Node):
+    """One process. Combined nodes share one Raft replica between controller and broker, as Kafka does.
+
+    controllers: those that its properties file names: the voters, or with kraft.version 1 the bootstrap servers.
+    raft, controller, broker: the components of the running process; None while it is stopped or without that role.
+    """
+
+    def __init__(
+        self, node_id: int, simulation: Simulation, network: Network, config: KafkaConfig, composer: Composer,
+        controllers: Sequence[int], is_controller: bool, is_broker: bool,
+    ) -> None:
+        roles = [role for role, has in (("broker", is_broker), ("controller", is_controller)) if has]
+        super().__init__(node_id, f"{'+'.join(roles)} {node_id}", simulation, network)
+        self.config = config
+        self.composer = composer
+        self.controllers = controllers
+        self.is_controller = is_controller
+        self.is_broker = is_broker
+        self._directories = 0
+        self.raft: RaftReplica | None = None
+        self.controller: QuorumController | None = None
+        self.broker: BrokerServer | None = None
+
+    def on_start(self) -> None:
+        """Build the components from disk and start them."""
+        raft = self.raft = self.composer(RaftReplica)(
+            self, self.config, tuple(self.controllers), self._membership())
+        if self.is_controller:
+            self.controller = self.composer(QuorumController)(self, self.config, raft, self.composer)
+        if self.is_broker:
+            self.broker = self.composer(BrokerServer)(
+                self, self.config, self.composer, raft, self._on_broker_ended)
+        self.add_components(raft)
+        raft.start()
+        if self.controller is not None:
+            self.controller.start()
+        if self.broker is not None:
+            self.broker.start()
+
+    def add_components(self, raft: RaftReplica) -> None:
+        """Whatever else in this process is to hear of the quorum; nothing, outside of a migration."""
+
+    @property
+    def voter(self) -> Voter:
+        """The voter that this controller is, or may become. Its log directory gets another id whenever it is formatted,
+        so that of an empty disk is known before."""
+        directory = formatted(self.disk)
+        blank = f"{self.node_id}-{self._directories + 1}"
+        return Voter(self.node_id, blank if directory is None else directory.directory_id, self.address)
+
+    def format_controller(self, initial_voters: VoterSet = ()) -> None:
+        """Format an empty log directory, as an operator does before the first start and after the disk was replaced."""
+        format_directory(self.disk, str(self.voter.directory_id), initial_voters)
+        self._directories += 1
+
+    def _membership(self) -> Membership | None:
+        """What the Raft replica is to know of a quorum that can change."""
+        if not self.config.quorum_dynamic:
+            return None
+        if not self.is_controller:
+            return Membership(None, self.controllers)
+        if formatted(self.disk) is None:
+            self.format_controller()
+        directory = formatted(self.disk)
+        assert directory is not None
+        return Membership(self.voter, self.controllers, directory.initial_voters)
+
+    def on_stop(self, how: str) -> None:
+        """Drop the components; a process that ends on its own has flushed its logs."""
+        if how == "shutdown":
+            for file in self.disk.files.values():
+                file.synced(file.written())
+        self.raft = self.controller = self.broker = None
+
+    def begin_controlled_shutdown(self) -> None:
+        """What SIGTERM does: the broker ends first, which asks the controller before, for that may be in this process;
+        then the controller says goodbye to its quorum (KafkaRaftServer.shutdown)."""
+        if not self.running or self.paused:
+            return
+        if self.broker is not None:
+            self.broker.begin_shut_down()
+        else:
+            self._end_controller(self.shut_down)
+
+    def _on_broker_ended(self, how: str) -> None:
+        """See `BrokerServer`: the rest of the process ends, too."""
+        if how == UNREGISTERED:
+            self.shut_down()
+            self.start_again_in(self.config.broker_session_timeout_us // RESTART_DIVISOR)
+            return
+        end = self.shut_down if how == IN_ORDER else self.kill
+        if self.is_controller:
+            self._end_controller(end)
+        else:
+            end()
+
+    def _end_controller(self, end: Callable[[], None]) -> None:
+        assert self.raft is not None
+        self.raft.shut_down(self._end_soon, end)
+
+    def _end_soon(self, end: Callable[[], None]) -> None:
+        self.schedule(GOODBYE_US, end)
+
+    def describe(self) -> dict[str, Any]:
+        """The node's state as plain data."""
+        state: dict[str, Any] = {
+            "name": self.name, "running": self.running, "paused": self.paused,
+            "roles": [role for role, has in (("controller", self.is_controller), ("broker", self.is_broker)) if has],
+        }
+        for name in ("raft", "controller", "broker"):
+            component = getattr(self, name)
+            if component is not None:
+                state[name] = component.describe()
+        return state

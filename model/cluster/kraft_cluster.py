@@ -1,0 +1,157 @@
+"""Kafka in KRaft mode with its clients."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from fencepost.histories.recorder import Recorder
+from fencepost.histories.vocabulary import OBSERVATIONS
+from fencepost.model.cluster.kafka_node import KafkaNode
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
+from fencepost.model.configuration.shape import Shape
+from fencepost.model.kernel.composition import Composer
+from fencepost.model.kernel.simulation import Physics
+from fencepost.model.protocol.raft import VoterSet
+from fencepost.model.raft.metadata_log import LOG_FILE
+
+
+class KRaftCluster(SimulatedCluster):
+    """Controllers that form a quorum, and brokers; or nodes that are both."""
+
+    ABSENT_OBSERVATIONS = (
+        *(name for name in OBSERVATIONS if name.startswith(("zk-", "migration-"))), "raft-voters",
+        "controller-ready", "control-request", "broker-list", "controlled-shutdown", "broker-registered",
+        "partition-owned", "leader-seen", "stale-request",
+    )
+
+    def __init__(
+        self, seed: int, shape: Shape, config: KafkaConfig, client_config: ClientConfig, physics: Physics,
+        composer: Composer, recorder: Recorder,
+    ) -> None:
+        super().__init__(seed, shape, config, client_config, physics, recorder)
+        self.controllers = shape.controller_ids()
+        self._composer = composer
+        #: What properties files name: a list that grows where voters can change.
+        self._named: Sequence[int] = list(self.controllers) if config.quorum_dynamic else self.controllers
+        self.nodes: dict[int, KafkaNode] = {
+            node_id: KafkaNode(
+                node_id, self.simulation, self.network, config, composer, self._named,
+                node_id in self.controllers, node_id in self.brokers,
+            )
+            for node_id in sorted({*self.controllers, *self.brokers})
+        }
+        self.servers.update(self.nodes)
+        if config.quorum_dynamic:
+            self._format_controllers()
+
+    def _format_controllers(self) -> None:
+        """Give the first controllers of a quorum that can change their voters (`--initial-controllers`)."""
+        controllers = [self.nodes[node_id] for node_id in self.controllers]
+        voters = tuple(controller.voter for controller in controllers)
+        for controller in controllers:
+            controller.format_controller(voters)
+
+    def make_broker(self, node_id: int) -> KafkaNode:
+        """See `SimulatedCluster`."""
+        self.nodes[node_id] = KafkaNode(
+            node_id, self.simulation, self.network, self.config, self._composer, self._named, False, True)
+        return self.nodes[node_id]
+
+    def header(self) -> dict[str, Any]:
+        """See `SimulatedCluster`: a quorum that can change tells of its voters."""
+        header = super().header()
+        if self.config.quorum_dynamic:
+            header["observations"] = sorted([*header["observations"], "raft-voters"])
+        return header
+
+    def slow_controller(self, node_id: int, delay_us: int) -> bool:
+        """See `SimulatedCluster`."""
+        controller = self.nodes[node_id].controller if node_id in self.nodes else None
+        if controller is None:
+            return False
+        controller.queue.delay_us = delay_us
+        return True
+
+    def add_controller(self) -> int:
+        """See `SimulatedCluster`."""
+        node_id = max((*self.controllers, *self.brokers)) + 1
+        assert isinstance(self._named, list)
+        self._named.append(node_id)
+        self.controllers = tuple(self._named)
+        self.servers[node_id] = self.nodes[node_id] = KafkaNode(
+            node_id, self.simulation, self.network, self.config, self._composer, self._named, True, False)
+        self.node(node_id).start()
+        return node_id
+
+    def move_controller(self, node_id: int) -> None:
+        """See `SimulatedCluster`."""
+        node = self.nodes[node_id]
+        node.kill()
+        node.address = f"host {self.now_us}"
+        node.start()
+
+    def is_found(self, node_id: int) -> bool:
+        """See `SimulatedCluster`."""
+        return self.nodes[node_id].address == next(
+            (voter.address for voter in self._voter_set() if voter.node_id == node_id), None)
+
+    def _voter_set(self) -> VoterSet:
+        """As the leader of the highest epoch has it, else who is in the highest epoch; empty where it is configured."""
+        rafts = [node.raft for node in self.nodes.values() if node.is_controller and node.raft is not None]
+        known = [(raft.is_leader, raft.epoch, -raft.node_id, raft) for raft in rafts if raft.voter_set]
+        return max(known)[3].voter_set if self.config.quorum_dynamic and known else ()
+
+    def voters(self) -> dict[int, str]:
+        """See `SimulatedCluster`."""
+        return {voter.node_id: str(voter.directory_id) for voter in self._voter_set()}
+
+    def directory_of(self, node_id: int) -> str:
+        """See `SimulatedCluster`."""
+        return str(self.nodes[node_id].voter.directory_id)
+
+    def roles(self) -> dict[str, list[int]]:
+        """`active-controller` and `raft-leader`: who believes to be it."""
+        running = [node for node in self.nodes.values() if node.running]
+        return {
+            "active-controller": [n.node_id for n in running if n.controller is not None and n.controller.is_active],
+            "raft-leader": [n.node_id for n in running if n.raft is not None and n.raft.is_leader],
+        }
+
+    def fail_controller(self, node_id: int) -> bool:
+        """See `SimulatedCluster`."""
+        controller = self.nodes[node_id].controller if node_id in self.nodes else None
+        if controller is None or not controller.is_active:
+            return False
+        controller.fail_next_request()
+        return True
+
+    def survives_without(self, index: int) -> bool:
+        """A broker stops when the directory of its metadata log fails (KIP-858)."""
+        return index != self.config.metadata_log_directory
+
+    def last_copy_on(self, node_id: int, log: str | None) -> str | None:
+        """See `DiskFaults`."""
+        if node_id in self.controllers and log in (None, LOG_FILE):
+            why = last_metadata_on(self, self.nodes, node_id)
+            if why is not None:
+                return why
+            voters = self.voters()
+            left = [voter for voter, directory in voters.items()
+                    if voter != node_id and directory == self.directory_of(voter)]
+            if voters and log is None and 2 * len(left) <= len(voters):
+                return f"without the voter {node_id} no majority would be left, and nobody could replace it"
+        return super().last_copy_on(node_id, log)
+
+
+def last_metadata_on(cluster: SimulatedCluster, nodes: dict[int, KafkaNode], node_id: int) -> str | None:
+    """Why a controller must keep its disk, or None. Its metadata, and its vote, are held by all others if each of them
+    follows in the leader's epoch and has synced all that this one ever wrote, without damage."""
+    leading = [nodes[other].raft for other in cluster.controllers if other != node_id]
+    leader = next((raft for raft in leading if raft is not None and raft.is_leader), None)
+    own = nodes[node_id].disk.log(LOG_FILE)
+    if leader is None or any(
+        raft is None or raft.epoch != leader.epoch or raft.leader_id != leader.node_id
+        or raft.log.synced_end_offset < own.end_offset for raft in leading
+    ) or cluster.is_damaged_on_others(node_id, LOG_FILE, cluster.controllers):
+        return f"node {node_id} leads the quorum or may have the last copy of its metadata"
+    return None

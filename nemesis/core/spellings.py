@@ -1,0 +1,69 @@
+"""The short spellings of a fault, in schedule files and in Python: times with a unit, and targets as text.
+
+    {"at": "3s", "target": "leader orders-0"}
+    {"at_us": 3000000, "target": {"role": "leader", "partition": "orders-0"}}     the stored form
+"""
+
+from typing import Any
+
+from fencepost.histories.durations import read_duration
+from fencepost.histories.errors import InputError
+from fencepost.nemesis.core.fields import FIELDS
+from fencepost.nemesis.core.targets import ROLE_NEEDS, ROLES
+
+#: Times of a fault and of a trigger by their names without a unit.
+_TIMES = {
+    name.removesuffix("_us"): name for name in ("at_us", "duration_us", *FIELDS) if name.endswith("_us")}
+_TRIGGER_TIMES = {"from": "from_us", "delay": "delay_us"}
+
+
+def stored_form(data: Any, where: str) -> Any:
+    """A fault's fields as `spec.json` has them; anything but a dict is returned as it is.
+
+    Raises InputError, in one line that begins with `where` and names the field.
+    """
+    if not isinstance(data, dict):
+        return data
+    fault = _times(data, _TIMES, where)
+    if isinstance(fault.get("at_point"), dict):
+        fault["at_point"] = _times(fault["at_point"], _TRIGGER_TIMES, f"{where}: at_point")
+    for name in ("target", "other"):
+        if isinstance(fault.get(name), str):
+            fault[name] = _target(fault[name], f"{where}: {name}")
+    return fault
+
+
+def _times(data: dict[str, Any], names: dict[str, str], where: str) -> dict[str, Any]:
+    """The object with its durations in microseconds."""
+    read: dict[str, Any] = {}
+    for name, value in data.items():
+        stored = names.get(name)
+        if stored is None:
+            read[name] = value
+            continue
+        if stored in data:
+            raise InputError(f"{where}: {name} and {stored} say the same; keep one of them")
+        if not isinstance(value, str):
+            raise InputError(f"{where}: {name} must be a duration such as \"3s\" or \"20ms\", not {value!r:.60}")
+        try:
+            if value[-1:].isdigit():
+                raise InputError(f"{value!r} has no unit; use a duration such as {value}s or {value}ms")
+            read[stored] = read_duration(value.removeprefix("-")) * (-1 if value.startswith("-") else 1)
+        except InputError as error:
+            raise InputError(f"{where}: {name}: {error}") from None
+    return read
+
+
+def _target(text: str, where: str) -> dict[str, Any]:
+    """ "leader orders-0 but first" -> {"role": "leader", "partition": "orders-0", "but": "first"}."""
+    words, _, spared = text.partition(" but ")
+    role, _, argument = words.strip().partition(" ")
+    needed = ROLE_NEEDS.get(role)
+    target: dict[str, Any] = {"role": role}
+    if argument and needed is None and role in ROLES:
+        raise InputError(f"{where}: {text!r}: nothing can follow {role}; write \"{role}\"")
+    if argument and needed is not None:
+        target[needed] = int(argument) if needed == "id" and argument.strip().isdecimal() else argument.strip()
+    if spared:
+        target["but"] = spared.strip()
+    return target

@@ -1,0 +1,1 @@
+"""Generating a schedule of faults from a seed."""

@@ -1,0 +1,1 @@
+"""A schedule of faults: how it is validated, and how it is injected."""

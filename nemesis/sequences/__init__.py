@@ -1,0 +1,1 @@
+"""Hand-written sequences of faults that generated schedules include."""

@@ -1,0 +1,55 @@
+"""LATE-CONTROL-REQUEST: a copy of a request that the controller has given up arrives when a cut is over."""
+
+import json
+from typing import Any
+
+import pytest
+from live_cluster import HAND_ID, MS, SECOND
+from live_zk_cluster import LiveZkCluster
+
+from fencepost.harness.runs.run import run
+from fencepost.harness.schedules.example_schedules import examples
+from fencepost.harness.schedules.schedule_file import read_schedule
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.model.protocol.zk_controller import (
+    EPOCH_DURING_DELETE,
+    StopReplicaRequest,
+    StopReplicaState,
+    UpdateMetadataRequest,
+)
+
+
+def arrive_late(live: LiveZkCluster, request_type: Any, *content: Any) -> None:
+    """Send broker 1 what its controller might, over a connection that is there, and give it up before it arrives."""
+    broker = live.broker(1)
+    epochs = broker.control.controller_epoch, broker.registrar.broker_epoch
+    live.cluster.cut(HAND_ID, 1)
+    assert live.ask(1, request_type(live.controller_id, *epochs, *content), 100 * MS) is None
+    live.cluster.uncut(HAND_ID, 1)
+    live.run(SECOND)
+
+
+@pytest.mark.parametrize(("bugs", "epoch"), [((), 0), (("LATE-CONTROL-REQUEST",), -1)])
+def test_late_metadata_is_taken_over_with_the_bug_only(bugs: tuple[str, ...], epoch: int) -> None:
+    live = LiveZkCluster(bugs)
+    topic_id = live.create_topic()
+    arrive_late(live, UpdateMetadataRequest, (live.state(leader_epoch=-1),), (1, 2, 3))
+    assert live.broker(1).image.partitions[(topic_id, 0)].leader_epoch == epoch
+
+
+@pytest.mark.parametrize(("bugs", "is_there"), [((), True), (("LATE-CONTROL-REQUEST",), False)])
+def test_a_late_deletion_hits_a_new_topic_of_that_name_with_the_bug_only(bugs: tuple[str, ...], is_there: bool) -> None:
+    live = LiveZkCluster(bugs)
+    live.create_topic()
+    arrive_late(live, StopReplicaRequest, (StopReplicaState("orders", 0, EPOCH_DURING_DELETE, True),))
+    assert ("orders-0" in live.broker(1).replica_manager.partitions) is is_there
+
+
+@pytest.mark.parametrize(("bugs", "broken"), [
+    ((), set()), (("LATE-CONTROL-REQUEST",), {"EpochFencing", "LeaderEpochMonotone"}),
+])
+def test_a_deleted_replica_is_taken_up_again_with_the_bug_only(bugs: tuple[str, ...], broken: set[str]) -> None:
+    schedule = examples()["late-control-request"]
+    faults = read_schedule(json.loads(schedule.read_text()), schedule.name)
+    result = run(RunSpec(seed=4, mode="zk", duration_us=12 * SECOND, faults=faults, bugs=bugs))
+    assert {violation.rule for one in result.results for violation in one.violations} == broken

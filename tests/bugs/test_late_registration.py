@@ -1,0 +1,45 @@
+"""LATE-REGISTRATION: the registration of a dead process takes the place of the living broker's, by the schedule of the
+docs, which leaves it to TCP."""
+
+import json
+from functools import cache
+
+from locations import ROOT
+
+from fencepost.harness.runs.run import RunResult, run
+from fencepost.harness.schedules.schedule_file import read_schedule
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.event import Event
+from fencepost.model.bugs.catalogue import all_bugs
+
+BUG = "LATE-REGISTRATION"
+SCHEDULE = ROOT / "harness" / "schedules" / "examples" / "late-registration.json"
+PAUSED_US = 9_000_000
+
+
+@cache
+def told(*bugs: str) -> RunResult:
+    faults = read_schedule(json.loads(SCHEDULE.read_text()), SCHEDULE.name)
+    return run(RunSpec(seed=1, duration_us=13_000_000, faults=faults, bugs=bugs))
+
+
+def registrations(result: RunResult) -> list[Event]:
+    """Those of broker 1 that were taken after it had been paused."""
+    return [event for event in result.events if event.f == "broker-registration" and event.value["broker"] == 1
+            and event.error is None and event.time_us > PAUSED_US]
+
+
+def test_without_the_guard_the_living_broker_is_refused_until_it_is_restarted() -> None:
+    result = told(BUG)
+    broken = {violation.rule for one in result.results for violation in one.violations}
+    assert broken >= set(all_bugs()[BUG].rules)
+    (late,) = registrations(result)
+    assert late.value["incarnation_id"] != late.value["previous_incarnation_id"]
+
+
+def test_a_broker_that_was_replaced_by_a_dead_one_registers_again() -> None:
+    result = told()
+    assert result.verdict == "valid"
+    late, again = registrations(result)
+    assert again.value["incarnation_id"] == late.value["previous_incarnation_id"]
+    assert again.value["previous_incarnation_id"] == late.value["incarnation_id"]

@@ -1,0 +1,42 @@
+"""No verdict without evidence: what nobody was served, or nobody saw, is not valid without a word."""
+
+import pytest
+from written_history import WrittenHistory
+
+from fencepost.checkers.core.findings import NOT_APPLICABLE, UNKNOWN, VALID, Result
+from fencepost.checkers.suite.conclusion import conclude
+from fencepost.checkers.suite.registry import run_checkers
+
+
+def judged(history: WrittenHistory) -> dict[str, Result]:
+    return {result.checker: result for result in run_checkers(history.header, history.recorder.events)}
+
+
+@pytest.mark.parametrize(("answers", "verdict"), [
+    (("fail", "fail"), UNKNOWN), (("fail", "info"), UNKNOWN), (("fail", "ok"), VALID)])
+def test_a_run_in_which_every_request_was_refused_is_unknown(answers: tuple[str, ...], verdict: str) -> None:
+    history = WrittenHistory()
+    for answer in answers:
+        history.client("invoke", "describe-config", "orders", {})
+        error = None if answer == "ok" else "TOPIC_AUTHORIZATION_FAILED"
+        history.client(answer, "describe-config", "orders", {"entries": {}, "node": 11, "offset": 0}, error=error)
+    results = judged(history)
+    assert results["evidence"].verdict == conclude({}, [], list(results.values())).verdict \
+        == verdict
+    if verdict == UNKNOWN:
+        assert results["evidence"].notes == [
+            "none of 2 describe-config succeeded, so nothing is known of what they do; most ended with "
+            "TOPIC_AUTHORIZATION_FAILED"]
+
+
+def test_a_rule_that_saw_nothing_to_judge_says_so() -> None:
+    history = WrittenHistory()
+    history.state(1, "leader", 5)
+    results = judged(history)
+    assert results["raft-elections"].verdict == VALID
+    assert results["raft-snapshots"].verdict == NOT_APPLICABLE
+    assert any("nothing to judge: the history has no " in note for note in results["raft-snapshots"].notes)
+
+
+def test_a_history_in_which_nothing_happened_is_unknown() -> None:
+    assert conclude({}, [], list(judged(WrittenHistory()).values())).verdict == UNKNOWN

@@ -1,0 +1,324 @@
+"""Recovery in bounded time while faults go on: due where the nodes concerned are let alone."""
+
+from typing import Any
+
+import pytest
+from written_history import WrittenHistory
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.recovery.during_faults import DuringFaults
+from fencepost.checkers.state.disturbances import FOREVER_US, FaultWindows
+
+SECOND = 1_000_000
+#: connections 1 s, everything else 2 s.
+BOUNDS = {"connections": SECOND, **dict.fromkeys(("quorum", "brokers", "replicas", "groups", "clients"), 2 * SECOND)}
+BROKERS = (11, 12, 13)
+
+
+def running(**header: Any) -> WrittenHistory:
+    """Voter 1 controls since 1 s; broker 11 leads __consumer_offsets-0, which it has loaded, with everybody."""
+    history = WrittenHistory(recovery_us=BOUNDS, **header)
+    history.observe("controller-claimed", 1, {}, at_us=SECOND, controller_epoch=1)
+    history.applied(
+        1, 5, "five",
+        *((place, "RegisterBrokerRecord", {
+            "broker_id": broker, "incarnation_id": f"of {broker}", "broker_epoch": broker, "fenced": False})
+          for place, broker in enumerate(BROKERS)),
+        (3, "TopicRecord", {"name": "__consumer_offsets", "topic_id": "t"}),
+        (4, "PartitionRecord", {
+            "topic_id": "t", "partition": 0, "replicas": list(BROKERS), "isr": list(BROKERS), "leader": 11,
+            "leader_epoch": 0, "partition_epoch": 0}))
+    leads(history, 11, 0)
+    return history
+
+
+def leads(history: WrittenHistory, node: int, epoch: int, loads: bool = True) -> None:
+    key = "__consumer_offsets-0"
+    history.observe("leader-start", node, {"topic_id": "t", "isr": list(BROKERS)}, key, leader_epoch=epoch)
+    if loads:
+        history.observe("coordinator-loaded", node, {}, key, coordinator_epoch=epoch)
+
+
+def change(history: WrittenHistory, isr: list[int], leader: int = -2, offset: int = 5) -> None:
+    history.applied(1, offset + 1, f"{offset}", (offset, "PartitionChangeRecord", {
+        "topic_id": "t", "partition": 0, "isr": isr, "leader": leader}))
+
+
+def fault(history: WrittenHistory, kind: str, at_us: int, duration_us: int, *nodes: int, **more: Any) -> None:
+    history.fault(kind, {"nodes": list(nodes), "duration_us": duration_us, **more}, at_us=at_us)
+
+
+def judged(history: WrittenHistory) -> Result:
+    checker = DuringFaults(history.header)
+    for event in history.recorder.events:
+        checker.feed(event)
+    return checker.finish()
+
+
+def found(history: WrittenHistory, until_us: int) -> list[str]:
+    """The rules that are broken when everybody goes on like this; any event will do to see it."""
+    fault(history, "reset", until_us, 0)
+    return list(judged(history).counts)
+
+
+def test_nothing_is_missing_where_everything_works() -> None:
+    assert found(running(), 60 * SECOND) == []
+
+
+# --- the controller ---------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(("until_us", "broken"), [(11_900_000, False), (12_100_000, True)])
+def test_a_calm_majority_has_a_controller_in_time(until_us: int, broken: bool) -> None:
+    """Voter 1 dies at 10 s; 2 and 3 are well, and the quorum may take 2 s."""
+    history = running()
+    fault(history, "kill", 9_999_000, 20 * SECOND, 1)
+    history.observe("node-stopped", 1, {"how": "kill"}, at_us=10 * SECOND)
+    assert found(history, until_us) == (["ControllerBoundedTime"] if broken else [])
+    if broken:
+        (violation,) = judged(history).violations
+        assert "Since 10.000000 s there has been no active controller" in violation.message
+        assert "1 is down; kill at [1]" in violation.message
+
+
+def test_a_controller_that_claims_in_time_ends_the_wait() -> None:
+    history = running()
+    history.observe("node-stopped", 1, {"how": "kill"}, at_us=10 * SECOND)
+    history.observe("controller-claimed", 2, {}, at_us=11 * SECOND, controller_epoch=2)
+    assert found(history, 20 * SECOND) == []
+
+
+@pytest.mark.parametrize("links", [None, [[2, 3], [3, 2]]])
+def test_a_fault_that_touches_the_majority_stops_the_clock(links: list[list[int]] | None) -> None:
+    """Voter 2 is struck, or cut off from 3, until 15 s: then 2 s for the quorum."""
+    def struck() -> WrittenHistory:
+        history = running()
+        history.observe("node-stopped", 1, {"how": "kill"}, at_us=10 * SECOND)
+        fault(history, "slow-node" if links is None else "link", 11 * SECOND, 4 * SECOND, 2,
+              **({} if links is None else {"links": links}))
+        return history
+
+    history = struck()
+    assert found(history, 16_900_000) == []
+    assert any("no controller was demanded" in note for note in judged(history).notes)
+    assert found(struck(), 17_100_000) == ["ControllerBoundedTime"]
+
+
+@pytest.mark.parametrize(("leader", "until_us", "broken"), [
+    (2, 17_900_000, False), (2, 18_100_000, True), (3, 11_900_000, False), (3, 12_100_000, True)])
+def test_a_leader_whose_controller_is_slow_keeps_others_from_controlling(
+    leader: int, until_us: int, broken: bool
+) -> None:
+    """Voter 1 dies at 10 s. The controller of voter 2 is slow until 16 s."""
+    history = running(voters=5)
+    history.observe("node-stopped", 1, {"how": "kill"}, at_us=10 * SECOND)
+    fault(history, "slow-controller", 10_500_000, 5_500_000, 2)
+    history.state(leader, "leader", 9, at_us=11 * SECOND)
+    assert found(history, until_us) == (["ControllerBoundedTime"] if broken else [])
+
+
+def test_the_heal_ends_faults_and_those_that_remain_hold_their_nodes() -> None:
+    history = running()
+    history.observe("node-stopped", 1, {"how": "kill"}, at_us=10 * SECOND)
+    fault(history, "isolate", 11 * SECOND, 60 * SECOND, 2, links=[[2, 3], [3, 2]])
+    history.fault("heal", {"quiet_us": SECOND, "outside": [1]}, at_us=12 * SECOND)
+    assert found(history, 15_100_000) == ["ControllerBoundedTime"]
+
+
+# --- brokers and partitions -------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(("until_us", "broken"), [(11_900_000, False), (12_100_000, True)])
+def test_a_partition_whose_leader_died_has_another_in_time(until_us: int, broken: bool) -> None:
+    history = running()
+    history.observe("node-stopped", 11, {"how": "kill"}, at_us=10 * SECOND)
+    assert found(history, until_us) == (["LeaderBoundedTime"] if broken else [])
+
+
+def test_a_partition_whose_whole_isr_is_down_waits() -> None:
+    history = running()
+    history.now_us = 9_990_000
+    change(history, [11])
+    history.observe("node-stopped", 11, {"how": "kill"}, at_us=10 * SECOND)
+    assert found(history, 60 * SECOND) == []
+
+
+@pytest.mark.parametrize(("until_us", "broken"), [(16_900_000, False), (17_100_000, True)])
+def test_the_time_that_a_disturbed_leader_took_is_not_its_successors(until_us: int, broken: bool) -> None:
+    """Broker 12 is elected at 10 s and slowed down; broker 13 takes its place at 15 s, and may take 2 s."""
+    history = running()
+    fault(history, "slow-node", 9_900_000, 20 * SECOND, 12)
+    history.now_us = 10 * SECOND
+    change(history, list(BROKERS), leader=12)
+    history.now_us = 15 * SECOND
+    change(history, [11, 13], leader=13, offset=6)
+    assert found(history, until_us) == (["LeaderBoundedTime"] if broken else [])
+
+
+@pytest.mark.parametrize(("until_us", "broken"), [(16_900_000, False), (17_100_000, True)])
+def test_a_disturbed_leader_that_ends_leaves_the_others_their_time(until_us: int, broken: bool) -> None:
+    """Broker 12 is elected at 10 s and slowed down; it ends at 15 s, and the next leader may take 2 s."""
+    history = running()
+    fault(history, "slow-node", 9_900_000, 20 * SECOND, 12)
+    history.now_us = 10 * SECOND
+    change(history, list(BROKERS), leader=12)
+    history.observe("node-stopped", 12, {"how": "kill"}, at_us=15 * SECOND)
+    assert ("LeaderBoundedTime" in found(history, until_us)) is broken
+
+
+def test_a_leader_of_an_older_epoch_that_begins_late_changes_nothing() -> None:
+    history = running()
+    change(history, [12, 13, 11], leader=12)
+    leads(history, 12, 1)
+    leads(history, 11, 0)
+    assert found(history, 20 * SECOND) == []
+
+
+@pytest.mark.parametrize(("back", "broken"), [(False, True), (True, False)])
+def test_a_replica_returns_to_the_isr_in_time(back: bool, broken: bool) -> None:
+    history = running()
+    change(history, [11, 12])
+    if back:
+        change(history, [11, 12, 13], offset=6)
+    assert found(history, 20 * SECOND) == (["IsrBoundedTime"] if broken else [])
+
+
+@pytest.mark.parametrize(("leader", "server", "has_time"), [
+    (None, 202, True), (203, 202, True), (201, 203, True), (201, None, True), (201, 202, False)])
+def test_an_ensemble_that_has_lost_a_server_has_its_time(
+        leader: int | None, server: int | None, has_time: bool) -> None:
+    """Unless it is known that the server did not lead, and was nobody's that is concerned."""
+    history = running(mode="zk", zookeepers=[201, 202, 203])
+    if leader is not None:
+        history.observe("zk-state", leader, {"state": "leading"})
+    if server is not None:
+        for broker in (1, *BROKERS):
+            history.observe("zk-session-attached", server, {"session": 100 + broker})
+            history.observe("broker-registered", broker, {"session": 100 + broker})
+    fault(history, "isolate", 9_999_000, 60 * SECOND, 203, links=[[203, 201], [203, 202]])
+    change(history, [11, 12])
+    since_us = history.recorder.events[-1].time_us
+    assert found(history, since_us + 3 * SECOND) == ([] if has_time else ["IsrBoundedTime"])
+
+
+@pytest.mark.parametrize("struck", [True, False])
+def test_an_ensemble_that_may_have_lost_its_leader_has_its_time(struck: bool) -> None:
+    history = running(mode="zk", zookeepers=[201, 202, 203])
+    if struck:
+        fault(history, "isolate", 9_999_000, 60 * SECOND, 203, links=[[201, 203], [203, 1]])
+    change(history, [11, 12])
+    since_us = history.recorder.events[-1].time_us
+    assert found(history, since_us + 3 * SECOND) == ([] if struck else ["IsrBoundedTime"])
+
+
+@pytest.mark.parametrize(("loads", "broken"), [(False, True), (True, False)])
+def test_a_new_leader_of_committed_offsets_loads_them_in_time(loads: bool, broken: bool) -> None:
+    history = running()
+    change(history, [12, 13, 11], leader=12)
+    leads(history, 12, 1, loads=loads)
+    assert found(history, 20 * SECOND) == (["CoordinatorBoundedTime"] if broken else [])
+
+
+@pytest.mark.parametrize(("fenced", "broken"), [(True, True), (False, False)])
+def test_a_broker_that_runs_is_unfenced_in_time(fenced: bool, broken: bool) -> None:
+    history = running()
+    history.applied(1, 6, "six", (5, "BrokerRegistrationChangeRecord", {
+        "broker_id": 13, "broker_epoch": 13, "fenced": fenced}))
+    assert found(history, 20 * SECOND) == (["UnfencedBoundedTime"] if broken else [])
+
+
+@pytest.mark.parametrize("started", [False, True])
+def test_a_broker_that_was_unregistered_registers_in_a_new_process_only(started: bool) -> None:
+    history = running()
+    history.applied(1, 6, "six", (5, "UnregisterBrokerRecord", {"broker_id": 13, "broker_epoch": 13}))
+    if started:
+        history.start(13)
+    assert found(history, 20 * SECOND) == (["UnfencedBoundedTime"] if started else [])
+
+
+@pytest.mark.parametrize("started", [False, True])
+def test_who_was_unregistered_leads_nothing_before_a_new_process(started: bool) -> None:
+    history = running()
+    change(history, [13], leader=-1)
+    history.applied(1, 7, "seven", (6, "UnregisterBrokerRecord", {"broker_id": 13, "broker_epoch": 13}))
+    if started:
+        history.start(13)
+    assert ("LeaderBoundedTime" in found(history, 20 * SECOND)) is started
+
+
+def test_without_bounds_nothing_is_demanded() -> None:
+    history = running()
+    history.header.pop("recovery_us")
+    history.observe("node-stopped", 1, {"how": "kill"}, at_us=10 * SECOND)
+    assert found(history, 60 * SECOND) == []
+
+
+# --- who is let alone -------------------------------------------------------------------------------------------------
+
+
+def test_nodes_are_calm_together_since_the_last_fault_between_them_ended() -> None:
+    history = WrittenHistory()
+    fault(history, "link", SECOND, SECOND, 1, links=[[1, 2], [2, 1]])
+    fault(history, "slow-fsync", 3 * SECOND, SECOND, 3, delay_us=500_000)
+    history.observe("node-stopped", 4, {"how": "kill"}, at_us=5 * SECOND)
+    disturbances = FaultWindows()
+    for event in history.recorder.events:
+        disturbances.take(event)
+    assert disturbances.calm_since([1]) == disturbances.calm_since([2]) == 0
+    assert disturbances.calm_since([1, 2]) == 2 * SECOND
+    assert disturbances.calm_since([1, 3]) == 4_500_000
+    assert disturbances.calm_since([1, 4]) == FOREVER_US
+    assert disturbances.calmest_majority((1, 2, 3)) == (2 * SECOND, (1, 2))
+
+
+# --- what is appended -------------------------------------------------------------------------------------------------
+
+
+def appends(history: WrittenHistory, at_us: int, offset: int = 7) -> None:
+    """Broker 11, which leads with a minimum of two in-sync replicas, writes a record."""
+    value = {"topic_id": "t", "base_offset": offset, "records": ["r"], "role": "leader"}
+    history.observe("log-append", 11, value, "__consumer_offsets-0", at_us=at_us, leader_epoch=1)
+
+
+def led_by_11() -> WrittenHistory:
+    history = running()
+    value = {"topic_id": "t", "isr": list(BROKERS), "end_offset": 7, "high_watermark": 7, "min_isr": 2}
+    history.observe("leader-start", 11, value, "__consumer_offsets-0", leader_epoch=1)
+    history.observe("coordinator-loaded", 11, {}, "__consumer_offsets-0", coordinator_epoch=1)
+    return history
+
+
+@pytest.mark.parametrize(("cut", "until_us", "broken"), [
+    ([13], 11_900_000, False), ([13], 12_100_000, True), ([12, 13], 60 * SECOND, False),
+])
+def test_a_member_that_does_not_follow_holds_a_commit_up_for_a_bounded_time(
+    cut: list[int], until_us: int, broken: bool
+) -> None:
+    """Where one of two followers is well, that has to do, as soon as the other one has left the ISR."""
+    history = led_by_11()
+    links = [link for other in cut for link in ([11, other], [other, 11])]
+    fault(history, "link", 9 * SECOND, 90 * SECOND, links=links)
+    appends(history, 10 * SECOND)
+    assert found(history, until_us) == (["CommitBoundedTime"] if broken else [])
+
+
+@pytest.mark.parametrize(("high_watermark", "broken"), [(8, []), (7, ["CommitBoundedTime"])])
+def test_what_is_committed_is_waited_for_no_more(high_watermark: int, broken: list[str]) -> None:
+    history = led_by_11()
+    appends(history, 10 * SECOND)
+    value = {"topic_id": "t", "high_watermark": high_watermark, "role": "leader", "min_isr": 2}
+    history.observe("high-watermark", 11, value, "__consumer_offsets-0", at_us=11 * SECOND, leader_epoch=1)
+    assert found(history, 12_900_000) == []
+    assert found(history, 13_100_000) == broken
+
+
+@pytest.mark.parametrize(("until_us", "broken"), [(12_900_000, False), (13_100_000, True)])
+def test_a_leader_may_first_ask_a_former_controller_that_it_cannot_reach(until_us: int, broken: bool) -> None:
+    """Voter 2 controls since 2 s, and broker 11 is cut off from voter 1: 1 s more until that connection breaks."""
+    history = led_by_11()
+    history.observe("controller-renounced", 1, {}, at_us=2 * SECOND, controller_epoch=1)
+    history.observe("controller-claimed", 2, {}, controller_epoch=2)
+    links = [link for other in (1, 13) for link in ([11, other], [other, 11])]
+    fault(history, "link", 9 * SECOND, 90 * SECOND, links=links)
+    appends(history, 10 * SECOND)
+    assert found(history, until_us) == (["CommitBoundedTime"] if broken else [])

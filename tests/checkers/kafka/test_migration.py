@@ -1,0 +1,272 @@
+"""Rules about a migration: each fires on a history that breaks it, and on no similar innocent one."""
+
+from typing import Any
+
+import pytest
+
+from fencepost.checkers.kafka.migration.dual_writes import DualWrites
+from fencepost.checkers.kafka.migration.handover import HandOver
+from fencepost.checkers.kafka.migration.line import MergedMetadataLog
+from fencepost.checkers.kafka.migration.progress import MigrationProgress
+from fencepost.checkers.kafka.migration.strays import Strays
+from fencepost.checkers.suite.registry import CheckerSet
+from fencepost.histories.recorder import Recorder
+
+TOPIC = ("TopicRecord", {"name": "orders", "topic_id": "orders@1"})
+STATE = {"leader": 1, "leader_epoch": 0, "isr": [1, 2], "leader_recovery_state": 0}
+PARTITION = ("PartitionRecord", {
+    "topic_id": "orders@1", "partition": 0, "replicas": [1, 2], "adding_replicas": [], "removing_replicas": [],
+    "partition_epoch": 0, **STATE})
+PRE_MIGRATION, MIGRATION = (("ZkMigrationStateRecord", {"zk_migration_state": state}) for state in (2, 1))
+
+
+def setting(value: str | None) -> tuple[str, dict[str, Any]]:
+    return "ConfigRecord", {
+        "resource_type": "topic", "resource_name": "orders", "name": "retention.ms", "value": value}
+
+
+def producer_ids(first: int) -> tuple[str, dict[str, Any]]:
+    return "ProducerIdsRecord", {"broker_id": 1, "broker_epoch": 1, "next_producer_id": first}
+
+
+class MigrationHistory:
+    """One ZooKeeper (201), controllers 101 to 103 and brokers 1 and 2; each event is 1 ms after the one before."""
+
+    def __init__(self) -> None:
+        self.recorder = Recorder()
+        self.header = {
+            "mode": "migration", "zookeepers": [201], "controllers": [101, 102, 103], "brokers": [1, 2],
+            "recovery_us": {"connections": 1_000, "quorum": 1_000}}
+        self.ends = {"zookeeper": 0, "quorum": 0}
+        self.time_us = 0
+
+    def observe(self, f: str, node: int | None, value: Any = None, key: str | None = None) -> None:
+        self.time_us += 1_000
+        self.recorder.observe(self.time_us, f, node, key, value, None, None)
+
+    def _apply(self, side: str, node: int, records: tuple[tuple[str, dict[str, Any]], ...]) -> None:
+        first = self.ends[side]
+        self.ends[side] += len(records)
+        listed = [[first + place, kind, fields] for place, (kind, fields) in enumerate(records)]
+        self.observe("metadata-applied", node, {"role": "controller", "records": listed, "end_offset": self.ends[side]})
+
+    def in_zookeeper(self, *records: tuple[str, dict[str, Any]]) -> None:
+        self._apply("zookeeper", 201, records)
+
+    def in_quorum(self, *records: tuple[str, dict[str, Any]]) -> None:
+        self._apply("quorum", 101, records)
+
+    def claim(self) -> None:
+        self.observe("migration-claimed", 101, {"next_offset": self.ends["zookeeper"], "epoch_start_offset": 0})
+
+    def written_up_to(self, offset: int) -> None:
+        self.observe("migration-written", 101, {"offset": offset, "writes": 1, "base_offset": 0, "end_offset": 0})
+
+    def state(self, node: int, state: str) -> None:
+        self.observe("migration-state", node, {"state": state})
+
+    def end(self, next_step: str | None, rolls_back: bool = False) -> None:
+        operator = {"next": next_step, "node": 1, "rolls_back": rolls_back}
+        self.recorder.fault(self.time_us, "quiet-end", None, {"operator": operator})
+
+    def migrated(self) -> "MigrationHistory":
+        """Both sides hold the topic, and the quorum decides."""
+        self.in_zookeeper(TOPIC, PARTITION, setting("1"))
+        self.claim()
+        self.in_quorum(TOPIC, PARTITION, setting("1"), MIGRATION)
+        return self
+
+    def rules(self) -> list[str]:
+        checkers = CheckerSet([each(self.header) for each in (HandOver, DualWrites, MigrationProgress, Strays)])
+        for event in self.recorder.events:
+            checkers.feed(event)
+        return [violation.rule for result in checkers.finish() for violation in result.violations]
+
+
+@pytest.fixture
+def history() -> MigrationHistory:
+    return MigrationHistory()
+
+
+# --- the hand-over ----------------------------------------------------------------------------------------------------
+
+@pytest.mark.parametrize(("taken", "rules"), [
+    ((TOPIC, PARTITION, setting("1"), producer_ids(1000)), []),
+    ((TOPIC, PARTITION, setting("1"), producer_ids(0)), ["MetadataArrivesWhole"]),
+    ((TOPIC, PARTITION, producer_ids(1000)), ["MetadataArrivesWhole"]),
+    ((("TopicRecord", {"name": "orders", "topic_id": "orders@2"}), PARTITION, setting("1"), producer_ids(1000)),
+     ["MetadataArrivesWhole"])])
+def test_all_that_zookeeper_held_comes_over(
+    history: MigrationHistory, taken: tuple[tuple[str, dict[str, Any]], ...], rules: list[str]
+) -> None:
+    history.in_zookeeper(TOPIC, PARTITION, setting("1"), producer_ids(1000))
+    history.claim()
+    history.in_quorum(*taken, MIGRATION)
+    assert history.rules() == rules
+
+
+def test_what_zookeeper_was_told_after_the_claim_need_not_come_over(history: MigrationHistory) -> None:
+    history.in_zookeeper(TOPIC, PARTITION)
+    history.claim()
+    history.in_zookeeper(setting("1"))
+    history.in_quorum(TOPIC, PARTITION, MIGRATION)
+    assert history.rules() == []
+
+
+def test_the_quorum_decides_nothing_before(history: MigrationHistory) -> None:
+    history.in_quorum(PRE_MIGRATION)
+    assert history.rules() == []
+    history.in_quorum(TOPIC)
+    assert history.rules() == ["OneSideDecides"]
+
+
+# --- dual writes ------------------------------------------------------------------------------------------------------
+
+def test_zookeeper_follows_the_quorum_and_may_leave_changes_out(history: MigrationHistory) -> None:
+    history.migrated().in_quorum(setting("2"), setting("3"), setting("4"))
+    history.in_zookeeper(setting("2"))
+    history.in_zookeeper(setting("4"))
+    history.written_up_to(6)
+    assert history.rules() == []
+
+
+@pytest.mark.parametrize("late", ["2", "5"])
+def test_zookeeper_goes_neither_back_nor_ahead(history: MigrationHistory, late: str) -> None:
+    history.migrated().in_quorum(setting("2"), setting("3"))
+    history.in_zookeeper(setting("3"))
+    history.in_zookeeper(setting(late))
+    assert history.rules() == ["WrittenBehind"]
+
+
+@pytest.mark.parametrize(("offset", "rules"), [(4, []), (5, ["WrittenUpToOffset"])])
+def test_what_is_said_to_be_in_zookeeper_is_there(history: MigrationHistory, offset: int, rules: list[str]) -> None:
+    history.migrated().in_quorum(setting("2"), setting("3"))
+    history.in_zookeeper(setting("2"))
+    history.written_up_to(offset)
+    assert history.rules() == rules
+
+
+def test_what_is_new_is_there_as_well(history: MigrationHistory) -> None:
+    history.in_zookeeper(TOPIC, PARTITION)
+    history.claim()
+    history.in_quorum(TOPIC, PARTITION, MIGRATION)
+    history.in_quorum(setting("1"), setting("2"))
+    history.written_up_to(3)
+    assert history.rules() == ["WrittenUpToOffset"]
+
+
+@pytest.mark.parametrize(("last", "rules"), [("2", ["RolledBackWhole"]), ("3", [])])
+def test_zookeeper_has_everything_when_the_operator_goes_back(
+    history: MigrationHistory, last: str, rules: list[str]
+) -> None:
+    """After that it is free to change."""
+    history.migrated().in_quorum(setting("2"), setting("3"))
+    history.in_zookeeper(setting(last))
+    history.observe("migration-step", None, {"step": "delete-znodes", "node": 101})
+    history.in_zookeeper(setting("4"))
+    assert history.rules() == rules
+
+
+def test_the_line_goes_on_with_what_zookeeper_holds(history: MigrationHistory) -> None:
+    """Also where that is not what the quorum had."""
+    history.in_zookeeper(("RegisterBrokerRecord", {"broker_id": 1}))
+    history.in_quorum(*(("RegisterBrokerRecord", {"broker_id": broker}) for broker in (1, 2)))
+    history.migrated().in_quorum(setting("2"))
+    history.observe("migration-step", None, {"step": "delete-znodes", "node": 101})
+    history.in_zookeeper(setting("3"))
+    line = MergedMetadataLog(history.header)
+    seen = [line(event) for event in history.recorder.events]
+    returned, last = [event.value["records"] for event in seen[-2:] if event is not None]
+    assert [[kind, fields] for _, kind, fields in returned] == [
+        list(PRE_MIGRATION), ["UnregisterBrokerRecord", {"broker_id": 2}], ["RegisterBrokerRecord", {"broker_id": 1}],
+        list(setting("1"))]
+    assert [[kind, fields] for _, kind, fields in last] == [list(setting("3"))]
+    offsets = [record[0] for event in seen if event is not None for record in event.value["records"]]
+    assert offsets == sorted(set(offsets))
+
+
+# --- progress ---------------------------------------------------------------------------------------------------------
+
+@pytest.mark.parametrize(("last", "rules"), [("DUAL_WRITE", []), ("SYNC_KRAFT_TO_ZK", ["DualWriteBoundedTime"])])
+def test_a_new_controller_writes_soon(history: MigrationHistory, last: str, rules: list[str]) -> None:
+    for node in (201, 101, 102, 103):
+        history.observe("node-started", node)
+    history.migrated()
+    history.state(102, "WAIT_FOR_CONTROLLER_QUORUM")
+    history.state(102, last)
+    for _ in range(4):
+        history.in_quorum(setting("1"))
+    assert history.rules() == rules
+
+
+@pytest.mark.parametrize(("next_step", "rules"), [(None, []), ("hybrid", ["MigrationEventuallyCompletes"])])
+def test_the_operator_gets_to_the_end(history: MigrationHistory, next_step: str | None, rules: list[str]) -> None:
+    history.end(next_step)
+    assert history.rules() == rules
+
+
+def test_who_does_not_run_cannot_be_restarted(history: MigrationHistory) -> None:
+    history.observe("node-stopped", 1)
+    history.end("hybrid")
+    assert history.rules() == []
+
+
+@pytest.mark.parametrize(("next_step", "rules"), [(None, []), ("zookeeper", ["RollBackEventuallyCompletes"])])
+def test_the_operator_gets_back(history: MigrationHistory, next_step: str | None, rules: list[str]) -> None:
+    """The controllers are gone, which excuses nothing; a broker that does not run would."""
+    history.observe("node-stopped", 101)
+    history.end(next_step, rolls_back=True)
+    assert history.rules() == rules
+
+
+def test_a_broker_that_does_not_run_cannot_go_back(history: MigrationHistory) -> None:
+    history.observe("node-stopped", 1)
+    history.end("zookeeper", rolls_back=True)
+    assert history.rules() == []
+
+
+@pytest.mark.parametrize(("step", "rules"), [("hybrid", []), ("zookeeper", ["RolledBackForGood"])])
+def test_the_quorum_stays_out_on_the_way_back(history: MigrationHistory, step: str, rules: list[str]) -> None:
+    history.observe("migration-step", None, {"step": step, "node": 1})
+    history.migrated()
+    assert history.rules() == rules
+
+
+# --- replicas that are none any more ----------------------------------------------------------------------------------
+
+@pytest.mark.parametrize(("told", "rules"), [
+    (("replica-stopped", 2, {"topic_id": "orders@1", "deleted": True}, "orders-0"), []),
+    (("migration-step", None, {"step": "kraft", "node": 2}), []),
+    (("node-paused", 2), []),
+    (("migration-state", 101, {"state": "INACTIVE"}), []),
+    (("node-paused", 1), ["NoStrayReplica"])])
+def test_a_broker_on_zookeeper_is_told_what_to_delete(
+    history: MigrationHistory, told: tuple[Any, ...], rules: list[str]
+) -> None:
+    """Broker 2 was a replica; unless it has deleted that, starts in KRaft mode, or cannot be told."""
+    for node in (201, 101, 102, 103, 1, 2):
+        history.observe("node-started", node)
+    history.migrated()
+    history.in_quorum(
+        ("RegisterBrokerRecord", {"broker_id": 2, "broker_epoch": 5, "incarnation_id": "2-a", "fenced": False}),
+        ("ZkBrokerRecord", {"broker_id": 2, "is_migrating": True}))
+    history.observe("log-opened", 2, {"topic_id": "orders@1"}, "orders-0")
+    history.state(101, "DUAL_WRITE")
+    reassigned = dict.fromkeys(("isr", "adding_replicas", "removing_replicas", "leader_recovery_state"))
+    history.in_quorum(("PartitionChangeRecord", {
+        "topic_id": "orders@1", "partition": 0, "leader": -2, **reassigned, "replicas": [1]}))
+    history.observe(*told)
+    for _ in range(3):
+        history.in_quorum()
+    assert history.rules() == rules
+
+
+def test_a_broker_keeps_what_it_is_a_replica_of(history: MigrationHistory) -> None:
+    for node in (201, 101, 102, 103, 1, 2):
+        history.observe("node-started", node)
+    history.migrated()
+    history.observe("log-opened", 2, {"topic_id": "orders@1"}, "orders-0")
+    history.state(101, "DUAL_WRITE")
+    for _ in range(4):
+        history.in_quorum()
+    assert history.rules() == []

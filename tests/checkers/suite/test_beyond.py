@@ -1,0 +1,178 @@
+"""Faults beyond what the protocol promises to survive: what holds even so is judged, and nothing else."""
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any
+
+import pytest
+from replica_story import KEY, Story
+from written_history import WrittenHistory
+
+from fencepost.checkers.suite import beyond
+from fencepost.checkers.suite.registry import CheckerSet, build_checkers, run_checkers
+from fencepost.harness.runs.run import run
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.event import FAULT, OBSERVE, Event
+from fencepost.histories.recorder import Recorder
+from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.faults import fault_from_data
+from fencepost.nemesis.core.fields import FaultError
+from fencepost.nemesis.generators.selection import draw_schedule, selected_kinds
+
+OFFSETS = "__consumer_offsets-1"
+METADATA_LOST = ("__cluster_metadata-0", {"from_offset": 0, "end_offset": 9, "wiped": True})
+RECORDS_LOST = ("orders-0/t", {"from_offset": 0, "end_offset": 9})
+
+
+def destroyed(kind: str = "wiped-disk", *files: tuple[str, dict[str, Any]], **more: Any) -> list[Event]:
+    """Node 3 is struck at the very beginning, and has lost these files."""
+    value = {"fault": 0, "nodes": [3], "beyond": True, **more}
+    return [Event(0, 0, FAULT, kind, None, 3, None, value, None, None),
+            *(Event(0, 0, OBSERVE, "disk-lost", None, 3, key, lost, None, None) for key, lost in files)]
+
+
+def broken(header: dict[str, Any], events: Sequence[Event], before: list[Event]) -> set[str]:
+    """The rules that are broken in a history that begins so."""
+    results = run_checkers({**header, "beyond": [before[0].f]}, [*before, *events])
+    return {violation.rule for result in results for violation in result.violations}
+
+
+def of_the_quorum(tell: Callable[[WrittenHistory], Any]) -> tuple[dict[str, Any], Sequence[Event]]:
+    history = WrittenHistory()
+    tell(history)
+    return history.header, history.recorder.events
+
+
+def of_replicas(tell: Callable[[Story], Any], isr: tuple[int, ...] = (1, 2, 3)) -> tuple[dict[str, Any], list[Event]]:
+    """Broker 1 leads orders-0 in epoch 1 and holds r0 and r1, of which r0 is committed."""
+    story = Story()
+    story.commit(story.change(isr, 1))
+    story.leads(1, 1, isr)
+    story.writes(1, 1, "r0", "r1", role="leader")
+    tell(story)
+    return story.header, story.events
+
+
+def of_an_ensemble(*epochs: tuple[int, str, int, int]) -> tuple[dict[str, Any], Sequence[Event]]:
+    """Servers that enter a state: (server, state, epoch, accepted epoch)."""
+    recorder = Recorder()
+    for node, state, epoch, accepted in epochs:
+        value = {"state": state, "leader": node if state == "leading" else None, "last_zxid": 0}
+        recorder.observe(1_000, "zk-state", node, None, value, None, {
+            "current_epoch": epoch, "accepted_epoch": accepted})
+    return {"mode": "zk", "zookeepers": [1, 2, 3]}, recorder.events
+
+
+def _votes_twice(history: WrittenHistory) -> None:
+    history.vote(2, 1, 5)
+    history.vote(2, 3, 5)
+
+
+def _falls_back(history: WrittenHistory) -> None:
+    history.state(2, "candidate", 5)
+    history.state(2, "unattached", 4)
+
+
+def _cuts_what_is_committed(history: WrittenHistory) -> None:
+    history.append(2, 1, (0, 1, "a"), (1, 1, "b"))
+    history.observe("raft-truncate", 2, {"end_offset": 1, "old_end_offset": 2, "high_watermark": 2}, leader_epoch=2)
+
+
+def _fetches_what_is_not_committed(story: Story) -> None:
+    value = {"topic_id": "o", "log_start_offset": 0, "end_offset": 40, "high_watermark": 31}
+    story.observe("log-opened", 1, OFFSETS, value)
+    story.observe("offset-commit-accepted", 1, "billing", {
+        "offsets": {KEY: 7}, "record_offsets": {KEY: 31}, "partition": OFFSETS})
+    asked = {"partitions": [KEY], "require_stable": True}
+    story.asks("fetch-offsets", "billing", asked, result={"offsets": {KEY: 7}})
+
+
+STAYING = {
+    "ElectionSafety": of_the_quorum(lambda history: [history.state(node, "leader", 5) for node in (1, 2)]),
+    "SingleLeader": of_the_quorum(
+        lambda history: [history.state(node, "follower", 5, leader=3 - node) for node in (1, 2)]),
+    "VoteOncePerEpoch": of_the_quorum(_votes_twice),
+    "MonotonicEpoch": of_the_quorum(_falls_back),
+    "NoTruncationBelowHighWatermark": of_the_quorum(_cuts_what_is_committed),
+    "SnapshotDurable": of_the_quorum(lambda history: history.observe(
+        "disk-lost", 2, {"lost": "Snapshot", "kept": "None"}, key="__cluster_metadata-0/10-1.checkpoint")),
+    "EpochFencing": of_the_quorum(lambda history: history.observe(
+        "request-accepted", 11, {"topic_id": "t", "request": "Fetch", "from": 12, "local_leader_epoch": 3},
+        key="orders-0", leader_epoch=1)),
+    "AnsweredOnceCommitted": of_replicas(lambda story: story.answers(1, 1, 0, "r0", "r1")),
+    "OnlyCommittedRead": of_replicas(
+        lambda story: story.asks("poll", None, {"group": None}, result={"records": {KEY: [[0, "r0"], [1, "r1"]]}})),
+    "OnlyCommittedOffsetsFetched": of_replicas(_fetches_what_is_not_committed),
+    "HighWatermarkWithinLog": of_replicas(lambda story: story.hears(2, 1, 9)),
+    "AcksAllNeedsMinIsr": of_replicas(lambda story: story.answers(1, 1, 0, "r0"), (1,)),
+    "HighWatermarkNeedsMinIsr": of_replicas(lambda story: story.reaches(1, 1, 1, (1,)), (1,)),
+    "ZkOneLeaderPerEpoch": of_an_ensemble((1, "leading", 5, 5), (2, "leading", 5, 5)),
+    "ZkMonotonicEpoch": of_an_ensemble((2, "looking", 4, 5), (2, "looking", 4, 4)),
+}
+
+
+def test_each_rule_that_stays_is_here() -> None:
+    assert set(STAYING) == {rule for rules in beyond.ALWAYS.values() for rule in rules}
+
+
+@pytest.mark.parametrize("rule", STAYING)
+def test_what_a_node_can_keep_by_itself_is_judged_whatever_was_destroyed(rule: str) -> None:
+    assert rule in broken(*STAYING[rule], destroyed("wiped-disk", METADATA_LOST, RECORDS_LOST))
+
+
+@pytest.mark.parametrize(("before", "is_judged"), [
+    (destroyed("wiped-disk", METADATA_LOST), False), (destroyed("power-loss", RECORDS_LOST), True),
+    (destroyed("power-loss", ("__cluster_metadata-0", {"from_offset": 8, "end_offset": 9})), True),
+    (destroyed("wiped-disk", METADATA_LOST, beyond=False), True),
+])
+def test_what_the_quorum_had_committed_is_owed_until_it_loses_what_was_synced(
+    before: list[Event], is_judged: bool
+) -> None:
+    """Topic "orders" is created twice."""
+    history = WrittenHistory()
+    history.commit(100)
+    for offset, topic_id in enumerate(("a", "b"), 1):
+        history.applied(1, offset + 1, topic_id, (offset, "TopicRecord", {"name": "orders", "topic_id": topic_id}))
+    assert ("TopicIdConsistency" in broken(history.header, history.recorder.events, before)) is is_judged
+
+
+def test_acknowledged_records_are_owed_until_replicas_lose_them_and_the_report_says_so() -> None:
+    def lose(story: Story) -> None:
+        story.everyone_writes(1, "r2")
+        story.reaches(1, 1, 3, (1, 2, 3))
+        story.leads(2, 2, (2, 3))
+
+    header, events = of_replicas(lose)
+    assert "LeaderCompleteness" in broken(header, events, destroyed("clock-jump"))
+    before = destroyed("power-loss", RECORDS_LOST)
+    assert "LeaderCompleteness" not in broken(header, events, before)
+    checkers = CheckerSet(build_checkers({**header, "beyond": ["power-loss"]}))
+    for event in (*before, *events):
+        checkers.feed(event)
+    assert not checkers.violated(("LeaderCompleteness",)), "a campaign does not stop for it"
+    (note,) = next(result.notes for result in checkers.finish() if result.checker == "beyond-promises")
+    assert "power-loss of node 3" in note
+    assert "committed-records" in note
+
+
+@pytest.mark.parametrize(("selection", "mode"), [("beyond", "kraft"), ("beyond", "zk"), ("all,beyond", "kraft")])
+def test_such_faults_are_drawn_for_who_asks(selection: str, mode: str) -> None:
+    result = run(RunSpec(seed=1, mode=mode, draw_from=selection, duration_us=8_000_000))
+    assert result.verdict == "valid"
+    faults = result.spec.faults or []
+    assert [fault for fault in faults if fault.get("beyond")]
+    assert all(fault.get("beyond", False) for fault in faults) is (selection == "beyond")
+    assert [fault_from_data(fault, "fault").to_data() for fault in faults] == faults
+    assert result.header["beyond"]
+
+
+def test_nobody_else_gets_them() -> None:
+    rhythm = FaultTiming(2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0",))
+    drawn = {
+        selection: [fault for seed in range(40) for fault in draw_schedule(partial(Stream, seed), rhythm, selection)]
+        for selection in ("all", "beyond")}
+    assert not any(fault.beyond for fault in drawn["all"])
+    assert {fault.kind for fault in drawn["beyond"]} == set(selected_kinds("beyond", "kraft"))
+    with pytest.raises(FaultError, match="beyond is for --mode kraft and zk only"):
+        selected_kinds("all,beyond", "migration")

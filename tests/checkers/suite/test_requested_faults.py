@@ -1,0 +1,93 @@
+"""Faults that somebody asked for: they strike whatever they destroy, and what could not be done is told."""
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+from command_line import Command, in_process
+from fake_cluster import FakeCluster
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.suite.registry import run_checkers
+from fencepost.harness.schedules.schedule_file import asked
+from fencepost.histories.recorder import Recorder
+from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.core.faults import fault_from_data
+from fencepost.nemesis.schedule.injector import Injector
+
+_DISKS = [{"kind": "wiped-disk", "at": "2s", "duration": "500ms", "target": f"node {node}"} for node in (1, 2, 3)]
+
+
+@pytest.fixture
+def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Command:
+    return in_process(monkeypatch, capsys)
+
+
+def inject(*faults: dict[str, Any]) -> list[tuple[str | None, list[int]]]:
+    """Why each fault was skipped, or None, and whom it struck."""
+    cluster = FakeCluster()
+    read = [fault_from_data({"at_us": 1_000, "duration_us": 5_000, **fault}, "fault") for fault in faults]
+    Injector(cluster, read, lambda index: Stream(1, f"fault {index}")).start()
+    cluster.scheduler.run_until(2_000)
+    return [(event.error, event.value["nodes"]) for event in cluster.recorder.events]
+
+
+def test_every_disk_may_be_wiped_by_who_asks_for_it(fencepost: Command, tmp_path: Path) -> None:
+    path = tmp_path / "faults.json"
+    options = ("--schedule", path, "--duration", "4s", "--store", tmp_path / "store", "--json")
+    path.write_text(json.dumps(_DISKS))
+    code, told, _ = fencepost("run", *options)
+    report = json.loads(told)
+    assert (code, report["skipped"], report["excused"]) == (1, [], [])
+    lost = [each for each in report["violations"] if each["rule"] == "LeaderCompleteness" and each["key"] == "orders-0"]
+    assert "the schedule asks for the fault that did it, wiped-disk at 2.000000 s" in lost[0]["message"]
+    assert any("an empty disk" in line for line in lost[0]["because"])
+
+    path.write_text(json.dumps([{**fault, "asked": False} for fault in _DISKS]))
+    code, told, _ = fencepost("run", *options)
+    report = json.loads(told)
+    assert (code, report["violations"]) == (0, [])
+    assert ["last copy" in skip["why"] or "down" in skip["why"] for skip in report["skipped"]] == [True, True]
+
+
+def test_a_stored_schedule_and_a_drawn_fault_stay_protected() -> None:
+    assert asked([{"kind": "kill"}, {"kind": "kill", "draws": 3}, {"kind": "kill", "asked": False}]) == [
+        {"asked": True, "kind": "kill"}, {"kind": "kill", "draws": 3}, {"kind": "kill", "asked": False}]
+
+
+def test_who_is_asked_for_by_a_role_is_one_that_is_up() -> None:
+    follower = {"kind": "kill", "target": {"role": "follower", "partition": "orders-0"}}
+    struck = inject({**follower, "asked": True}, {**follower, "asked": True}, {**follower, "asked": True})
+    assert sorted(nodes for _, nodes in struck[:2]) == [[2], [3]]
+    assert struck[2] in [("node 2 is down already", []), ("node 3 is down already", [])], "none is left"
+    unasked = [inject({**follower, "draws": draws}, {**follower, "draws": draws}) for draws in range(3)]
+    assert all(error is not None for _, (error, _) in unasked), "the same draws give the same node"
+
+
+def test_a_majority_may_stay_away_if_asked() -> None:
+    kills = [{"kind": "kill", "target": {"role": "node", "id": node}, "remains": True, "duration_us": 0}
+             for node in (1, 2)]
+    assert [error for error, _ in inject(*kills)] == [None, "a majority of the brokers is to be left"]
+    assert [error for error, _ in inject(*({**kill, "asked": True} for kill in kills))] == [None, None]
+
+
+def judged(recorder: Recorder, **header: Any) -> Result | None:
+    """What the checker of asked faults says."""
+    results = run_checkers({"mode": "kraft", **header}, recorder.events)
+    return next((result for result in results if result.checker == "asked-faults"), None)
+
+
+def test_what_could_not_be_done_is_not_valid() -> None:
+    recorder = Recorder()
+    recorder.fault(1_000_000, "kill", 1, {"fault": 0, "nodes": [1], "duration_us": 1, "asked": True})
+    done = judged(recorder, asked=["kill"])
+    assert done is not None
+    assert done.verdict == "valid"
+    recorder.fault(2_000_000, "kill", None, {"fault": 1, "nodes": [], "asked": True}, "node 1 is down already")
+    result = judged(recorder, asked=["kill"])
+    assert result is not None
+    assert result.verdict == "unknown"
+    assert result.notes == [
+        "the schedule asks for what was not done (fault 1, kill at 2.000000 s), so this run does not answer it"]
+    assert judged(recorder) is None, "nobody asked"

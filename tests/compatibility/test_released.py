@@ -1,0 +1,83 @@
+"""What was released keeps working: files of format 1 open whole, and nothing that was offered goes missing.
+
+`format_1/` holds files as Fencepost 0.1.0 wrote them: a run directory of each mode, a ledger, campaigns' summaries, a
+schedule. They stay as they are, whatever changes.
+"""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+from command_line import Command, in_process
+from inventory import inventory, missing
+from locations import FORMAT_1
+
+from fencepost.harness.runs.replay import stored_results, stored_spec
+from fencepost.harness.search import soak as soaks
+from fencepost.histories.history import read_history
+from fencepost.histories.store import read_json
+
+HERE = Path(__file__).parent
+RUNS = sorted(path.name for path in FORMAT_1.iterdir() if path.is_dir())
+
+
+@pytest.fixture
+def command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Command:
+    """The command, in a folder with a copy of the files."""
+    shutil.copytree(FORMAT_1, tmp_path / "store")
+    monkeypatch.chdir(tmp_path)
+    return in_process(monkeypatch, capsys)
+
+
+@pytest.mark.parametrize("name", RUNS)
+def test_a_run_opens_whole(name: str) -> None:
+    directory = FORMAT_1 / name
+    spec, results = stored_spec(directory), stored_results(directory)
+    history = read_history(directory / "history.jsonl")
+    assert (spec.mode, history.header["mode"]) == (name.partition("-")[0],) * 2
+    assert (history.finished, history.notes, history.digest) == (True, [], results["digest"])
+    assert len(history.events) == results["events"]
+    assert len(spec.workload or ()) == 14
+
+
+@pytest.mark.parametrize("name", RUNS)
+def test_a_run_is_judged_replayed_and_looked_at(command: Command, name: str) -> None:
+    code, out, _ = command("check", f"store/{name}", "--json")
+    assert code in (0, 1, 2)
+    assert not [note for checker in json.loads(out)["checkers"] for note in checker["notes"] if "Error" in note]
+    # The model may have changed since: then the stored run is shown, and the code is 2.
+    code, out, _ = command("replay", f"store/{name}")
+    assert (code, "identical" in out) == (0, True) or (code, "stored   INVALID" in out) == (2, True)
+    code, out, _ = command("replay", f"store/{name}", "--at", "violation")
+    assert (code, "broker 1 " in out) == (0, True)
+    assert command("convert", f"store/{name}", "--to", "jsonl")[0] == 0
+
+
+def test_a_schedule_opens(command: Command) -> None:
+    for schedule in ("store/schedule.json", "store/kraft-1/spec.json"):
+        code, _, err = command("run", "--seed", 1, "--duration", "2s", "--schedule", schedule)
+        assert code in (0, 1), err
+
+
+def test_a_ledger_opens_and_is_gone_on_with() -> None:
+    ledger = soaks.read_ledger(FORMAT_1 / "soak.jsonl")
+    assert [(stretch.mode, stretch.first, stretch.seeds) for stretch in ledger.stretches] == [
+        ("kraft", 100_000, 1), ("zk", 100_000, 1)]
+    assert (soaks.next_seed(ledger, "kraft"), ledger.torn) == (100_001, None)
+
+
+def test_campaigns_summaries_open() -> None:
+    summaries = [read_json(path) for path in sorted(FORMAT_1.glob("campaign-*.json"))]
+    assert [[seed["verdict"] for seed in summary["seeds"]] for summary in summaries] == [["valid"], ["valid"]]
+    assert [summary.get("format", 1) for summary in summaries] == [1, 1]
+
+
+def test_nothing_that_was_released_is_missing() -> None:
+    assert missing(read_json(HERE / "released.json"), inventory()) == []
+
+
+def test_what_goes_missing_is_named() -> None:
+    released = {"commands": {"fencepost run": ["--seed", "--old"], "fencepost old": ["--json"]}}
+    assert missing(released, {"commands": {"fencepost run": ["--seed", "--new"]}}) == [
+        "commands: fencepost run: --old", "commands: fencepost old"]

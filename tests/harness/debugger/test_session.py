@@ -1,0 +1,311 @@
+"""The debugger: a session on a stored run, line by line."""
+
+import io
+import json
+import re
+import shutil
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from command_line import Command, in_process
+from power_loss import SMALL_SPEC
+from prompt_toolkit.application import create_app_session
+from prompt_toolkit.completion import CompleteEvent
+from prompt_toolkit.document import Document
+from prompt_toolkit.input import create_pipe_input
+from prompt_toolkit.output import DummyOutput
+from zombie_controller import zombie_run
+
+import fencepost
+from fencepost.harness.analysis.explain import Explainer
+from fencepost.harness.analysis.sentences import event_sentence
+from fencepost.harness.debugger import terminal
+from fencepost.harness.debugger.session import Session
+from fencepost.harness.debugger.stored_run import StoredRun
+from fencepost.harness.runs import run as runs
+from fencepost.harness.terminal.progress import Progress
+from fencepost.harness.text.printer import Printer
+from fencepost.histories.errors import InputError
+from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import OBSERVATIONS
+
+#: Takes lines; gives what they print.
+Ask = Callable[..., str]
+
+
+@pytest.fixture(scope="module")
+def zombie(tmp_path_factory: pytest.TempPathFactory) -> StoredRun:
+    return fencepost.open_run(zombie_run(tmp_path_factory.mktemp("store")))
+
+
+@pytest.fixture(scope="module")
+def quorum(tmp_path_factory: pytest.TempPathFactory) -> StoredRun:
+    return fencepost.open_run(runs.store_run(runs.run(SMALL_SPEC), tmp_path_factory.mktemp("store")))
+
+
+def session_on(run: StoredRun, width: int | None = None) -> tuple[Session, Ask]:
+    out = io.StringIO()
+    session = Session(run, Printer(out, width), Progress)
+
+    def ask(*lines: str) -> str:
+        out.seek(0)
+        out.truncate()
+        for line in lines:
+            session.take(line)
+        return out.getvalue()
+
+    return session, ask
+
+
+def woken(run: StoredRun) -> str:
+    """The controller whose orders were obeyed though another one had taken its place: "broker 2"."""
+    return f"broker {run.events[run.violations[0]['events'][-1]].value['from']}"
+
+
+def obeyed(run: StoredRun) -> str:
+    """The first of its orders that was obeyed: "LeaderAndIsr"."""
+    return str(run.events[run.violations[0]["events"][-1]].value["request"])
+
+
+def test_it_begins_at_the_violation_and_tells_why(zombie: StoredRun) -> None:
+    session, ask = session_on(zombie)
+    session.begin()
+    event = zombie.events[zombie.violations[0]["events"][-1]]
+    assert session.prompt == f"{event.time_us / 1_000_000:.3f} s  {event.index + 1}/{len(zombie.events)}> "
+    in_short, steps = ask("why").split("  step by step, from here back\n")
+    assert f"    {woken(zombie)} was paused (a GC pause) from " in in_short
+    first, second, *others = steps.splitlines()
+    assert f"{woken(zombie)} sent {obeyed(zombie)} to " in first
+    assert f"{woken(zombie)}, back from a pause, did what had fallen due meanwhile" in second
+    assert any(f"{woken(zombie)} became the active controller in epoch 2" in line for line in others)
+
+
+@pytest.mark.parametrize("kind", ["event", "message", "fault", "election", "partition"])
+def test_back_undoes_next(zombie: StoredRun, kind: str) -> None:
+    session, ask = session_on(zombie)
+    ask("goto 4.5s")
+    places = []
+    for _ in range(3):
+        ask(f"next {kind}")
+        places.append(session.place)
+    assert len(set(map(str, places))) == 3
+    assert [place.time_us for place in places] == sorted(place.time_us for place in places)
+    for place in reversed(places[:-1]):
+        ask(f"back {kind}")
+        assert session.place == place
+
+
+def test_steps_are_chosen_by_words(zombie: StoredRun) -> None:
+    _, ask = session_on(zombie)
+    zombie_node = woken(zombie)
+    assert f"{zombie_node} was paused (a GC pause) from " in ask("next fault pause")
+    told = ask(f"n message leaderandisrrequest {zombie_node.replace(' ', '-')}")
+    assert zombie_node in told
+    assert "LeaderAndIsrRequest: controller id" in told
+    assert "orders-1" in ask("b partition orders-1")
+
+
+def test_beliefs_stand_beside_the_truth(zombie: StoredRun) -> None:
+    _, ask = session_on(zombie)
+    node, controller = woken(zombie), zombie.at("violation").controller
+    shown = ask("goto violation", f"show {node}")
+    assert f"takes for controller  {node[-1]} (is {controller})" in shown
+    assert f"{obeyed(zombie)}Response" in shown.partition("on its way")[2]
+    assert "not synced  " in shown
+    assert "(is " in next(line for line in shown.splitlines() if line.startswith("  orders-1"))
+    rows = {line[2:10]: line for line in ask("show orders-1").splitlines()}
+    assert "(is " in rows[node]
+    assert "(is " not in rows[f"broker {zombie.at('violation').partition('orders-1').leader}"]
+    assert "paused" in ask("goto 9s", f"show {node[-1]}")
+    cluster = {line[2:10]: line for line in ask("show").splitlines()}
+    assert cluster[node].endswith(f"  {node[-1]} (is {controller})")
+    assert cluster["orders-1"].endswith(node[-1])
+    assert "broker 3  down" in ask("goto 6s", "show broker-3")
+    assert "broker 3 is down" in ask("show orders-0")
+
+
+def test_what_changed_between_two_moments(zombie: StoredRun) -> None:
+    _, ask = session_on(zombie)
+    assert "  orders-0  leader" in ask("diff 4.9s 9s orders-0")
+    changes = ask("goto 9s", "diff 4s orders-1 broker-1")
+    assert "broker 1, orders-1  " in changes
+    assert "orders-0" not in changes
+    assert "no difference" in ask("diff 9s 9s")
+
+
+def test_kafkas_own_tools(zombie: StoredRun, quorum: StoredRun) -> None:
+    _, ask = session_on(zombie)
+    isr = ",".join(map(str, zombie.at("9s").partition("orders-1").isr))
+    decided = ask("goto 9s", "kafka-topics.sh --describe --topic orders")
+    assert decided.splitlines()[-1].endswith(f"  Isr: {isr}  Elr: N/A  LastKnownElr: N/A")
+    assert re.match(r"Topic: orders  TopicId: \w{16}  PartitionCount: 2  ReplicationFactor: \d  Configs: ?$",
+                    decided.splitlines()[-3])
+    assert "  Configs: cleanup.policy=compact\n" in ask("kafka-topics --describe --topic __consumer_offsets")
+    believed = ask(f"kafka-topics --describe --topic=orders --bootstrap-server {woken(zombie)[-1]}")
+    assert believed.splitlines()[-1] != decided.splitlines()[-1]
+    ask("goto 4.9s")
+    heads, *rows = ask("kafka-consumer-groups --describe --all-groups").splitlines()
+    assert heads.split() == [
+        "GROUP", "TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"]
+    assert [row.split()[:3] for row in rows] == [["billing", "orders", "0"], ["billing", "orders", "1"]]
+    assert rows[0].split()[6].startswith("member-")
+    _, ask = session_on(quorum)
+    ask("goto 800ms")
+    orders = ask("kafka-topics --describe")
+    assert orders.splitlines()[-1].rstrip().endswith("  Elr:   LastKnownElr:")
+    assert orders == ask("kafka-topics --describe --bootstrap-server 1")
+    status = dict(line.split(":", 1) for line in ask("kafka-metadata-quorum describe --status").splitlines())
+    assert (status["LeaderId"].strip(), status["CurrentVoters"].strip()) == ("101", '[{"id": 101}]')
+    replication = ask("kafka-metadata-quorum describe --replication").splitlines()
+    assert [line.split()[-1] for line in replication] == ["Status", "Leader", "Observer"]
+
+
+def test_what_if(zombie: StoredRun) -> None:
+    _, ask = session_on(zombie)
+    assert f"s  {woken(zombie)} was paused (a GC pause) from " in ask("faults").splitlines()[1]
+    told = ask("goto 7s", "what-if without 1")
+    assert "from 7.000 s on, without fault 1 (pause)" in told
+    assert "it was  INVALID  EpochFencing" in told
+    assert "it is   VALID" in told
+    assert f"is      7.000 s  {woken(zombie)} went on after its pause" in told
+    told = ask("what-if min.insync.replicas=1")
+    assert "it is   INVALID  EpochFencing" in told
+    assert "min isr 2" in told
+    assert "min isr 1" in told
+
+
+def test_why_a_broker_leads(zombie: StoredRun, quorum: StoredRun) -> None:
+    for run, partition in ((zombie, "orders-1"), (quorum, "orders-0")):
+        _, ask = session_on(run)
+        _, decision, *_ = ask(f"next event began-to-lead {partition}", "why").splitlines()
+        assert f" wrote [Partition {partition} leader " in decision
+
+
+def test_a_fault_has_no_cause_in_the_run(zombie: StoredRun) -> None:
+    _, ask = session_on(zombie)
+    assert "planned from the beginning" in ask("next fault", "why")
+
+
+def test_a_run_in_which_the_model_crashed(tmp_path: Path) -> None:
+    poll = {"at_us": 500_000, "client": 0, "f": "poll", "group": "billing"}  # no topics
+    run = fencepost.open_run(runs.store_run(runs.run(replace(SMALL_SPEC, workload=[poll])), tmp_path))
+    _, ask = session_on(run)
+    assert "the model crashed at the end of this run" in run.notes[0]
+    assert "process 0 asks: poll" in ask("goto end", "show", "back")
+
+
+def test_results_that_name_an_event_that_is_not_there(quorum: StoredRun, tmp_path: Path) -> None:
+    shutil.copytree(quorum.run_directory, tmp_path / "run")
+    results = json.loads((tmp_path / "run" / "results.json").read_text())
+    results["violations"] = [{"rule": "R", "message": "m", "time_us": 1, "events": [len(quorum.events)]}]
+    (tmp_path / "run" / "results.json").write_text(json.dumps(results))
+    with pytest.raises(InputError, match=f"its results were changed: they name event {len(quorum.events)} of "):
+        fencepost.open_run(tmp_path / "run")
+
+
+def test_why_a_record_was_acknowledged(quorum: StoredRun) -> None:
+    _, ask = session_on(quorum)
+    _, confirmed, asked = ask("next event process-0 is-answered produce", "why").splitlines()
+    assert "broker 1 confirmed [p0-0] in orders-0" in confirmed
+    assert "process 0 asks: produce orders-0" in asked
+
+
+@pytest.mark.parametrize(("line", "words"), [
+    ("jump 3", "jump: no such command"),
+    ("goto", "say where to"),
+    ("goto soon", "'soon' is not a duration"),
+    ("goto #99999", "events are numbered from #0 to #"),
+    ("goto 'x", "no closing quotation"),
+    ("why not", "it takes how many causes"),
+    ("show broker-9", "no such node or partition now"),
+    ("next fault comet", "there is no fault that says comet after this"),
+    ("back fault", "there is no fault before this"),
+    ("messages", "there is no such message before here"),
+    ("diff", "say since when"),
+    ("what-if without 99", "say without and the number of a fault"),
+    ("what-if min.insync=1", "the model knows no such property; did you mean min.insync.replicas"),
+    ("what-if min.insync.replicas=many", "min.insync.replicas"),
+    ("kafka-topics --delete", "here it takes --describe, --topic, --bootstrap-server"),
+    ("kafka-topics --describe --topic nope", "does not exist"),
+    ("kafka-topics --bootstrap-server localhost:9092", "no such broker runs now"),
+    ("kafka-consumer-groups --describe --group nope", "nobody coordinates such a group"),
+    ("kafka-metadata-quorum describe", "has no quorum"),
+])
+def test_what_cannot_be_is_told_in_one_line(zombie: StoredRun, line: str, words: str) -> None:
+    _, ask = session_on(zombie)
+    with pytest.raises(InputError) as refused:
+        ask(line)
+    assert words in str(refused.value)
+    assert "\n" not in str(refused.value)
+
+
+def test_lines_from_a_pipe(
+    zombie: StoredRun, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    command: Command = in_process(monkeypatch, capsys)
+    monkeypatch.setattr("sys.stdin", io.StringIO("# a comment\n\nwhy 1\nquit\nnonsense\n"))
+    code, out, err = command("debug", zombie.run_directory)
+    assert (code, err) == (0, "")
+    assert f"{woken(zombie)} sent {obeyed(zombie)} to " in out
+    monkeypatch.setattr("sys.stdin", io.StringIO("nonsense\ngoto 1s\n"))
+    code, out, err = command("replay", "--interactive", zombie.run_directory)
+    assert (code, err.splitlines()[0].partition(";")[0]) == (254, "fencepost: line 1: nonsense: no such command")
+    assert "1.000 s" in out
+    assert command("replay", "--interactive", "--json")[0] == 254
+
+
+@pytest.fixture
+def typed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[Session, str], None]]:
+    """Types keys at a terminal."""
+    monkeypatch.setattr("click.get_app_dir", lambda _: str(tmp_path / "settings"))
+
+    def type_(session: Session, keys: str) -> None:
+        with create_pipe_input() as keyboard, create_app_session(input=keyboard, output=DummyOutput()):
+            keyboard.send_text(keys)
+            terminal.with_a_person(session)
+
+    return type_
+
+
+def test_at_a_terminal(
+    zombie: StoredRun, typed: Callable[[Session, str], None], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    session, _ = session_on(zombie)
+    typed(session, "goto violation\rnonsense\rnext\r\rquit\r")
+    assert session.is_over
+    assert session.place.events == zombie.violations[0]["events"][-1] + 3
+    assert "nonsense: no such command" in capsys.readouterr().out
+    assert "+next" in (tmp_path / "settings" / "debug-history").read_text()
+
+
+def test_every_observation_has_a_sentence(zombie: StoredRun) -> None:
+    explainer = Explainer(zombie.header, zombie.events)
+    told = {f: event_sentence(Event(0, 0, "observe", f, node=1, key="orders-0", value={"records": []}), explainer)
+            for f in OBSERVATIONS}
+    assert [f for f, sentence in told.items() if sentence == f"broker 1: {f.replace('-', ' ')}"] == []
+
+
+def test_names_complete(zombie: StoredRun) -> None:
+    session, ask = session_on(zombie)
+    ask("goto 9s")
+    assert {"next", "what-if", "kafka-topics"} <= set(session.completions([]))
+    assert {"fault", "broker-2", "orders-0"} <= set(session.completions(["next"]))
+    assert {"zookeeper-201", "client-0", "orders-1"} <= set(session.completions(["show"]))
+    assert "--topic" in session.completions(["kafka-topics"])
+    assert not list(session.completions(["nonsense"]))
+    completions = terminal.Names(session).get_completions(Document("goto vi"), CompleteEvent())
+    assert [(one.text, one.start_position) for one in completions] == [("violation ", -2)]
+
+
+def test_messages_are_wrapped_and_not_cut(zombie: StoredRun) -> None:
+    narrow, wide = (session_on(zombie, width)[1]("goto violation", "messages UpdateMetadata") for width in (80, None))
+    assert max(map(len, wide.splitlines())) > 160
+    assert narrow.partition("  arrived")[2].split() == wide.partition("  arrived")[2].split() != []
+
+
+def test_on_a_narrow_terminal(zombie: StoredRun) -> None:
+    _, ask = session_on(zombie, 80)
+    shown = ask("goto violation", "why 20", "show broker-2", "messages", "diff 1s", "help", "faults")
+    assert max(map(len, shown.splitlines())) <= 80

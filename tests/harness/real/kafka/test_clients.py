@@ -1,0 +1,222 @@
+"""What clients of a real Kafka write down, and what is drawn from it."""
+
+import threading
+from typing import Any
+from unittest.mock import Mock
+
+import pytest
+from kafka.errors import (
+    CommitFailedError,
+    CorruptRecordError,
+    IllegalGenerationError,
+    KafkaTimeoutError,
+    NotCoordinatorError,
+    TopicAuthorizationFailedError,
+    UnsupportedCodecError,
+)
+
+from fencepost.harness.analysis.explain import Explainer
+from fencepost.harness.real.kafka.answers import Refused
+from fencepost.harness.real.kafka.application import Application
+from fencepost.harness.real.kafka.clients import Work
+from fencepost.harness.real.kafka.connector import Connector
+from fencepost.harness.real.kafka.figures import figures
+from fencepost.harness.real.spec import TrialSpec
+from fencepost.harness.real.wall_clock import WallClock, WallRecorder
+from fencepost.harness.report.partition_lanes import partition_lanes
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.histories.event import Event
+from fencepost.model.configuration.modelled import ClientConfig
+from fencepost.model.configuration.shape import Shape
+
+_PRODUCE = {"at_us": 0, "f": "produce", "topic": "orders", "partition": 0, "acks": -1, "idempotent": True}
+
+
+class Answering:
+    """Stands for one side of an application: answers or refuses in turn."""
+
+    def __init__(self, *answers: dict[str, Any] | Refused) -> None:
+        self.answers = list(answers)
+
+    def produce(self, _operation: dict[str, Any], _record: str) -> dict[str, Any]:
+        return self._next()
+
+    def run(self, _operation: dict[str, Any]) -> dict[str, Any]:
+        return self._next()
+
+    def forget(self, _operation: dict[str, Any]) -> None:
+        """Nothing is kept."""
+
+    def _next(self) -> dict[str, Any]:
+        answer = self.answers.pop(0)
+        if isinstance(answer, Refused):
+            raise answer
+        return answer
+
+
+@pytest.fixture
+def application() -> Application:
+    """Client 1 of 3, which nobody answers yet."""
+    clock = WallClock()
+    clients = ClientConfig(default_api_timeout_us=5_000_000)
+    return Application(
+        1, 3, Connector(["nowhere:1"], {}, clients, clients, {}), clock, WallRecorder(clock), threading.Event())
+
+
+def _written(application: Application) -> list[tuple[str, int | None, str | None]]:
+    return [(event.type, event.process, event.error) for event in application._recorder.events]
+
+
+def test_a_produce_is_ok_refused_or_in_doubt_and_doubt_retires_the_process(application: Application) -> None:
+    application._producing = Answering(  # type: ignore[assignment]
+        {"base_offset": 7}, Refused("TOPIC_AUTHORIZATION_FAILED"), Refused("NOT_LEADER_OR_FOLLOWER"),
+        Refused("TIMED_OUT", never_sent=True))
+    assert [application.do(_PRODUCE) for _ in range(4)] == [
+        None, "TOPIC_AUTHORIZATION_FAILED", "NOT_LEADER_OR_FOLLOWER", "TIMED_OUT"]
+    assert [written for written in _written(application) if written[0] != "invoke"] == [
+        ("ok", 1, None), ("fail", 1, "TOPIC_AUTHORIZATION_FAILED"), ("info", 1, "NOT_LEADER_OR_FOLLOWER"),
+        ("fail", 4, "NEVER_SENT")]
+
+
+def test_a_producer_with_a_record_under_way_is_ended_without_an_error(application: Application) -> None:
+    producer = Mock(**{"close.side_effect": KafkaTimeoutError})
+    application._producing._producers[-1, True] = producer
+    application.close()
+    assert producer._sender.force_close.call_count == 1
+
+
+class Member:
+    """Stands for the library's consumer: what a commit returns says that a coordinator was found, and no more."""
+
+    def __init__(self, answer: BaseException | None) -> None:
+        self._answer = answer
+        self._callback: Any = None
+
+    def commit_async(self, offsets: dict[Any, Any], callback: Any = None) -> None:
+        if offsets:
+            self._callback = callback
+        elif self._callback is not None:
+            self._callback(offsets, self._answer)
+
+
+@pytest.mark.parametrize(("answer", "written"), [
+    (None, ("ok", 1, None)), (NotCoordinatorError(), ("info", 1, "NOT_COORDINATOR")),
+    (CommitFailedError(IllegalGenerationError()), ("fail", 1, "ILLEGAL_GENERATION")),
+    (CommitFailedError("not part of an active group"), ("fail", 1, "UNKNOWN_MEMBER_ID"))])
+def test_a_commit_has_succeeded_once_its_own_answer_says_so(
+    application: Application, answer: BaseException | None, written: tuple[str, int, str | None]
+) -> None:
+    consuming = application._consuming
+    consuming._member = Member(answer)
+    consuming.positions = lambda _: {"offsets": {"orders-0": 5}}  # type: ignore[method-assign,assignment,return-value]
+    consuming.close = lambda: None  # type: ignore[method-assign]
+    application.do({"at_us": 0, "f": "commit-offsets", "group": "g", "instance": None})
+    assert _written(application)[-1] == written
+
+
+@pytest.mark.parametrize(("topics", "type_"), [(("orders",), "fail"), (("orders", "clicks"), "info")])
+def test_a_commit_that_is_denied_for_one_topic_may_have_committed_the_others(
+    application: Application, topics: tuple[str, ...], type_: str
+) -> None:
+    consuming = application._consuming
+    consuming._member = Member(TopicAuthorizationFailedError())
+    consuming.positions = lambda _: {"offsets": {f"{topic}-0": 5 for topic in topics}}  # type: ignore[method-assign,assignment,return-value]
+    consuming.close = lambda: None  # type: ignore[method-assign]
+    application.do({"at_us": 0, "f": "commit-offsets", "group": "g", "instance": None})
+    assert _written(application)[-1] == (type_, 1, "TOPIC_AUTHORIZATION_FAILED")
+
+
+@pytest.mark.parametrize(("failure", "raised"), [
+    (UnsupportedCodecError, UnsupportedCodecError), (CorruptRecordError, Refused)])
+def test_a_consumer_that_cannot_decode_a_batch_is_not_polled_again(
+    application: Application, failure: type, raised: type
+) -> None:
+    consuming, member = application._consuming, Mock(**{"poll.side_effect": failure})
+    consuming._member, consuming._identity = member, ("g", None)
+    with pytest.raises(raised):
+        consuming.poll({"group": "g", "instance": None})
+    assert (consuming._member, member.close.call_count) == (None, 1)
+
+
+def test_a_write_that_is_tried_again_and_finds_its_work_done_is_in_doubt(application: Application) -> None:
+    application._administering = Answering(Refused("TIMED_OUT"), Refused("TOPIC_ALREADY_EXISTS"))  # type: ignore[assignment]
+    application.do({"at_us": 0, "f": "create-topic", "key": "orders", "partitions": 1, "retry": True})
+    assert _written(application)[-1] == ("info", 1, "TOPIC_ALREADY_EXISTS")
+
+
+@pytest.mark.parametrize(("refused", "written"), [
+    ("INVALID_REPLICATION_FACTOR", ("ok", 1, None)), ("REQUEST_TIMED_OUT", ("info", 1, "REQUEST_TIMED_OUT"))])
+def test_who_creates_a_topic_waits_for_brokers_however_long_they_are_away(
+    refused: str, written: tuple[str, int, str | None]
+) -> None:
+    clock, clients = WallClock(), ClientConfig(default_api_timeout_us=0)
+    application = Application(
+        1, 3, Connector(["nowhere:1"], {}, clients, clients, {}), clock, WallRecorder(clock), threading.Event())
+    application._administering = Answering(Refused(refused), {"topic_id": "t"})  # type: ignore[assignment]
+    application.do({"at_us": 0, "f": "create-topic", "key": "orders", "partitions": 1, "retry": True})
+    assert _written(application)[-1] == written
+
+
+def test_who_insists_asks_until_it_is_answered(application: Application) -> None:
+    application._producing = Answering(Refused("TIMED_OUT"), {"base_offset": 0})  # type: ignore[assignment]
+    application.work_through([{**_PRODUCE, "insist": True}])
+    assert [type_ for type_, _, _ in _written(application)] == ["invoke", "info", "invoke", "ok"]
+
+
+def _trial(seed: int, *faults: dict[str, Any]) -> TrialSpec:
+    return TrialSpec("kafka", "kraft", "", seed, 20_000_000, list(faults))
+
+
+def test_clients_leave_administration_to_operators_where_the_schedule_says_what_these_do() -> None:
+    shape = Shape()
+    config = config_of(RunSpec(seed=0, shape=shape))
+
+    def done(*faults: dict[str, Any]) -> set[str]:
+        return {operation["f"] for seed in range(4) for own in Work(
+            _trial(seed, *faults), shape, config, {}, 0).operations() for operation in own
+            if 5_000_000 <= operation["at_us"] < 20_000_000}
+
+    move = {"kind": "reassign-partition", "at_us": 0, "duration_us": 0, "partition": "orders-0"}
+    assert {"reassign", "elect-leader", "create-topic", "produce"} < done() == done(move)
+    assert {"produce", "poll"} < done({**move, "asked": True}) < done() - {"reassign", "elect-leader", "create-topic"}
+
+
+def test_the_load_is_drawn_from_the_seed_for_each_client() -> None:
+    shape = Shape(clients=3)
+    config = config_of(RunSpec(seed=0, shape=shape))
+    works = [Work(_trial(seed), shape, config, {}, per_second).operations()
+             for seed, per_second in ((1, 30), (1, 30), (2, 30), (1, 0))]
+    assert works[0] == works[1] != works[2]
+    assert sum(map(len, works[0])) - sum(map(len, works[3])) == pytest.approx(30 * 15, abs=3)
+    assert all(operation["client"] == client for client, own in enumerate(works[0]) for operation in own)
+
+
+def _seen(index: int, leader: int, epoch: int, told_by: int, isr: list[int]) -> Event:
+    value = {"topic_id": "t", "isr": isr, "replicas": [1, 2], "told_by": told_by}
+    return Event(index, index * 1_000_000, "observe", "leader-seen", None, leader, "orders-0", value, None,
+                 {"leader_epoch": epoch})
+
+
+def test_what_brokers_say_of_leaders_is_drawn_and_told_once() -> None:
+    events = [_seen(0, 1, 0, 1, [1, 2]), _seen(1, 1, 0, 2, [1, 2]), _seen(2, 2, 1, 2, [2]), _seen(3, 1, 0, 1, [1, 2])]
+    (lane,) = partition_lanes(events, 5_000_000)
+    assert lane["roles"] == [
+        [0, 2_000_000, "follows", 0, 2], [0, 2_000_000, "leads", 0, 1], [2_000_000, 5_000_000, "follows", 1, 1],
+        [2_000_000, 5_000_000, "leads", 1, 2]]
+    assert lane["isr"] == [[0, [1, 2]], [2_000_000, [2]]]
+    assert Explainer({"brokers": [1, 2]}, events).because(4_000_000, 2, "orders-0", [2]) == [
+        "broker 1 was seen to lead orders-0 in leader epoch 0 at 0.000 s",
+        "broker 2 was seen to lead orders-0 in leader epoch 1 at 2.000 s"]
+
+
+def test_figures_tell_what_became_of_the_writes() -> None:
+    events = [Event(index, 0, type_, "produce", 0) for index, type_ in enumerate(("invoke", "ok", "invoke", "info"))]
+    assert figures({"release": "4.1.0"}, events) == {
+        "release": ["Kafka 4.1.0"], "written": ["1 of 2 records acknowledged; 1 indeterminate"]}
+
+
+@pytest.mark.parametrize(("rate", "said"), [(20, ""), (100, "only 10.0 writes and reads a second, of --rate 100")])
+def test_a_run_far_below_its_rate_says_so(rate: int, said: str) -> None:
+    events = [Event(index, index * 100_000, "invoke", "produce", 0) for index in range(40)]
+    header = {"release": "", "load": {"rate": rate, "begin_us": 1_000_000, "end_us": 3_000_000}}
+    assert "".join(figures(header, events).get("rate", ())).partition(":")[0] == said

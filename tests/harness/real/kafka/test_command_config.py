@@ -1,0 +1,253 @@
+"""How a real Kafka is reached and struck: the files and commands of users, and the names of a run's own topics."""
+
+import os
+import signal
+import ssl
+import subprocess
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+from kafka import errors as library
+
+from fencepost.harness.real.distributions import kafka_artifacts
+from fencepost.harness.real.kafka.answers import name_of
+from fencepost.harness.real.kafka.command_config import read_command_config
+from fencepost.harness.real.kafka.commands import Commands
+from fencepost.harness.real.kafka.target import KafkaTarget
+from fencepost.harness.real.kafka.workload import renamed
+from fencepost.harness.real.redaction import RedactedError
+from fencepost.harness.real.trial import keep_logs
+from fencepost.histories.errors import InputError
+from fencepost.model.configuration.shape import Shape
+
+_JAAS = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="se\\\\"cret;";'
+_LOGIN = ("security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN")
+_SECRET = 'se"cret;'
+
+
+def _config(folder: Path, *lines: str) -> Path:
+    path = folder / "client.properties"
+    path.write_text("\n".join(lines) + "\n")
+    return path
+
+
+@pytest.fixture(scope="module")
+def certificate(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A key and its certificate in one PEM file."""
+    folder = tmp_path_factory.mktemp("tls")
+    subprocess.run(
+        ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=localhost", "-keyout", "key.pem",
+         "-out", "certificate.pem"], cwd=folder, check=True, capture_output=True)
+    both = folder / "both.pem"
+    both.write_text((folder / "key.pem").read_text() + (folder / "certificate.pem").read_text())
+    return both
+
+
+def test_without_a_protocol_connections_are_plain(tmp_path: Path) -> None:
+    assert read_command_config(_config(tmp_path, "client.id=x")) == {"security_protocol": "PLAINTEXT"}
+
+
+def test_an_empty_file_is_taken_and_one_of_another_form_is_not(tmp_path: Path) -> None:
+    assert read_command_config(_config(tmp_path, "# nothing")) == {"security_protocol": "PLAINTEXT"}
+    with pytest.raises(InputError, match="give a client's properties"):
+        read_command_config(_config(tmp_path, "tickTime=2000", "dataDir=/data", "clientPort=2181"))
+
+
+def test_user_and_password_are_those_of_the_login_module(tmp_path: Path) -> None:
+    given = read_command_config(_config(
+        tmp_path, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=SCRAM-SHA-512", f"sasl.jaas.config={_JAAS}"))
+    assert given == {
+        "security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "SCRAM-SHA-512", "sasl_plain_username": "alice",
+        "sasl_plain_password": _SECRET}
+
+
+def test_certificates_in_pem_are_trusted_and_shown(tmp_path: Path, certificate: Path) -> None:
+    context = read_command_config(_config(
+        tmp_path, "security.protocol=SSL", "ssl.truststore.type=PEM", f"ssl.truststore.location={certificate}",
+        "ssl.keystore.type=PEM", f"ssl.keystore.location={certificate}"))["ssl_context"]
+    assert isinstance(context, ssl.SSLContext)
+    assert (len(context.get_ca_certs()), context.check_hostname) == (1, True)
+
+
+@pytest.mark.parametrize(("options", "password"), [
+    ("username='alice' password='a \"b\" c=d;';", 'a "b" c=d;'), ("username = alice\\n password = x-1 ;", "x-1"),
+    ('/* password="old" */ username="alice" password="a//b"; // password="older"', "a//b"),
+    (r"username='alice' password='it\\'s\\t\\101';", "it's\tA")])
+def test_jaas_is_read_as_java_reads_it(tmp_path: Path, options: str, password: str) -> None:
+    given = read_command_config(_config(
+        tmp_path, *_LOGIN, "sasl.kerberos.service.name=kafka", "ssl.cipher.suites=unused",
+        f"sasl.jaas.config=a.Module required {options}"))
+    assert (given["sasl_plain_username"], given["sasl_plain_password"]) == ("alice", password)
+
+
+def test_kafkas_config_providers_supply_values(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("WHO", "alice")
+    (tmp_path / "secrets").write_text("word=one\n")
+    (tmp_path / "more").write_text("two")
+    providers = {"env": "EnvVar", "file": "File", "dir": "Directory"}
+    given = read_command_config(_config(
+        tmp_path, *_LOGIN, "config.providers=env,file,dir",
+        *(f"config.providers.{name}.class=org.apache.kafka.common.config.provider.{kind}ConfigProvider"
+          for name, kind in providers.items()),
+        f"sasl.jaas.config=M required username='${{env:WHO}}' "
+        f"password='${{file:{tmp_path}/secrets:word}}${{dir:{tmp_path}:more}}${{x:y}}';"))
+    assert (given["sasl_plain_username"], given["sasl_plain_password"]) == ("alice", "onetwo${x:y}")
+
+
+def test_pem_is_read_with_any_white_space_and_comments_and_so_is_pkcs12(tmp_path: Path, certificate: Path) -> None:
+    key, chain = (" \\\n".join(certificate.with_name(name).read_text().splitlines())
+                  for name in ("key.pem", "certificate.pem"))
+    (tmp_path / "bundle.pem").write_text(f"# Főtanúsítvány\n{certificate.read_text()}", "utf-8-sig", newline="\r\n")
+    subprocess.run(["openssl", "pkcs12", "-export", "-in", certificate, "-out", tmp_path / "own.p12", "-passout",
+                    "pass:hidden"], check=True)
+    stores = [f"ssl.{store}.location={tmp_path}/own.p12" for store in ("keystore", "truststore")]
+    for lines in (
+        (f"ssl.truststore.certificates={chain}", f"ssl.keystore.key={key}", f"ssl.keystore.certificate.chain={chain}"),
+        ("ssl.truststore.type=PEM", f"ssl.truststore.location={tmp_path}/bundle.pem"),
+        (*stores, "ssl.keystore.password=hidden", "ssl.truststore.password=hidden"),
+    ):
+        assert len(read_command_config(_config(tmp_path, "security.protocol=SSL", *lines))["ssl_context"]
+                   .get_ca_certs()) == 1
+    with pytest.raises(InputError, match=r"check ssl\.keystore\.password"):
+        read_command_config(_config(tmp_path, "security.protocol=SSL", stores[0], "ssl.keystore.password=wrong"))
+
+
+@pytest.mark.parametrize(("line", "versions"), [
+    ("ssl.enabled.protocols=TLSv1.3", "33"), ("ssl.enabled.protocols=TLSv1.2, TLSv1.1", "22"),
+    ("ssl.protocol=TLSv1.2", "22"), ("ssl.protocol=TLSv1.3", "23")])
+def test_the_versions_of_tls_are_obeyed(tmp_path: Path, certificate: Path, line: str, versions: str) -> None:
+    context = read_command_config(_config(
+        tmp_path, "security.protocol=SSL", f"ssl.truststore.location={certificate}", line))["ssl_context"]
+    assert context.minimum_version.name[-1] + context.maximum_version.name[-1] == versions
+
+
+def test_an_empty_algorithm_switches_the_check_of_the_name_off(tmp_path: Path) -> None:
+    context = read_command_config(_config(
+        tmp_path, "security.protocol=SSL", "ssl.endpoint.identification.algorithm="))["ssl_context"]
+    assert not context.check_hostname
+
+
+@pytest.mark.parametrize(("lines", "said"), [
+    (("security.protocol=TLS",), "line 1: security.protocol must be one of"),
+    (("security.protocol=SASL_SSL", "sasl.mechanism=OAUTHBEARER"), "line 2: OAUTHBEARER cannot be used from here"),
+    (("security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN"), "needs sasl.jaas.config"),
+    (("security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", 'sasl.jaas.config=X required password="hidden";'),
+     "must have a username and a password"),
+    (("security.protocol=SSL", "ssl.truststore.type=PEM", "ssl.truststore.location=/nowhere.pem"), "cannot be read"),
+    (("security.protocol=SSL", "ssl.keystore.location=client.jks", "ssl.keystore.password=hidden"),
+     "client.jks cannot be read"),
+    (("security.protocol=SSL", "ssl.truststore.certificates=hidden"), "holds no certificate"),
+    (("security.protocol=SSL", "ssl.enabled.protocols=TLSv1.1"), "must list TLSv1.2, TLSv1.3 or both"),
+    (("security.protocol=SSL", "ssl.enabled.protocols=TLSv1.3", "ssl.protocol=TLSv1.2"), "ssl.protocol must be"),
+    (("security.protocol=SSL", "ssl.cipher.suites=TLS_AES_256_GCM_SHA384"), "has no counterpart"),
+    (("security.protocol=SSL", "ssl.truststore.type=PKCS11"), "must be JKS or"),
+    (("security.protocol=SSL", "ssl.keystore.certificate.chain=hidden"), "needs ssl.keystore.key"),
+    (("security.protocol=SSL", "security.providers=x.Fips"), "has no counterpart"),
+    ((*_LOGIN, "sasl.jaas.config=X required username=a password='hidden;"), "not closed"),
+    ((*_LOGIN, "sasl.jaas.config=X username=a password=hidden;"), "must have the form"),
+    ((*_LOGIN, "sasl.jaas.config=X required username=a password=hidden; Y required;"), "one login module"),
+    ((*_LOGIN, "sasl.jaas.config=X required username=a password=hidden tokenauth=true;"), "delegation token"),
+    ((*_LOGIN, "config.providers=vault", "sasl.jaas.config=${vault:hidden}"), "needs a config provider"),
+    (("security.protocol=SSL", "ssl.engine.factory.class=x.Y"), "has no counterpart"),
+])
+def test_what_cannot_be_translated_is_refused_in_one_line_without_its_secrets(
+    tmp_path: Path, lines: tuple[str, ...], said: str
+) -> None:
+    with pytest.raises(InputError, match=said) as refused:
+        read_command_config(_config(tmp_path, *lines))
+    assert len(refused.value.lines()) == 1
+    assert "hidden" not in str(refused.value)
+
+
+def test_errors_have_kafkas_names() -> None:
+    named = {
+        library.NotLeaderForPartitionError: "NOT_LEADER_OR_FOLLOWER",
+        library.NotEnoughReplicasError: "NOT_ENOUGH_REPLICAS", library.KafkaTimeoutError: "TIMED_OUT",
+        library.KafkaConnectionError: "DISCONNECTED",
+        library.TopicAlreadyExistsError: "TOPIC_ALREADY_EXISTS"}
+    assert {kind: name_of(kind()) for kind in named} == named
+
+
+# --- commands of the user's own ---------------------------------------------------------------------------------------
+
+
+def test_a_command_runs_with_the_brokers_id_and_without_a_shell(tmp_path: Path) -> None:
+    commands = Commands({"pause": f"touch {tmp_path}/paused-{{node}}", "resume": f"echo {{node}} > {tmp_path}/resumed"})
+    commands.run("pause", 3)
+    commands.run("resume", 3)
+    assert (tmp_path / "paused-3").exists()
+    assert (tmp_path / "resumed").read_text() == "3\n"
+    assert (commands.cannot("pause"), commands.cannot("kill")) == (None, "it takes --kill and --start")
+
+
+@pytest.mark.parametrize(("given", "said"), [
+    ({"kill": "docker kill kafka-{node}"}, "--kill: needs --start too"),
+    ({"start": "docker start kafka"}, "must say where the broker's id belongs"),
+    ({"start": "docker start 'kafka-{node}"}, "a quotation mark is not closed"),
+])
+def test_a_command_that_cannot_work_is_refused_at_once(given: dict[str, str], said: str) -> None:
+    with pytest.raises(InputError, match=said):
+        Commands(given)
+
+
+def test_a_command_that_fails_says_why() -> None:
+    commands = Commands({"start": "sh -c 'echo no such container: {node} >&2; exit 3'", "resume": "/nowhere {node}"})
+    with pytest.raises(InputError, match="ended with 3: no such container: 2"):
+        commands.run("start", 2)
+    with pytest.raises(InputError, match="cannot be run: No such file"):
+        commands.run("resume", 2)
+
+
+def test_what_a_command_puts_in_the_background_is_not_waited_for(tmp_path: Path) -> None:
+    Commands({"start": f"sleep 600 & echo $! > {tmp_path}/{{node}}"}).run("start", 1)
+    os.kill(int((tmp_path / "1").read_text()), signal.SIGKILL)
+
+
+def test_a_command_that_does_not_end_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("fencepost.harness.real.kafka.commands.LIMIT_S", 0.05)
+    with pytest.raises(InputError, match="did not end within"):
+        Commands({"start": "sleep 60{node}"}).run("start", 0)
+
+
+# --- secrets ----------------------------------------------------------------------------------------------------------
+
+_OWN = {
+    "delegation.token.secret.key": "marked-1", "rsm.config.storage.aws.secret.access.key": "marked-2",
+    "confluent.metrics.reporter.sasl.jaas.config": 'M required username="alice" password="marked-3";',
+    "plugin.url": "https://marked-4@host", "plugin.enable": "true", "min.insync.replicas": "1"}
+
+
+def test_neither_header_nor_logs_hold_the_secrets_of_a_servers_file(tmp_path: Path) -> None:
+    target = KafkaTarget("kraft", Shape(), f"{tmp_path}/*", _OWN, {}, {}, 0, {})
+    log = tmp_path / "1.log"
+    log.write_text(f"true {_OWN}\nthe password marked-3 is wrong\n")
+    cluster = Mock(controllers=(101,), **{"site.hosts": {1: Mock(log=log)}})
+    header = target.header(cluster)
+    keep_logs(cluster, tmp_path, target.secrets)
+    kept = (tmp_path / "logs" / "1.log").read_text()
+    assert "marked" not in f"{header}{kept}"
+    assert (header["properties"]["min.insync.replicas"], kept[:4]) == ("1", "true")
+    error = RedactedError(InputError("Invalid value marked-1"), target.secrets)
+    assert (error.lines(), error.exit_code) == (["Invalid value [hidden]"], 254)
+
+
+def test_maven_is_asked_to_refuse_a_wrong_checksum(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    run = Mock(return_value=Mock(returncode=0))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    monkeypatch.setattr(subprocess, "run", run)
+    monkeypatch.setattr("shutil.which", lambda name, **_: name)
+    kafka_artifacts("1.0.0")
+    assert "--strict-checksums" in run.call_args.args[0]
+
+
+def test_on_somebody_elses_cluster_only_own_names_are_touched() -> None:
+    workload = [
+        {"f": "produce", "topic": "orders", "partition": 0}, {"f": "poll", "group": "billing", "topics": ["orders"]},
+        {"f": "create-acl", "key": "topic:clicks"}, {"f": "create-acl", "key": "topic:*"},
+        {"f": "create-acl", "key": "cluster:kafka-cluster"}, {"f": "unregister-broker", "key": "1"},
+        {"f": "final-offsets", "group": "billing", "partitions": [["orders", 0]]}, {"f": "describe-topics"}]
+    assert renamed(workload, "own-") == [
+        {"f": "produce", "topic": "own-orders", "partition": 0},
+        {"f": "poll", "group": "own-billing", "topics": ["own-orders"]}, {"f": "create-acl", "key": "topic:own-clicks"},
+        {"f": "final-offsets", "group": "own-billing", "partitions": [["own-orders", 0]]}, {"f": "describe-topics"}]

@@ -1,0 +1,146 @@
+"""`fencepost real zookeeper`: one short run of real servers under faults, judged, and nothing left behind."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Any
+
+import pytest
+from real_site import why_not
+
+from fencepost.checkers.suite.registry import run_checkers
+from fencepost.harness.real.distributions import java_command, zookeeper_class_path
+from fencepost.histories.errors import InputError
+from fencepost.histories.event import OK
+from fencepost.histories.history import read_history
+
+#: Longer than anything takes on a machine that is busy with something else.
+_PATIENCE_S = 120
+#: A run that takes longer has failed.
+_LIMIT_S = 600
+_SCHEDULE = [
+    {"kind": "expire-session", "at": "500ms", "duration": "0s", "target": "client"},
+    {"kind": "kill", "at": "1s", "duration": "1s", "target": "node 203"},
+    {"kind": "isolate", "at": "3s", "duration": "2s", "target": "node 202"},
+    {"kind": "power-loss", "at": "5s", "duration": "1s", "target": "node 201"},
+    {"kind": "torn-tail", "at": "5s", "duration": "1s", "target": "zookeeper"},
+    {"kind": "pause", "at": "6s", "duration": "1s", "target": "active-controller"},
+]
+
+
+def _missing() -> str | None:
+    if find_spec("kazoo") is None:
+        return "no real ZooKeeper can be asked: kazoo is not installed (it comes with the extra `dev`)"
+    try:
+        java_command(zookeeper_class_path(), "")
+    except InputError as error:
+        return f"no real ZooKeeper can be tried: {error}"
+    return why_not()
+
+
+_reason = _missing()
+pytestmark = pytest.mark.skipif(_reason is not None, reason=_reason or "")
+
+
+def _start(folder: Path, *arguments: str) -> subprocess.Popen[str]:
+    (folder / "temporary").mkdir(exist_ok=True)
+    return subprocess.Popen(
+        [sys.executable, "-m", "fencepost", "real", "zookeeper", "--json", *arguments], cwd=folder, text=True,
+        stdout=subprocess.PIPE, stderr=subprocess.PIPE, env={
+            **os.environ, "PYTHONPATH": os.pathsep.join(sys.path), "TMPDIR": str(folder / "temporary")})
+
+
+def _traces(folder: Path) -> tuple[str, list[str], list[Path]]:
+    """The network's interfaces, the servers that run for this folder, the temporary files."""
+    interfaces = subprocess.run(["ip", "-brief", "link"], capture_output=True, text=True, check=True).stdout
+    servers = []
+    for process in Path("/proc").glob("[0-9]*"):
+        try:
+            is_server = b"QuorumPeerMain" in (process / "cmdline").read_bytes()
+            if is_server and str(folder).encode() in (process / "environ").read_bytes():
+                servers.append(process.name)
+        except OSError:
+            continue
+    return interfaces, servers, list((folder / "temporary").glob("*"))
+
+
+@pytest.fixture(scope="module")
+def trial(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, dict[str, Any]]:
+    """A run under the schedule above, of somebody's own configuration: its folder, and what was printed."""
+    folder = tmp_path_factory.mktemp("trial")
+    (folder / "schedule.json").write_text(json.dumps(_SCHEDULE))
+    (folder / "zoo.cfg").write_text(f"tickTime=400\ndataLogDir={folder}/log\nserver.1=elsewhere:2888:3888\n")
+    before = _traces(folder)
+    with _start(folder, "--duration", "7s", "--schedule", "schedule.json", "--zookeeper-properties", "zoo.cfg"
+                ) as process:
+        try:
+            out, err = process.communicate(timeout=_LIMIT_S)
+        finally:
+            process.kill()
+    assert process.returncode == 2, (out[-2000:], err)
+    assert _traces(folder) == before
+    assert sorted(path.name for path in folder.iterdir()) == ["schedule.json", "store", "temporary", "zoo.cfg"]
+    return folder, json.loads(out)
+
+
+def test_a_sound_ensemble_keeps_every_rule_and_faults_that_did_not_happen_make_the_run_unknown(
+    trial: tuple[Path, dict[str, Any]]
+) -> None:
+    _, told = trial
+    assert told["verdict"] == "unknown"
+    assert {checker["checker"]: checker["verdict"] for checker in told["checkers"]} == dict.fromkeys(
+        ("znode-losses", "znode-writes", "session-order", "znode-locks", "service-after-heal", "evidence"), "valid"
+    ) | {"asked-faults": "unknown"}
+    assert told["coverage"]["faults"] == {
+        "expire-session": 1, "isolate": 1, "kill": 1, "power-loss": 1}
+    assert told["coverage"]["operations"]["close ok"] >= 1
+    assert [(skip["kind"], skip["why"]) for skip in told["skipped"]] == [
+        ("torn-tail", "real servers cannot be had to do that from outside"),
+        ("pause", "no node fits the target")]
+
+
+def test_the_run_is_stored_with_what_the_servers_said(trial: tuple[Path, dict[str, Any]]) -> None:
+    folder, told = trial
+    run = folder / told["run_directory"]
+    assert sorted(log.name for log in (run / "logs").iterdir()) == ["201.log", "202.log", "203.log"]
+    assert "LEADING" in "".join(log.read_text() for log in (run / "logs").iterdir())
+    assert told["replay"].endswith("--schedule store/real-zookeeper-1")
+
+
+def test_one_answer_that_cannot_be_is_found(trial: tuple[Path, dict[str, Any]]) -> None:
+    """The real history, in which somebody is told at the end that a znode is as it was at the beginning."""
+    folder, told = trial
+    history = read_history(folder / told["run_directory"] / "history.jsonl")
+    last = max(event.index for event in history.events
+               if event.type == OK and event.f == "read" and (event.epochs or {})["version"] > 0)
+    lie = history.events[last]
+    events = [event if event.index != last else lie._replace(value=0, epochs={**(lie.epochs or {}), "version": 0})
+              for event in history.events]
+    rules = {rule for result in run_checkers(history.header, events) for rule in result.counts}
+    assert "SessionOrder" in rules
+
+
+@pytest.mark.conformance
+@pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGKILL])
+def test_nothing_is_left_of_a_run_that_is_ended(tmp_path: Path, how: signal.Signals) -> None:
+    (tmp_path / "temporary").mkdir()
+    interfaces, servers, files = _traces(tmp_path)
+    with _start(tmp_path, "--duration", "10m") as process:
+        assert process.stderr is not None
+        while "striking" not in process.stderr.readline():
+            assert process.poll() is None
+        assert len(_traces(tmp_path)[1]) == 3
+        process.send_signal(how)
+        process.communicate()
+    assert process.returncode == {signal.SIGINT: 2, signal.SIGKILL: -9}[how]
+    deadline_s = time.monotonic() + _PATIENCE_S
+    while _traces(tmp_path)[:2] != (interfaces, servers):
+        assert time.monotonic() < deadline_s, "something is still there"
+        time.sleep(0.02)
+    assert [list(folder.iterdir()) for folder in _traces(tmp_path)[2]] == ([] if how == signal.SIGINT else [[]])
+    assert files == []

@@ -1,0 +1,97 @@
+"""The report on anybody's history: what cannot be placed, how far the rest can, the cycle, the nemesis."""
+
+import base64
+import gzip
+import json
+import re
+from pathlib import Path
+from typing import Any
+
+import pytest
+from browser import opened
+from command_line import Command, in_process
+from locations import FORMAT_1
+from matplotlib.image import imread
+
+LINES = [
+    ("invoke", 0, "write", 1, 1), ("invoke", 1, "write", 2, 3), ("info", "nemesis", "start-partition", "n1", 4),
+    ("ok", 0, "write", 1, 5), ("ok", 1, "write", 2, 8), ("invoke", 2, "read", None, 9), ("ok", 2, "read", 1, 10),
+    ("info", "nemesis", "stop-partition", None, 11), ("invoke", 2, "read", None, 12), ("ok", 2, "read", 2, 13),
+]
+
+
+@pytest.fixture
+def command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Command:
+    return in_process(monkeypatch, capsys)
+
+
+def _written(path: Path, lines: list[tuple[Any, ...]]) -> Path:
+    path.write_text("".join(json.dumps(dict(zip(("type", "process", "f", "value", "time"), line, strict=True))) + "\n"
+                            for line in lines))
+    return path
+
+
+def _picture(page: Path) -> dict[str, Any]:
+    packed = re.search(r'"packed":"([^"]+)"', page.read_text())
+    assert packed is not None
+    return json.loads(gzip.decompress(base64.b64decode(packed[1])))  # type: ignore[no-any-return]
+
+
+def test_the_first_operation_that_cannot_be_placed_and_the_order_before_it(command: Command, tmp_path: Path) -> None:
+    history, page = _written(tmp_path / "register.jsonl", LINES), tmp_path / "page.html"
+    code, out, _ = command("check", history, "--model", "register", "--report", page)
+    assert (code, out.splitlines()[-1]) == (1, f"report   {page}")
+    drawn = _picture(page)
+    (violation,) = drawn["violations"]
+    assert violation["events"] == [9, 8]
+    (order,) = violation["orders"]
+    assert (order["positions"], order["points"], order["closed"]) == ([1, 0, 5], [3, 3, 9], False)
+    assert "read 2 but the register holds 1" in order["reason"]
+    assert drawn["faults"] == [[4, 11, "start-partition n1", 2]]
+    document, console = opened(page.as_uri(), tmp_path / "profile")
+    assert console == []
+    assert "3 operations in order, then: read 2 but the register holds 1" in document
+
+
+def test_an_indeterminate_operation_has_a_bar(command: Command, tmp_path: Path) -> None:
+    history = _written(tmp_path / "history.jsonl", [
+        ("invoke", 0, "write", 1, 10), ("info", 0, "write", 1, 20), ("invoke", 1, "read", None, 30),
+        ("ok", 1, "read", 1, 90)])
+    command("check", history, "--model", "register", "--report", tmp_path / "page.html")
+    opened((tmp_path / "page.html").as_uri(), tmp_path / "profile", tmp_path / "page.png")
+    red, green, blue = imread(tmp_path / "page.png").transpose(2, 0, 1)[:3]
+    is_purple = (red > green + 0.15) & (blue > green + 0.1)
+    assert is_purple.sum(axis=1).max() > 200, "wider than the legend's sample"
+
+
+def test_a_linearizable_history_is_drawn_without_a_violation(command: Command, tmp_path: Path) -> None:
+    history, page = _written(tmp_path / "register.jsonl", LINES[:7]), tmp_path / "page.html"
+    assert command("check", history, "--model", "register", "--report", page)[0] == 0
+    drawn = _picture(page)
+    assert (drawn["violations"], drawn["operations"]) == ([], [["0", 0, 3], ["1", 1, 4], ["2", 5, 6]])
+    assert drawn["faults"] == [[4, 10, "start-partition n1", 2]]
+
+
+def test_transactions_have_their_cycle(command: Command, tmp_path: Path) -> None:
+    history = _written(tmp_path / "txn.jsonl", [
+        ("invoke", 0, "txn", [["append", "x", 1], ["r", "y", None]], 1),
+        ("invoke", 1, "txn", [["append", "y", 1], ["r", "x", None]], 2),
+        ("ok", 0, "txn", [["append", "x", 1], ["r", "y", []]], 5),
+        ("ok", 1, "txn", [["append", "y", 1], ["r", "x", []]], 6),
+        ("invoke", 0, "txn", [["r", "x", None], ["r", "y", None]], 8),
+        ("ok", 0, "txn", [["r", "x", [1]], ["r", "y", [1]]], 9)])
+    assert command("check", history, "--model", "list-append", "--report", tmp_path / "page.html")[0] == 1
+    (violation,) = _picture(tmp_path / "page.html")["violations"]
+    assert violation["rule"] == "G2-item"
+    assert [(order["positions"], order["closed"]) for order in violation["orders"]] == [([0, 1], True)]
+
+
+def test_a_run_judged_again_has_its_report_where_it_was_asked_for(command: Command, tmp_path: Path) -> None:
+    run, page = FORMAT_1 / "kraft-1", tmp_path / "page.html"
+    assert f"report   {page}\n" in command("check", run, "--report", page)[1]
+    assert _picture(page)["nodes"]
+
+
+def test_standard_input_is_refused(command: Command, tmp_path: Path) -> None:
+    code, _, err = command("check", "-", "--model", "register", "--report", tmp_path / "page.html")
+    assert (code, "--report: standard input is read only once" in err) == (254, True)

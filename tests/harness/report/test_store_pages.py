@@ -1,0 +1,86 @@
+"""The store as pages: what is listed, what is answered, what is not."""
+
+import json
+import shutil
+import threading
+from collections.abc import Iterator
+from http.client import HTTPConnection
+from pathlib import Path
+
+import pytest
+from browser import opened
+from command_line import in_process
+from locations import FORMAT_1
+
+from fencepost.harness.report.store_pages import StoreServer
+
+
+@pytest.fixture
+def server(tmp_path: Path) -> Iterator[StoreServer]:
+    """A server of a store with two runs, one that cannot be read, and a link that leads out of it."""
+    store = tmp_path / "store"
+    for name in ("kraft-1", "zk-1"):
+        shutil.copytree(FORMAT_1 / name, store / name)
+        shutil.copytree(FORMAT_1 / name, tmp_path / "elsewhere" / name)
+    shutil.copy(FORMAT_1 / "campaign-kraft-0-to-0.json", store)
+    shutil.copytree(FORMAT_1 / "zk-1", store / "<img src=x>")
+    (store / "<img src=x>" / "results.json").write_text("[]")
+    (store / "linked").symlink_to(tmp_path / "elsewhere" / "kraft-1")
+    with StoreServer(store, "127.0.0.1", 0) as serving:
+        thread = threading.Thread(target=serving.serve_forever, kwargs={"poll_interval": 0.01})
+        thread.start()
+        yield serving
+        serving.shutdown()
+        thread.join()
+
+
+def _get(server: StoreServer, path: str, **headers: str) -> tuple[int, str]:
+    connection = HTTPConnection("127.0.0.1", server.server_address[1], timeout=60)
+    connection.request("GET", path, headers=headers)
+    answer = connection.getresponse()
+    status, text = answer.status, answer.read().decode()
+    connection.close()
+    return status, text
+
+
+def test_runs_are_shown_and_judged_again_and_nothing_is_written(server: StoreServer) -> None:
+    before = sorted(server.store.rglob("*"))
+    status, text = _get(server, "/runs/kraft-1/report")
+    assert (status, "kraft-1 - Fencepost</title>" in text) == (200, True)
+    status, text = _get(server, "/runs/kraft-1/check")
+    assert (status, json.loads(text)["verdict"] in ("valid", "invalid", "unknown")) == (200, True)
+    assert sorted(server.store.rglob("*")) == before
+
+
+@pytest.mark.parametrize("path", [
+    "/runs/linked/report", "/runs/../report", "/runs/..%2Felsewhere%2Fkraft-1/report", "/runs/%2Fetc/report",
+    "/kraft-1/history.jsonl", "/runs/kraft-1/spec.json", "/runs//report", "/runs/kraft-1", "/%00"])
+def test_no_path_leads_out_of_the_store(server: StoreServer, path: str) -> None:
+    assert _get(server, path)[0] == 404
+
+
+def test_a_name_of_another_machine_is_refused(server: StoreServer) -> None:
+    assert _get(server, "/", Host="store.example")[0] == 403
+    assert _get(server, "/", Host="localhost:1")[0] == 200
+
+
+def test_a_run_that_cannot_be_read_says_why(server: StoreServer) -> None:
+    status, text = _get(server, "/runs/%3Cimg%20src%3Dx%3E/report")
+    assert (status, "results are a JSON object" in text, "<img" in text) == (422, True, False)
+
+
+def test_a_browser_lists_the_store(server: StoreServer, tmp_path: Path) -> None:
+    document, console = opened(f"http://127.0.0.1:{server.server_address[1]}/", tmp_path / "profile")
+    assert console == []
+    assert ("3 runs" in document, "1 campaign<" in document, "<img" in document) == (True, True, False)
+    assert 'href="/runs/kraft-1/report"' in document
+
+
+def test_what_cannot_be_served_is_told_in_one_line(
+    server: StoreServer, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    command = in_process(monkeypatch, capsys)
+    code, _, err = command("serve", server.store / "missing")
+    assert (code, "there is no such store" in err) == (254, True)
+    code, _, err = command("serve", server.store, "--port", server.server_address[1])
+    assert (code, "cannot listen there" in err, err.count("\n")) == (254, True, 1)

@@ -1,0 +1,39 @@
+"""Runs that are judged while they go on: they find what whole runs find, and end sooner."""
+
+from dataclasses import replace
+
+import pytest
+from command_line import in_process
+
+from fencepost.checkers.suite.registry import CheckerSet
+from fencepost.harness.runs.run import run, run_seeking
+from fencepost.harness.search.campaign import Order, run_seed
+from fencepost.harness.simulation.spec import RunSpec
+
+RULE = "OffsetStoresAgree"
+CLEAN = RunSpec(seed=0, mode="zk", duration_us=5_000_000)
+BROKEN = RunSpec(seed=0, mode="zk", bugs=("DUAL-COMMIT",), draws_cluster=True)
+
+
+@pytest.mark.parametrize("running", [run_seeking, lambda spec, rules: run(spec, until_rules=rules)])
+def test_the_checkers_get_every_event_from_the_start_of_the_nodes_on(running, monkeypatch):
+    fed = []
+    monkeypatch.setattr(CheckerSet, "feed", lambda _, event: fed.append(event))
+    assert running(CLEAN, (RULE,)).events == fed
+
+
+def test_a_rule_that_is_not_sought_does_not_end_the_run():
+    whole, seeking = run(BROKEN), run_seeking(BROKEN, ("ElectionSafety",))
+    assert (seeking.verdict, seeking.stopped_at, seeking.results) == ("invalid", None, whole.results)
+
+
+def test_a_search_ends_its_run_at_the_same_violation_and_that_run_replays(tmp_path, monkeypatch, capsys):
+    order = Order(BROKEN, 0, 1, 1, tmp_path, sought=(RULE,))
+    whole = run_seed((order, 0, None))
+    found = run_seed((replace(order, search_only=True), 0, None))
+    assert found.violations[0]["rule"] == RULE
+    assert found.violations[0]["events"] == whole.violations[0]["events"]
+    assert found.virtual_us < whole.virtual_us / 2
+    code, out, _ = in_process(monkeypatch, capsys)("replay", found.run_directory, "--json")
+    assert code == 0
+    assert found.digest in out

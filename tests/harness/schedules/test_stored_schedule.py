@@ -1,0 +1,81 @@
+"""A stored run's spec or faults, given back by --schedule, give the same run."""
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+from command_line import Command, in_process
+
+from fencepost.harness.cli.commands.runs import run
+from fencepost.harness.cli.options import build_spec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import DRAWN_DURATION_US
+
+
+@pytest.fixture
+def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
+    monkeypatch.chdir(tmp_path)
+    return in_process(monkeypatch, capsys)
+
+
+def spec_of(*arguments: Any) -> dict[str, Any]:
+    """The complete spec that `fencepost run` would store."""
+    options = run.make_context("run", [str(argument) for argument in arguments]).params
+    seed = options.pop("seed")
+    return Execution(build_spec(seed or 0, options, seed is not None).spec).spec.to_data()
+
+
+def saved(path: Path, data: Any) -> Path:
+    path.write_text(json.dumps(data))
+    return path
+
+
+@pytest.mark.parametrize("options", [
+    ("--seed", 0, "--bug", "KAFKA-1211"), ("--seed", 3), ("--seed", 4, "--mode", "zk", "--duration", "4s"),
+    ("--seed", 5, "--mode", "migration"), ("--seed", 6, "--brokers", 4, "--clients", 2, "--no-excuses"),
+])
+def test_the_spec_and_the_faults_give_the_same_spec(
+    options: tuple[Any, ...], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    stored = spec_of(*options)
+    whole, faults = saved(tmp_path / "spec.json", stored), saved(tmp_path / "faults.json", stored["faults"])
+    assert spec_of("--schedule", whole) == stored
+    assert spec_of("--schedule", whole, *options) == stored
+    assert spec_of("--schedule", faults, *options) == stored
+    assert capsys.readouterr().err == ""
+
+
+def test_a_fault_that_is_taken_out_changes_nothing_else(tmp_path: Path) -> None:
+    stored = spec_of("--seed", 0)
+    fewer = {**stored, "faults": stored["faults"][:-1]}
+    assert spec_of("--schedule", saved(tmp_path / "spec.json", fewer)) == fewer
+    assert spec_of("--schedule", saved(tmp_path / "faults.json", fewer["faults"]), "--seed", 0) == fewer
+
+
+@pytest.mark.parametrize(("whole", "options", "said"), [
+    (True, ("--brokers", 6), "another cluster"), (True, ("--duration", "20s"), "--duration differs"),
+    (False, ("--seed", 2), "generates other faults"),
+])
+def test_another_run_is_announced(
+    whole: bool, options: tuple[Any, ...], said: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    stored = spec_of("--seed", 0)
+    other = spec_of("--schedule", saved(tmp_path / "stored.json", stored if whole else stored["faults"]), *options)
+    assert other["faults"] == stored["faults"]
+    assert other["workload"] != stored["workload"]
+    assert said in capsys.readouterr().err
+
+
+def test_the_command_gives_the_same_digest(fencepost: Command) -> None:
+    first = json.loads(fencepost("run", "--seed", 0, "--duration", "2s", "--clients", 2, "--json")[1])
+    again = json.loads(fencepost("run", "--schedule", f"{first['run_directory']}/spec.json", "--json")[1])
+    assert (again["digest"], again["verdict"]) == (first["digest"], first["verdict"])
+
+
+def test_help_and_header_state_the_values_that_are_used(fencepost: Command) -> None:
+    text = " ".join(fencepost("campaign", "--help")[1].split())
+    assert f"on top. [default: {DRAWN_DURATION_US // 1_000_000}s;" in text
+    assert "How many brokers. [default: 3 to 6" in text
+    header = fencepost("campaign", "--seeds", 1, "--jobs", 1, "--duration", "2s", "--clients", 2)[1].splitlines()[0]
+    assert "Kafka 4.0 or 4.1 (KRaft), 2 to 4 replicas" in header

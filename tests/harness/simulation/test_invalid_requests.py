@@ -1,0 +1,94 @@
+"""Requests that cannot be carried out: they are sent and refused, and a cluster that does not look is found out."""
+
+from typing import Any
+
+import pytest
+
+from fencepost.checkers.kafka.clients import validation
+from fencepost.harness.runs.run import run
+from fencepost.harness.simulation.invalid_requests import draw_invalid_requests
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.workload import topic_creations
+from fencepost.histories.recorder import Recorder
+from fencepost.model.controller import configuration_control
+from fencepost.model.controller.replication_control import ReplicationControl
+from fencepost.model.kernel.randomness import Stream
+
+BROKERS = (1, 2, 3)
+TOPIC = {"partitions": 1, "replication_factor": 3, "configs": {}}
+SETTING = "min.insync.replicas"
+
+
+def answered(f: str, key: str, value: dict[str, Any], answer: str = "ok") -> list[str]:
+    """What is found when the request is answered so."""
+    recorder = Recorder()
+    recorder.client(1, "invoke", f, 0, key, value)
+    recorder.client(2, answer, f, 0, key, {})
+    (checker,) = validation.build({"brokers": list(BROKERS)})
+    for event in recorder.events:
+        checker.feed(event)
+    return [violation.rule for violation in checker.finish().violations]
+
+
+@pytest.mark.parametrize(("f", "key", "value"), [
+    ("create-topic", "not/a/topic", TOPIC), ("create-topic", "..", TOPIC),
+    ("create-topic", "t", {**TOPIC, "partitions": 0}), ("create-topic", "t", {**TOPIC, "replication_factor": 0}),
+    ("create-topic", "t", {**TOPIC, "replication_factor": 4}),
+    ("create-topic", "t", {**TOPIC, "configs": {SETTING: "0"}}), ("alter-config", "t", {"name": SETTING, "value": "0"}),
+    ("alter-config", "t", {"name": SETTING, "value": "two"}), ("reassign", "t-0", {"replicas": []}),
+    ("reassign", "t-0", {"replicas": [1, 1]}), ("reassign", "t-0", {"replicas": [1, 4]}),
+])
+def test_what_cannot_be_must_not_be_answered_ok(f: str, key: str, value: dict[str, Any]) -> None:
+    assert answered(f, key, value) == ["InvalidRequestRefused"]
+    assert answered(f, key, value, "fail") == []
+
+
+@pytest.mark.parametrize(("f", "key", "value"), [
+    ("create-topic", "orders.v-2_a", TOPIC),
+    ("create-topic", "t", {**TOPIC, "partitions": -1, "replication_factor": -1}),
+    ("create-topic", "t", {**TOPIC, "configs": {SETTING: "2"}}),
+    ("alter-config", "t", {"name": SETTING, "value": None}),
+    ("alter-config", "t", {"name": "retention.ms", "value": "0"}), ("reassign", "t-0", {"replicas": [3, 1]}),
+    ("reassign", "t-0", {"replicas": None}),
+])
+def test_what_can_be_may_be_answered_ok(f: str, key: str, value: dict[str, Any]) -> None:
+    assert answered(f, key, value) == []
+
+
+def test_a_broker_that_was_added_can_be_a_replica() -> None:
+    recorder = Recorder()
+    recorder.observe(1, "node-started", 4, None, None, None, {"incarnation": 1})
+    recorder.client(2, "invoke", "reassign", 0, "t-0", {"replicas": [1, 4]})
+    recorder.client(3, "ok", "reassign", 0, "t-0", {})
+    (checker,) = validation.build({"brokers": list(BROKERS)})
+    for event in recorder.events:
+        checker.feed(event)
+    assert checker.finish().violations == []
+
+
+def requests() -> list[dict[str, Any]]:
+    """Those of many seeds, one after the other."""
+    drawn = [draw_invalid_requests(Stream(each, "workload"), ("orders",), BROKERS, 6, 0, 9) for each in range(100)]
+    assert 10 < sum(map(bool, drawn)) < 40
+    return [{**each, "at_us": 1_000_000 + place * 20_000, "client": place % 6}
+            for place, each in enumerate(each for some in drawn for each in some)]
+
+
+@pytest.mark.parametrize("mode", ["kraft", "zk"])
+def test_a_cluster_refuses_them_all(mode: str) -> None:
+    assert broken(mode) == set()
+
+
+def broken(mode: str = "kraft") -> set[str]:
+    """The rules that a short run without faults breaks in which they are sent."""
+    spec = RunSpec(seed=1, mode=mode, duration_us=4_000_000, faults=[], workload=[
+        *topic_creations(("orders",), 500_000, 3, {}), *requests()])
+    return {violation.rule for one in run(spec).results for violation in one.violations}
+
+
+def test_a_cluster_that_does_not_look_is_found_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(configuration_control, "is_valid_config", lambda *_: True)
+    assert "InvalidRequestRefused" in broken()
+    monkeypatch.undo()
+    monkeypatch.setattr(ReplicationControl, "assignment_error", lambda *_: None)
+    assert "InvalidRequestRefused" in broken()

@@ -1,0 +1,31 @@
+"""Unknown names: what may be meant is proposed, and long lists are left to the command that prints them."""
+
+import pytest
+
+from fencepost.harness.checking.check import MODEL_WORDS, contracts
+from fencepost.histories.suggestions import did_you_mean, nearest
+from fencepost.nemesis.core.aliases import KIND_WORDS, ROLE_WORDS
+from fencepost.nemesis.core.targets import ROLES
+from fencepost.nemesis.kinds import KINDS
+
+
+@pytest.mark.parametrize(("typed", "meant"), [
+    ("crash", ["kill"]), ("GC pause", ["pause"]), ("gc_pause", ["pause"]), ("disk-full", ["full-disk"]),
+    ("network-partition", ["isolate", "halves", "link"]), ("reboot", ["power-loss", "shutdown"]),
+    ("clock-skw", ["clock-skew"]), ("fsync", ["slow-fsync"]), ("meteor", []), (None, []), ([], []),
+])
+def test_a_fault_is_known_by_its_other_words_by_a_part_and_by_spelling(typed: object, meant: list[str]) -> None:
+    assert nearest(typed, KINDS, KIND_WORDS) == meant
+
+
+def test_other_words_lead_to_names_that_there_are() -> None:
+    for words, known in ((KIND_WORDS, KINDS), (ROLE_WORDS, ROLES), (MODEL_WORDS, [name for name, _ in contracts()])):
+        assert {name for names in words.values() for name in names} <= set(known)
+        assert not set(words) & set(known)
+
+
+def test_a_short_list_is_shown_and_a_long_one_is_not() -> None:
+    names = [f"name-{number}" for number in range(100)]
+    assert did_you_mean("x", names[:3], listed_by="fencepost names") == "must be one of name-0, name-1, name-2"
+    assert did_you_mean("x", names, listed_by="fencepost names") == "`fencepost names` lists them all"
+    assert did_you_mean("x", names[:3]) == "must be one of name-0, name-1, name-2"

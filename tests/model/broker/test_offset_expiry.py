@@ -1,0 +1,72 @@
+"""Offsets expire when nobody has used them for the retention, and the rules tell that from a loss."""
+
+from dataclasses import replace
+
+import pytest
+from group_broker import CLICKS, CONFIG, loaded_broker
+
+from fencepost.harness.runs.run import run
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.model.broker.offset_expiry import OffsetExpiry
+from fencepost.model.configuration.effective import SHORTENED
+
+SECOND = 1_000_000
+
+
+@pytest.fixture
+def broker():
+    broker = loaded_broker(replace(CONFIG, offsets_retention_us=8 * SECOND, offsets_retention_check_interval_us=SECOND))
+    broker.log.commits_at_once = True
+    return broker
+
+
+def test_without_a_group_each_commit_has_its_own_retention(broker):
+    broker.commit_offset(5)
+    broker.run(5 * SECOND)
+    broker.commit_offset(6, partition=CLICKS)
+    broker.run(5 * SECOND)
+    assert (broker.committed(), broker.committed(CLICKS)) == (-1, 6)
+    assert [event.value for event in broker.seen("offset-expired")] == [
+        {"of": "orders-0", "partition": "__consumer_offsets-0", "record_offset": 2}]
+
+
+def test_a_group_keeps_the_offsets_of_the_topics_that_it_reads(broker):
+    (member,) = broker.form_group(None)
+    broker.commit_offset(5, member, 1)
+    broker.commit_offset(6, member, 1, partition=CLICKS)
+    broker.run(9 * SECOND)
+    assert (broker.committed(), broker.committed(CLICKS)) == (5, -1)
+
+
+def test_the_retention_begins_when_the_last_member_leaves_and_outlasts_a_fail_over(broker):
+    (member,) = broker.form_group(None)
+    broker.commit_offset(5, member, 1)
+    broker.run(9 * SECOND)
+    broker.leave(member)
+    broker.log.follow(2)
+    broker.run(4 * SECOND)
+    broker.serve(3)
+    broker.run(SECOND)
+    assert broker.committed() == 5
+    broker.run(2 * SECOND)
+    assert broker.committed() == -1
+
+
+def test_a_commit_that_waits_for_its_replicas_stays(broker):
+    broker.log.commits_at_once = False
+    broker.commit_offset(5)
+    broker.run(10 * SECOND)
+    assert not broker.seen("offset-expired")
+
+
+def run_with_a_short_retention(mode):
+    return run(RunSpec(1, mode=mode, profile=SHORTENED, duration_us=4 * SECOND, faults=[], properties={
+        "offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "3000"}))
+
+
+@pytest.mark.parametrize("mode", ["kraft", "zk"])
+def test_a_cluster_that_expires_offsets_in_use_breaks_that_rule_and_no_other(monkeypatch, mode):
+    assert run_with_a_short_retention(mode).verdict == "valid"
+    monkeypatch.setattr(OffsetExpiry, "unused_since_us", lambda *_: -4 * SECOND)
+    results = run_with_a_short_retention(mode).results
+    assert {violation.rule for result in results for violation in result.violations} == {"OffsetInUseNeverExpires"}

@@ -1,0 +1,47 @@
+"""Producers that retry without idempotence, and the duplicates that a run reports."""
+
+from collections import Counter
+
+import pytest
+
+from fencepost.harness.runs.run import RunResult, run
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.model.configuration.shape import Shape
+
+#: The response to a write is lost after the leader has appended it.
+LOST_RESPONSES = [
+    {"kind": "reset", "at_point": {"point": "broker.appended", "count": 1, "from_us": from_us}, "others": "clients",
+     "target": {"role": "here"}} for from_us in range(2_000_000, 5_000_000, 200_000)]
+
+
+def with_producer(properties: dict[str, str], mode: str = "kraft", excuses: bool = True) -> RunResult:
+    return run(RunSpec(1, mode, shape=Shape(clients=2), duration_us=5_000_000, faults=LOST_RESPONSES, excuses=excuses,
+                       producer_properties={"acks": "all", **properties}))
+
+
+def read_twice(result: RunResult) -> list[str]:
+    """The records that the final reads show more than once."""
+    copies = Counter(record for event in result.events if event.f == "final-read" and event.type == "ok"
+                     for _, record in event.value["records"])
+    return sorted(record for record, number in copies.items() if number > 1)
+
+
+@pytest.mark.parametrize("mode", ["kraft", "zk"])
+def test_each_duplicate_is_listed_as_expected(mode: str) -> None:
+    result = with_producer({"enable.idempotence": "false", "retries": "3"}, mode)
+    listed = [excuse for checker in result.results for excuse in checker.excused]
+    assert result.verdict == "valid"
+    assert {(excuse.rule, excuse.reason) for excuse in listed} == {("duplicate", "duplicate-without-idempotence")}
+    assert sorted(excuse.message.split()[0] for excuse in listed) == read_twice(result)
+
+
+def test_duplicates_are_violations_without_excuses() -> None:
+    result = with_producer({"enable.idempotence": "false"}, excuses=False)
+    assert result.verdict == "invalid"
+    assert [checker.counts for checker in result.results if checker.counts] == [{"duplicate": len(read_twice(result))}]
+
+
+@pytest.mark.parametrize("properties", [{"retries": "0"}, {"enable.idempotence": "true"}, {"acks": "0"}])
+def test_other_producers_write_no_duplicates(properties: dict[str, str]) -> None:
+    result = with_producer(properties, excuses=False)
+    assert (result.verdict, read_twice(result)) == ("valid", [])

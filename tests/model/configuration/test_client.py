@@ -1,0 +1,109 @@
+"""Producers and consumers as the user configured them: what they do then, and what a loss is that acks permits."""
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+from replica_story import KEY, Story
+from scripted_brokers import Scene
+
+from fencepost.harness.runs.cluster_under_test import cluster_under_test
+from fencepost.harness.runs.run import run
+from fencepost.harness.simulation.spec import RunSpec, spec_from_data
+from fencepost.model.configuration.effective import AS_CONFIGURED, effective_config
+from fencepost.model.configuration.properties_file import PropertyError
+from fencepost.model.protocol import errors
+from fencepost.model.protocol.data import ProduceRequest, ProduceResponse
+
+SECOND = 1_000_000
+
+
+# --- the configuration ------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(("given", "acks", "idempotent"), [
+    ({}, -1, True), ({"acks": "-1"}, -1, True), ({"acks": "1"}, 1, False), ({"acks": "0"}, 0, False),
+    ({"retries": "0"}, -1, False), ({"enable.idempotence": "false"}, -1, False)])
+def test_a_producer_is_idempotent_where_kafkas_is(given: dict[str, str], acks: int, idempotent: bool) -> None:
+    producer = effective_config("campaign", {}, 3, producers=given).producer
+    assert (producer.required_acks, producer.enable_idempotence) == (acks, idempotent)
+
+
+def test_what_a_producer_refuses_is_refused() -> None:
+    for given in ({"acks": "1", "enable.idempotence": "true"}, {"retries": "0", "enable.idempotence": "true"},
+                  {"request.timeout.ms": "20000", "delivery.timeout.ms": "10000"}):
+        with pytest.raises(PropertyError):
+            effective_config(AS_CONFIGURED, {}, 3, producers=given)
+
+
+def test_each_side_has_its_own_times_and_they_are_shortened_as_the_clusters_are() -> None:
+    config = effective_config(
+        "campaign", {}, 3, producers={"request.timeout.ms": "10000"}, consumers={"request.timeout.ms": "20000"})
+    assert (config.producer.request_timeout_us, config.client.request_timeout_us) == (SECOND, 2 * SECOND)
+    assert effective_config(AS_CONFIGURED, {}, 3, producers={"retry.backoff.ms": "7"}).producer.retry_backoff_us == 7000
+
+
+def test_a_spec_keeps_them_and_tells_acks() -> None:
+    spec = RunSpec(1, producer_properties={"acks": "1"}, consumer_properties={"max.poll.records": "9"},
+                   sources={"acks": "producer.properties line 3"})
+    assert spec_from_data(spec.to_data(), "f") == spec
+    assert "producer.properties: acks=1" in cluster_under_test(spec).lines()
+
+
+# --- what they do -----------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(("retries", "requests"), [(0, 1), (2, 3), (9, 6)])
+def test_an_idempotent_producer_sends_again_so_many_times(retries: int, requests: int) -> None:
+    scene = Scene([{"at_us": 0, "f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": -1,
+                    "idempotent": True}])
+    scene.client.producer_config = replace(scene.client.config, retries=retries)
+    scene.broker.answers[ProduceRequest] = [ProduceResponse(errors.NOT_ENOUGH_REPLICAS) for _ in range(5)]
+    scene.run_until(5 * SECOND)
+    assert len(scene.broker.of(ProduceRequest)) == requests
+
+
+@pytest.mark.parametrize(("acks", "verdict"), [("1", "invalid"), ("all", "valid")])
+def test_a_leader_that_dies_costs_what_it_alone_had_to_have(acks: str, verdict: str) -> None:
+    result = run(RunSpec(4, duration_us=8 * SECOND, producer_properties={"acks": acks}))
+    assert result.verdict == verdict
+    told = [violation.message for each in result.results for violation in each.violations]
+    assert all(message.startswith("The setting acks=1 permits this loss. ") for message in told)
+
+
+# --- how it is judged -------------------------------------------------------------------------------------------------
+
+
+def story(acks: str | None, *holders: int, committed: bool = False) -> Story:
+    """Leader 1 answers r0 with acks=1; the holders have it when it dies, and broker 2 leads on."""
+    header: dict[str, Any] = {} if acks is None else {"producer_properties": {"acks": acks}}
+    told = Story(**header)
+    told.leads(1, 0, (1, 2, 3))
+    told.everyone_writes(0, "r0", nodes=(1, *holders))
+    told.asks("produce", KEY, {"records": ["r0"], "acks": 1}, result={"records": ["r0"], "base_offset": 0})
+    if committed:
+        told.reaches(1, 0, 1, (1, 2, 3))
+    told.dies(1)
+    told.commit(told.unfence(1, fenced=True), told.change((2, 3), 2))
+    told.leads(2, 1, (2, 3))
+    return told
+
+
+def test_a_record_that_only_the_dead_leader_had_is_lost_by_the_setting() -> None:
+    lost = story("1")
+    assert lost.rules() == {"NoAckedRecordLost": 1}
+    assert "The setting acks=1 permits this loss" in lost.words("NoAckedRecordLost")
+
+
+def test_what_the_next_leader_has_is_not_lost() -> None:
+    assert story("1", 2, 3).rules() == {}
+
+
+def test_nobody_is_blamed_for_acks_that_the_user_did_not_configure() -> None:
+    assert story(None).rules() == {}
+    assert story("all").rules() == {}
+
+
+def test_a_loss_that_another_rule_tells_is_not_told_again() -> None:
+    assert "acks=1" not in story("1", committed=True).words("LeaderCompleteness")
+    assert "NoAckedRecordLost" not in story("1", committed=True).rules()

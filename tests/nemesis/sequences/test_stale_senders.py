@@ -1,0 +1,99 @@
+"""Stories of stale senders, interrupted changes and old knowledge: each brings to a guard what few other faults do, and
+a cluster without that guard is found out."""
+
+from dataclasses import replace
+
+import pytest
+
+from fencepost.harness.runs.run import RunResult, run
+from fencepost.harness.simulation.execution import rhythm_of
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.timing import phases
+from fencepost.model.broker.group_membership import GroupMembership
+from fencepost.model.controller.cluster_control import ClusterControl
+from fencepost.model.controller.replication_control import ReplicationControl
+from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.sequences.interrupted_changes import (
+    INTERRUPTED_CHANGES,
+    deaf_follower,
+    repeated_order,
+    sleeping_controller,
+    unheard_change,
+)
+from fencepost.nemesis.sequences.kraft import FaultSequence, draw_stories
+from fencepost.nemesis.sequences.stale_senders import (
+    STALE_SENDERS,
+    dead_broker,
+    dead_leader,
+    late_news,
+    left_behind_member,
+    replaced_process,
+    unheard_answer,
+)
+from fencepost.nemesis.sequences.stale_state import busy_controller, doubted_change, emptied_follower, last_order
+
+SECOND_US = 1_000_000
+
+
+def told(
+    story: FaultSequence, seed: int, until_failure: bool = False, mode: str = "kraft", bugs: tuple[str, ...] = ()
+) -> RunResult:
+    """A run of the story alone, again and again."""
+    spec = RunSpec(seed=seed, duration_us=12 * SECOND_US, mode=mode, bugs=bugs)
+    rhythm = rhythm_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec))).in_order()
+    draws = Stream(seed, "story")
+    faults = [
+        fault.to_data() for at_us in range(rhythm.begin_us, rhythm.end_us, 3 * SECOND_US)
+        for fault in story(draws, rhythm, "orders-0", at_us)]
+    return run(replace(spec, faults=faults), until_failure=until_failure)
+
+
+def broken(result: RunResult) -> set[str]:
+    return {violation.rule for one in result.results for violation in one.violations}
+
+
+@pytest.mark.parametrize(("story", "seed", "owner", "guard"), [
+    (dead_broker, 1, ClusterControl, "is_stale_heartbeat"),
+    (dead_leader, 1, ReplicationControl, "is_stale_broker_epoch"),
+    (dead_leader, 1, ClusterControl, "is_duplicate_registration"),
+    (left_behind_member, 2, GroupMembership, "is_other_generation"),
+])
+def test_a_cluster_without_the_guard_is_found_out(
+    story: FaultSequence, seed: int, owner: type, guard: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert told(story, seed).verdict == "valid"
+    monkeypatch.setattr(owner, guard, lambda *_: False)
+    assert "EpochFencing" in broken(told(story, seed, until_failure=True))
+
+
+@pytest.mark.parametrize(("story", "seed", "mode", "bug"), [
+    (replaced_process, 1, "kraft", "LATE-REGISTRATION"),
+    (unheard_answer, 1, "zk", "ZK-LOST-ALTER-PARTITION"),
+    (late_news, 1, "kraft", "KIP-841"),
+    (unheard_change, 4, "zk", "ZK-LOST-NEW-PARTITION"),
+    (sleeping_controller, 3, "kraft", "KAFKA-14154"),
+    (repeated_order, 2, "kraft", "LATE-FORWARDED-REQUEST"),
+    (deaf_follower, 10, "kraft", "KAFKA-7164"),
+    (repeated_order, 2, "zk", "LATE-CONTROL-REQUEST"),
+    (doubted_change, 1, "kraft", "KAFKA-14457"),
+    (busy_controller, 1, "kraft", "KAFKA-15019"),
+    (emptied_follower, 4, "kraft", "KAFKA-15221"),
+    (last_order, 1, "zk", "LATE-CONTROL-REQUEST"),
+])
+def test_a_known_bug_is_found_by_its_kind_of_story(story: FaultSequence, seed: int, mode: str, bug: str) -> None:
+    assert told(story, seed, mode=mode).verdict == "valid"
+    assert broken(told(story, seed, until_failure=True, mode=mode, bugs=(bug,)))
+
+
+@pytest.mark.parametrize(("stories", "kinds"), [
+    (STALE_SENDERS, {"cut-roles", "hold", "kill", "link", "pause", "power-loss", "reset", "slow"}),
+    (INTERRUPTED_CHANGES, {
+        "create-topic", "cut-roles", "delete-topic", "elect-leader", "hold", "kill", "link", "pause",
+        "reassign-partition", "reset", "shutdown"}),
+])
+def test_one_seed_of_four_has_such_stories(stories: tuple[FaultSequence, ...], kinds: set[str]) -> None:
+    spec = RunSpec(seed=0)
+    rhythm = rhythm_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec))).in_order()
+    drawn = [draw_stories(Stream(seed, "stories"), rhythm, stories, 3) for seed in range(400)]
+    assert 80 < sum(map(bool, drawn)) < 120
+    assert {fault.kind for faults in drawn for fault in faults} == kinds
