@@ -1,6 +1,8 @@
-"""Where a consumer group has its offsets: clients, brokers and whoever judges them must agree on it."""
+"""The topic that stores the offsets of consumer groups, and the partition of it that a group uses."""
 
 from functools import lru_cache
+
+OFFSETS_TOPIC = "__consumer_offsets"
 
 
 @lru_cache
@@ -14,5 +16,5 @@ def java_hash(text: str) -> int:
 
 
 def group_partition(group_id: str, partitions: int) -> int:
-    """The group's partition of __consumer_offsets: the hash of its id without the sign bit, modulo the count."""
+    """Return the group's partition of the offsets topic: the hash of its id without the sign bit, modulo the count."""
     return (java_hash(group_id) & 0x7FFFFFFF) % partitions

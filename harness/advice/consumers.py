@@ -6,6 +6,7 @@ auto.offset.reset.
 
 from fencepost.harness.advice.assessment import Advice
 from fencepost.harness.text.words import count
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
 _RETENTION = "offsets.retention.minutes"
 _RESETS = {
@@ -40,8 +41,8 @@ def _of_offsets_topic(advice: Advice) -> str:
     subject, table = advice.groups[0].subject, advice.table
     replicas = int(subject.setting("offsets.topic.replication.factor"))
     if replicas > subject.spec.shape.brokers:
-        return f"__consumer_offsets needs {replicas} brokers and cannot be created, so no group can commit."
-    has = f"__consumer_offsets has {'only ' * (replicas < 3)}{count(replicas, 'replica')}"
+        return f"{OFFSETS_TOPIC} needs {replicas} brokers and cannot be created, so no group can commit."
+    has = f"{OFFSETS_TOPIC} has {'only ' * (replicas < 3)}{count(replicas, 'replica')}"
     losing = [name for name, row in table.items() if row.offsets]
     if not losing:
         return f"{has}. No committed offset was lost in these runs."

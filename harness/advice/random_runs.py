@@ -9,10 +9,10 @@ from fencepost.harness.advice.layout import layout_of
 from fencepost.harness.advice.outcome import Loss, Outcome
 from fencepost.harness.advice.scenario_run import reduced
 from fencepost.harness.advice.subjects import Subject
-from fencepost.harness.analysis.outages.measurement import OFFSETS_TOPIC
 from fencepost.harness.runs.run import RunResult, run
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.event import OK
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
 _OFFSETS, _METADATA = "CommittedOffsetReadable", "ConsistentCommittedData"
 #: Without idempotence Kafka permits duplicates; the table has a column for them.

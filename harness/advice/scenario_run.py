@@ -23,7 +23,7 @@ from fencepost.harness.advice.layout import Layout
 from fencepost.harness.advice.outcome import FOR_GOOD_US, UNTIL_REPAIRED_US, Loss, Outcome, unknown, worse_of
 from fencepost.harness.advice.quorum import leader_has_topic, return_together
 from fencepost.harness.advice.scenarios import CRASH, DISK, LOG_DIRECTORY, PARTITION, POWER, STOP, Hit, Scenario
-from fencepost.harness.analysis.outages.measurement import OFFSETS_TOPIC, Outage, outages
+from fencepost.harness.analysis.outages.measurement import Outage, outages
 from fencepost.harness.analysis.outages.totals import OutageStats
 from fencepost.harness.debugger.checkpoints import deep_recursion
 from fencepost.harness.runtime.gc_tuning import unhurried_collector
@@ -31,6 +31,7 @@ from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.workload import GROUPS, TOPICS
 from fencepost.histories.event import OK, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.configuration.modelled import NEVER
 from fencepost.model.configuration.shape import Shape
 

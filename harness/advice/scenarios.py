@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 from fencepost.harness.advice.layout import Layout
 from fencepost.harness.advice.rows import ROWS
-from fencepost.harness.analysis.outages.measurement import OFFSETS_TOPIC
 from fencepost.harness.simulation.workload import TOPICS
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
 #: The kinds of failure by the names of their faults, mildest first.
 STOP, CRASH, ISOLATION, POWER, DISK = KINDS = ("shutdown", "kill", "isolate", "power-loss", "wiped-disk")

@@ -5,8 +5,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from fencepost.harness.cluster_files.placement import WeakPartitions
-from fencepost.harness.cluster_files.topics import OFFSETS_TOPIC, Topic, with_topic
+from fencepost.harness.cluster_files.topics import Topic, with_topic
 from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.configuration.shape import Shape
 
 #: The kinds of weak partition that have too many replicas in one rack, worst first.

@@ -10,6 +10,7 @@ from typing import Any
 from fencepost.harness.text.fault_words import disk_loss_words
 from fencepost.harness.text.words import NodeNames, count, seconds
 from fencepost.histories.event import FAULT, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.vocabulary import MARKS
 from fencepost.nemesis.kinds import KINDS
 
@@ -103,7 +104,7 @@ class Explainer:
         if _is_partition(key):
             return about == key and (turn.f != "disk-lost" or turn.node in concerned)
         # A group: what happened to its coordinators and to their log.
-        return turn.node in concerned and about.startswith("__consumer_offsets-")
+        return turn.node in concerned and about.startswith(f"{OFFSETS_TOPIC}-")
 
     @staticmethod
     def nodes_of(fault: Event) -> list[int]:

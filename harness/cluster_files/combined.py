@@ -21,7 +21,8 @@ from fencepost.harness.cluster_files.forms import File, Form, recognize
 from fencepost.harness.cluster_files.helm import read_helm
 from fencepost.harness.cluster_files.running import broker_properties, reported_topic_settings
 from fencepost.harness.cluster_files.strimzi import read_strimzi
-from fencepost.harness.cluster_files.topics import OFFSETS_TOPIC, Topic
+from fencepost.harness.cluster_files.topics import Topic
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.configuration.environment import (
     container_properties,
     filled_in,

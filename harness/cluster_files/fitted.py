@@ -11,8 +11,8 @@ from fencepost.harness.cluster_files.description import (
     roles_of,
     values_of,
 )
-from fencepost.harness.cluster_files.topics import OFFSETS_TOPIC
 from fencepost.harness.simulation.spec import MAX_BROKERS, MAX_CONTROLLERS
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.configuration.cluster import GivenCluster, read_cluster
 from fencepost.model.configuration.known import server_fields
 from fencepost.model.configuration.properties_file import Property

@@ -5,10 +5,11 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+
 if TYPE_CHECKING:
     from fencepost.harness.simulation.spec import RunSpec
 
-OFFSETS_TOPIC = "__consumer_offsets"
 #: Topics that only Kafka's coordinators write to.
 INTERNAL_TOPICS = (OFFSETS_TOPIC, "__transaction_state", "__share_group_state")
 MIN_ISR = "min.insync.replicas"

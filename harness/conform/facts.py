@@ -21,13 +21,14 @@ from typing import Any
 
 from fencepost.harness.simulation.workload import TOPICS
 from fencepost.histories.event import COMPLETIONS, FAIL, INVOKE, OK, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
 from fencepost.model.protocol import errors
 
 _NOT_SERVED = (errors.TIMED_OUT, errors.REQUEST_TIMED_OUT, errors.DISCONNECTED, errors.NEVER_SENT)
 UNSEEN_US = 1_000_000
 CONTROLLER, ENSEMBLE, LEADERS, WRITES, GROUPS = "controller", "ZooKeeper's leader", "leaders", "acks=all", "groups"
-_TOPICS = (*TOPICS, "__consumer_offsets")
+_TOPICS = (*TOPICS, OFFSETS_TOPIC)
 _OF_GROUPS = ("commit-offsets", "fetch-offsets", "subscribe", "final-offsets")
 
 #: Who had a role, one after the other: `struck`, or letters for all others.

@@ -13,7 +13,7 @@ from fencepost.harness.analysis.sentences import event_sentence
 from fencepost.harness.debugger.trace import START, Message, Trace
 from fencepost.harness.text.words import count, seconds
 from fencepost.histories.event import FAULT, INVOKE, Event
-from fencepost.model.broker.group_records import OFFSETS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.metadata.records import NO_LEADER_CHANGE
 from fencepost.model.protocol.data import FetchRequest, FollowerFetchRequest
 from fencepost.model.protocol.raft import RaftFetchRequest

@@ -21,6 +21,7 @@ from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import phases
 from fencepost.harness.text.words import read_duration
 from fencepost.histories.errors import InputError
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.nemesis.core.failpoints import PARTITION_POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger, kinds_of, unknown_kind, without_dangling
@@ -32,7 +33,7 @@ from fencepost.nemesis.sequences.zookeeper import ZK_STORYLINES
 
 #: Times are drawn on these grids.
 _AT_US, _DURATION_US = 10_000, 50_000
-_OFFSETS_PARTITION = "__consumer_offsets-0"
+_OFFSETS_PARTITION = f"{OFFSETS_TOPIC}-0"
 #: Whom faults strike besides the replicas of a partition.
 _ROLES = ("broker", "broker", "active-controller", "standby-controller", "client")
 #: Of a point, which passing is meant.

@@ -22,6 +22,7 @@ from fencepost.harness.simulation.workload import (
     services_us,
     without_load,
 )
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
@@ -68,7 +69,7 @@ def rhythm_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> FaultTim
     """The time-outs that a schedule for this spec plays against. In a migration, which has both, every other seed is
     about ZooKeeper."""
     kafka = config.kafka
-    offsets = [f"__consumer_offsets-{index}" for index in range(min(3, kafka.offsets_topic_num_partitions))]
+    offsets = [f"{OFFSETS_TOPIC}-{index}" for index in range(min(3, kafka.offsets_topic_num_partitions))]
     topics = [f"{topic}-{index}" for topic in TOPICS for index in range(PARTITIONS)]
     on_zookeeper = spec.mode == "zk" or (spec.mode == "migration" and spec.seed % 2 == 0)
     return FaultTiming(

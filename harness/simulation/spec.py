@@ -13,6 +13,7 @@ from fencepost.harness.simulation.spec_placement import RACK_FIELDS, check_assig
 from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS
 from fencepost.harness.text.words import shape_words
 from fencepost.histories.errors import InputError
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.histories.vocabulary import OPERATIONS
 from fencepost.model.bugs.catalogue import consumer_config_with, kafka_config_with
@@ -277,7 +278,7 @@ def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_wri
         if hand_written:
             partitions = {
                 **dict.fromkeys((*TOPICS, *EXTRA_TOPICS), PARTITIONS),
-                "__consumer_offsets": config.kafka.offsets_topic_num_partitions}
+                OFFSETS_TOPIC: config.kafka.offsets_topic_num_partitions}
             check_hand_written(faults, setting, partitions, spec.duration_us, where)
     except FaultError as error:
         raise InputError(str(error)) from None

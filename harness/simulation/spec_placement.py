@@ -6,8 +6,8 @@ from typing import Any
 from fencepost.harness.simulation.workload import EXTRA_TOPICS, TOPICS
 from fencepost.harness.text.words import count, joined
 from fencepost.histories.errors import InputError
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.suggestions import did_you_mean
-from fencepost.model.broker.group_records import OFFSETS_TOPIC
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.configuration.shape import Shape
 

@@ -6,10 +6,10 @@ Requests come from the broker's server, authorised. Before a group is looked at,
 
 from typing import Any
 
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.group_membership import GroupMembership
 from fencepost.model.broker.group_partition import GroupPartition
-from fencepost.model.broker.group_records import OFFSETS_TOPIC
 from fencepost.model.broker.group_state import Group, Member
 from fencepost.model.broker.offset_expiry import OffsetExpiry
 from fencepost.model.configuration.modelled import KafkaConfig

@@ -17,10 +17,9 @@ it, it times out, or the partition is unloaded; what it changed is in the log an
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.histories.group_partitions import group_partition
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.group_partition import GroupPartition, KeyValue, Write
-from fencepost.model.broker.group_records import OFFSETS_TOPIC
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD, KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import cancel

@@ -7,9 +7,10 @@ after the append says nothing about the commit's fate: the record is in the log,
 Left out: transactional commits, metadata strings, OffsetDelete.
 """
 
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.group_loader import GroupLoader
 from fencepost.model.broker.group_partition import GroupPartition, KeyValue, WaitingFetch, Write
-from fencepost.model.broker.group_records import OFFSETS_TOPIC, OffsetKey, OffsetValue
+from fencepost.model.broker.group_records import OffsetKey, OffsetValue
 from fencepost.model.broker.group_state import COMPLETING_REBALANCE, DEAD, EMPTY, Group, Member
 from fencepost.model.broker.instance_fencing import observe_unfenced
 from fencepost.model.kernel.connection import Reply

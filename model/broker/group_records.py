@@ -10,8 +10,6 @@ from typing import NamedTuple
 
 from fencepost.model.protocol.group import TopicPartition, partition_name
 
-OFFSETS_TOPIC = "__consumer_offsets"
-
 
 class OffsetKey(NamedTuple):
     """The committed offset of one group in one partition."""

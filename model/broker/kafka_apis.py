@@ -8,10 +8,10 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.authorizer import Authorizer
 from fencepost.model.broker.controller_channel import RequestChannel
 from fencepost.model.broker.group_coordinator import GroupCoordinator
-from fencepost.model.broker.group_records import OFFSETS_TOPIC
 from fencepost.model.broker.producer_ids import ProducerIdManager
 from fencepost.model.broker.replica_manager import ReplicaManager
 from fencepost.model.configuration.modelled import KafkaConfig

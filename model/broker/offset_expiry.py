@@ -6,9 +6,10 @@ them reads the topic, that time counts from each commit. It is the coordinator's
 Left out: the deletion of an empty group with its last offset, after which its generations would begin anew.
 """
 
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.group_offsets import GroupOffsets
 from fencepost.model.broker.group_partition import GroupPartition
-from fencepost.model.broker.group_records import OFFSETS_TOPIC, OffsetKey, OffsetValue
+from fencepost.model.broker.group_records import OffsetKey, OffsetValue
 from fencepost.model.broker.group_state import EMPTY, STABLE, Group
 from fencepost.model.protocol.group import partition_name
 

@@ -31,6 +31,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.nemesis.core.aliases import ROLE_WORDS
 from fencepost.nemesis.core.cluster import Cluster
@@ -69,7 +70,7 @@ def check_target(data: Any) -> str | None:
             return f"{name} must be {what}, not {data[name]!r:.60}"
     if needed == "partition" and not is_partition(data["partition"]):
         return f"partition must be a topic and a number, such as orders-0, not {data['partition']!r:.60}"
-    if role == "coordinator" and data["partition"].rpartition("-")[0] != "__consumer_offsets":
+    if role == "coordinator" and data["partition"].rpartition("-")[0] != OFFSETS_TOPIC:
         return (f"coordinator needs a partition of __consumer_offsets, such as __consumer_offsets-0, not "
                 f"{data['partition']!r:.60}; for other partitions use leader")
     return None

@@ -7,6 +7,7 @@ the fault says only that it was asked for. Whether it takes effect is decided by
 from collections.abc import Mapping
 from typing import Any
 
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
@@ -19,7 +20,6 @@ OPERATORS_TOPICS = ("passing-a", "passing-b")
 CREATED_PARTITIONS = 2
 #: A cluster that grows has no more.
 MOST_BROKERS = 6
-_OFFSETS_TOPIC = "__consumer_offsets"
 #: How often it is looked whether a broker has ended.
 _LOOK_US = 50_000
 
@@ -140,9 +140,9 @@ class DeleteTopic(AdministrationKind):
 
     def refusal(self, fields: Mapping[str, Any]) -> str | None:
         """See `Kind`."""
-        if fields["topic"] != _OFFSETS_TOPIC:
+        if fields["topic"] != OFFSETS_TOPIC:
             return None
-        return f"topic: {_OFFSETS_TOPIC} cannot be deleted, all committed offsets would be lost; name another topic"
+        return f"topic: {OFFSETS_TOPIC} cannot be deleted, all committed offsets would be lost; name another topic"
 
 
 @kind

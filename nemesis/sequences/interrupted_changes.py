@@ -6,6 +6,7 @@ The times follow from the time-outs after which the others go on without him. On
 stories, from a stream of their own, like those of `stale_senders`.
 """
 
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.targets import RandomSource
@@ -92,7 +93,7 @@ def deaf_follower(draws: RandomSource, rhythm: FaultTiming, partition: str, at_u
 
 def cut_coordinator(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """A coordinator is cut off from controllers and brokers, and its clients still reach it."""
-    homes = [home for home in rhythm.partitions if home.startswith("__consumer_offsets")]
+    homes = [home for home in rhythm.partitions if home.startswith(OFFSETS_TOPIC)]
     cut_us = rhythm.session_timeout_us * 2 + draws.between(0, rhythm.session_timeout_us * 2)
     name = f"cut {at_us}"
     return [

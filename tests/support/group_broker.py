@@ -4,10 +4,10 @@ from collections.abc import Callable
 from typing import Any
 
 from fencepost.histories.event import Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.recorder import Recorder
 from fencepost.model.broker.group_coordinator import GroupCoordinator
 from fencepost.model.broker.group_partition import KeyValue
-from fencepost.model.broker.group_records import OFFSETS_TOPIC
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD, KafkaConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply

@@ -7,13 +7,12 @@ from fencepost.harness.analysis.outages.measurement import (
     CONTROLLER,
     COORDINATOR,
     LEADER,
-    OFFSETS_TOPIC,
     WRITES,
     Outage,
     outages,
 )
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.group_partitions import group_partition
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 
 #: Only a controller completes these, in every mode.
 _OF_CONTROLLER = ("create-topic", "delete-topic", "elect-leader", "reassign", "unregister-broker", "add-controller",

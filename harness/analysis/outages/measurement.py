@@ -23,10 +23,9 @@ from typing import Any
 
 from fencepost.harness.analysis.outages.reachability import Reach
 from fencepost.histories.event import FAULT, INVOKE, Event
-from fencepost.histories.group_partitions import group_partition
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 
 CONTROLLER, LEADER, WRITES, COORDINATOR = WHAT = ("controller", "leader", "writes", "coordinator")
-OFFSETS_TOPIC = "__consumer_offsets"
 SHORTEST_US = 20_000
 #: Instead of a setting: the new coordinator still reads the groups.
 _LOADING = "loading"

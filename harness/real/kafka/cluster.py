@@ -20,6 +20,7 @@ from fencepost.harness.real.site import Site
 from fencepost.harness.real.wall_clock import WallClock, WallRecorder
 from fencepost.harness.simulation.workload import TOPICS
 from fencepost.histories.errors import FencepostError, InputError
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.shape import Shape
 
@@ -91,7 +92,7 @@ class KafkaCluster(ObservedCluster):
         self.connector = Connector(
             [f"{self.host(broker).address}:{BROKER_PORT}" for broker in self.brokers], {}, config.client,
             config.producer, producer)
-        self.observer = Observer(self.connector, self.recorder, (*TOPICS, "__consumer_offsets"), self.on_zookeeper)
+        self.observer = Observer(self.connector, self.recorder, (*TOPICS, OFFSETS_TOPIC), self.on_zookeeper)
         self.operators = Operators(self.connector, clock, self.recorder)
 
     @property

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from fencepost.harness.real.drawing import draw_schedule
 from fencepost.harness.real.kafka.clients import WARM_UP_US
 from fencepost.harness.simulation.workload import PARTITIONS, TOPICS
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
@@ -19,5 +20,5 @@ def draw_faults(
     rhythm = FaultTiming(
         min(WARM_UP_US, duration_us // 2), duration_us, kafka.controller_quorum_fetch_timeout_us,
         kafka.broker_session_timeout_us, kafka.replica_lag_time_max_us, config.client.session_timeout_us,
-        (*partitions, "__consumer_offsets-0"), "zookeepers" if on_zookeeper else "controllers")
+        (*partitions, f"{OFFSETS_TOPIC}-0"), "zookeepers" if on_zookeeper else "controllers")
     return draw_schedule(seed, rhythm, kinds) if kinds else []

@@ -3,9 +3,8 @@
 import pytest
 from group_broker import A_WHILE_US, CLICKS, ORDERS, Answer, GroupBroker, group_broker, loaded_broker
 
-from fencepost.histories.group_partitions import group_partition, java_hash
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition, java_hash
 from fencepost.model.broker.group_records import (
-    OFFSETS_TOPIC,
     GroupKey,
     GroupValue,
     MemberValue,
