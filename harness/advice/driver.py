@@ -11,6 +11,7 @@ from typing import Any
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import COMPLETIONS, FAULT, Event
+from fencepost.model.metadata.placement import Placement
 from fencepost.nemesis.core.faults import fault_from_data
 from fencepost.nemesis.schedule.injector import Injector
 
@@ -65,7 +66,7 @@ class Driver:
     def pin(self, assignments: dict[str, list[list[int]]]) -> None:
         """Place the replicas of topics that do not exist yet."""
         self._spec = replace(self._spec, assignments=assignments)
-        self.cluster.simulation.placement.pinned = assignments
+        self.cluster.simulation.shared(Placement).pinned = assignments
 
     def is_idle(self, client: int) -> bool:
         """Whether the client has completed all its operations."""

@@ -30,6 +30,7 @@ from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY, EffectiveConfig
 from fencepost.model.kernel.randomness import Stream
+from fencepost.model.metadata.placement import Placement
 from fencepost.model.migration.migration_cluster import MigrationCluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import fault_from_data
@@ -125,7 +126,7 @@ class Execution:
         self.spec = complete(spec, config, self.phases)
         self.recorder = Recorder()
         self.cluster = make_cluster(spec, config, self.recorder)
-        self.cluster.simulation.placement.pinned = spec.assignments
+        self.cluster.simulation.shared(Placement).pinned = spec.assignments
         for client in self.cluster.clients:
             client.producer_config = config.producer
         self.header = self._header(config)

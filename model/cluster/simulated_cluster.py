@@ -16,6 +16,7 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer
 from fencepost.model.kernel.simulation import Physics, Simulation
 from fencepost.model.kernel.stalls import Stalls
+from fencepost.model.metadata.placement import Placement
 
 #: The first process id of the operators that the nemesis sends.
 OPERATORS_PROCESS = 1_000_000
@@ -52,7 +53,7 @@ class SimulatedCluster(DiskFaults):
         self.shape = shape
         self.config = config
         self.simulation = Simulation(seed, physics, recorder)
-        self.racks = self.simulation.placement.racks = shape.node_racks()
+        self.racks = self.simulation.shared(Placement).racks = shape.node_racks()
         self.network = Network(self.simulation)
         self.recorder = recorder
         self.brokers = shape.broker_ids()
@@ -216,7 +217,7 @@ class SimulatedCluster(DiskFaults):
         """Start a broker that was not there before, on an empty disk, and return its id. Clients hear of it by the
         metadata."""
         node_id = next(free for free in range(max(self.brokers) + 1, FIRST_CLIENT_ID) if free not in self.servers)
-        self.simulation.placement.add_broker(node_id, self.brokers)
+        self.simulation.shared(Placement).add_broker(node_id, self.brokers)
         self.servers[node_id] = self.make_broker(node_id)
         self.brokers = (*self.brokers, node_id)
         self.node(node_id).start()

@@ -35,6 +35,7 @@ from fencepost.model.controller.topic_control import TopicControl
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
+from fencepost.model.metadata.placement import Placement
 from fencepost.model.metadata.records import FeatureLevelRecord, NoOpRecord
 from fencepost.model.metadata.snapshot_schedule import SnapshotSchedule
 from fencepost.model.protocol import errors
@@ -125,7 +126,7 @@ class QuorumController:
         self.replication = composer(ReplicationControl)(self.image, self.configuration, composer)
         self.cluster = composer(ClusterControl)(config, self.image, self.configuration, self.replication)
         stream = node.simulation.streams(f"controller {node.node_id}")
-        topics = TopicControl(config, self.image, self.replication, stream, node.simulation.placement)
+        topics = TopicControl(config, self.image, self.replication, stream, node.simulation.shared(Placement))
         self._admin = AdminControl(
             config, self.cluster, topics, self.replication, self.configuration,
             composer(AclControl)(self.image), composer(ClientControl)(self.image))

@@ -2,12 +2,14 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from typing import Any, TypeVar
 
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.disk import Disk
 from fencepost.model.kernel.randomness import Stream, Streams
 from fencepost.model.kernel.scheduler import Scheduler
-from fencepost.model.metadata.placement import Placement
+
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,16 +40,26 @@ class Physics:
 class Simulation:
     """One run's shared world. `points` is set by the nemesis when a fault waits for a named point of the model."""
 
-    __slots__ = ("_disks", "physics", "placement", "points", "recorder", "scheduler", "streams")
+    __slots__ = ("_disks", "_shared", "physics", "points", "recorder", "scheduler", "streams")
 
     def __init__(self, seed: int, physics: Physics, recorder: Recorder) -> None:
         self.physics = physics
-        self.placement = Placement()
         self.recorder = recorder
         self.scheduler = Scheduler()
         self.streams = Streams(seed)
         self.points: Callable[[str, int], None] | None = None
         self._disks: dict[int, Disk] = {}
+        self._shared: dict[type, Any] = {}
+
+    def shared(self, cls: type[T]) -> T:
+        """Return this run's only instance of `cls`, which is created without arguments on first use.
+
+        Higher layers keep state here that belongs to the whole run and not to one node, such as the brokers' racks.
+        """
+        if cls not in self._shared:
+            self._shared[cls] = cls()
+        instance: T = self._shared[cls]
+        return instance
 
     def disk(self, node_id: int) -> Disk:
         """The disk of a node; it outlives the node's processes."""

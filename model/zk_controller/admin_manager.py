@@ -17,6 +17,7 @@ from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.controller.client_control import client_setting
 from fencepost.model.controller.configuration_control import is_legal_topic_name, is_valid_config
 from fencepost.model.kernel.node import Node
+from fencepost.model.metadata.placement import Placement
 from fencepost.model.protocol import errors
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import AdminResponse
@@ -122,7 +123,7 @@ class ZkAdminManager:
             return errors.INVALID_PARTITIONS
         if not 1 <= factor <= len(broker_ids):
             return errors.INVALID_REPLICATION_FACTOR
-        placement = self._node.simulation.placement
+        placement = self._node.simulation.shared(Placement)
         pinned = placement.pinned_replicas(arguments["name"], partitions)
         if pinned is not None:
             are_registered = all(broker in broker_ids for replicas in pinned for broker in replicas)
@@ -186,7 +187,7 @@ class ZkAdminManager:
         name, found = arguments["name"], {"error": errors.UNKNOWN_TOPIC_OR_PARTITION, "topic_id": ""}
         self.update(
             self._client, znodes.topic_path(name), more_partitions,
-            (arguments["count"], broker_ids, self._stream, self._node.simulation.placement, found),
+            (arguments["count"], broker_ids, self._stream, self._node.simulation.shared(Placement), found),
             self._on_partitions_added, (name, arguments["count"], found, done)).run()
 
     def _on_partitions_added(
