@@ -1,17 +1,61 @@
-"""Durations as people write them, on the command line, in schedule files and in tests."""
+"""Read and format times and durations. All other modules use these functions."""
 
 import re
 
 from fencepost.histories.errors import InputError
 
-_UNITS_US = {"us": 1, "ms": 1_000, "s": 1_000_000, "m": 60_000_000, "h": 3_600_000_000}
+_SECOND_US = 1_000_000
+_UNITS_US = {"us": 1, "ms": 1_000, "s": _SECOND_US, "m": 60 * _SECOND_US, "h": 3_600 * _SECOND_US}
 
 
 def read_duration(text: str) -> int:
-    """ "12.5s" -> 12500000; units are us, ms, s (also without a unit), m and h. Raises InputError."""
+    """Return the microseconds of a text such as "12.5s".
+
+    The units are us, ms, s (the default), m and h. Raises InputError for any other text.
+    """
     match = re.fullmatch(r"\s*(\d{1,9})(?:\.(\d{1,6}))?\s*(us|ms|s|m|h)?\s*", text, re.ASCII)
     if match is None:
         raise InputError(f"{text!r} is not a duration; use a number with a unit, such as 30s, 500ms or 2m")
     whole, fraction, unit = match.groups()
     scale = _UNITS_US[unit or "s"]
-    return int(whole) * scale + int((fraction or "0").ljust(6, "0")) * scale // 1_000_000
+    return int(whole) * scale + int((fraction or "0").ljust(6, "0")) * scale // _SECOND_US
+
+
+def exact_seconds(time_us: int) -> str:
+    """Format a point in time to the microsecond: "12.345678 s"."""
+    return f"{time_us / _SECOND_US:.6f} s"
+
+
+def seconds(time_us: int) -> str:
+    """Format a point in time to the millisecond: "12.346 s"."""
+    return f"{time_us / _SECOND_US:.3f} s"
+
+
+def duration(time_us: int) -> str:
+    """Format a configured duration exactly, without trailing zeros: "30 s", "0.25 s"."""
+    return exact_seconds(time_us).removesuffix(" s").rstrip("0").rstrip(".") + " s"
+
+
+def rounded_duration(time_us: int) -> str:
+    """Format a duration to the millisecond, without trailing zeros. One that would become 0 is given exactly."""
+    return duration(round(time_us, -3) or time_us)
+
+
+def measured_duration(time_us: float) -> str:
+    """Format a measured duration with three digits: "23.8 ms", "19.4 s"; from 100 s on, whole seconds."""
+    if time_us < _SECOND_US:
+        return f"{time_us / 1000:#.3g}".rstrip(".") + " ms"
+    if time_us < 100 * _SECOND_US:
+        return f"{time_us / _SECOND_US:#.3g} s"
+    return f"{time_us / _SECOND_US:,.0f} s"
+
+
+def rough_duration(time_us: int) -> str:
+    """Format a duration with two digits: "0.93 s", "4.1 s"; from 10 s on, whole seconds."""
+    return f"{time_us / _SECOND_US:{'.2g' if time_us < 10 * _SECOND_US else '.0f'}} s"
+
+
+def clock(total_seconds: float) -> str:
+    """Format wall-clock seconds as minutes and seconds: "2:05"."""
+    whole = max(0, round(total_seconds))
+    return f"{whole // 60}:{whole % 60:02d}"

@@ -4,8 +4,8 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.advice.migration import MigrationAdvice, Strike
 from fencepost.harness.compare.migration import STEPS
-from fencepost.harness.compare.tables import duration_text
 from fencepost.harness.text.words import count
+from fencepost.histories.durations import measured_duration
 
 
 class Step(NamedTuple):
@@ -35,15 +35,15 @@ def worst(strikes: tuple[Strike, ...]) -> str:
         return "nothing is away if one node dies"
     strike = strikes[0]
     what = "partitions have no leader" if strike.leaderless_us == strike.harm_us else "metadata stands still"
-    lasts = "until it is back" if strike.until_back else f"for {duration_text(strike.harm_us)}"
+    lasts = "until it is back" if strike.until_back else f"for {measured_duration(strike.harm_us)}"
     return f"{strike.who} dies: {what} {lasts}"
 
 
 def totals(advice: MigrationAdvice) -> str:
     """What is away if nothing fails."""
     figures = advice.figures_us
-    return (f"metadata stands still for {duration_text(figures['frozen'])}, a partition has no leader for at most "
-            f"{duration_text(figures['leaderless'])}")
+    return (f"metadata stands still for {measured_duration(figures['frozen'])}, a partition has no leader for at most "
+            f"{measured_duration(figures['leaderless'])}")
 
 
 def sizes(advice: MigrationAdvice) -> str:

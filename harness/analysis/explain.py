@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from fencepost.harness.text.fault_words import disk_loss_words
-from fencepost.harness.text.words import NodeNames, count, seconds
+from fencepost.harness.text.words import NodeNames, count
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.vocabulary import MARKS

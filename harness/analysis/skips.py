@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from fencepost.harness.text.words import duration
+from fencepost.histories.durations import duration
 from fencepost.histories.event import FAULT, Event
 
 

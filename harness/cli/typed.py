@@ -6,7 +6,7 @@ from collections.abc import Collection
 import click
 from click.core import ParameterSource
 
-from fencepost.harness.text.words import duration
+from fencepost.histories.durations import duration
 
 
 def typed_options(names: Collection[str]) -> str:

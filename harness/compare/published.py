@@ -5,8 +5,8 @@ from typing import NamedTuple
 
 from fencepost.harness.compare.comparison import Comparison
 from fencepost.harness.compare.scene import MODES
+from fencepost.histories.durations import measured_duration
 
-_SECOND_US = 1_000_000
 #: A straight line is followed to at most so many times the most partitions that were measured.
 FARTHEST = 20
 
@@ -57,16 +57,17 @@ def _reload(comparison: Comparison) -> str | None:
     changed_us = growth_us(comparison, "failover", "zk", "first_change", "elected")
     if reload_us is None or changed_us is None:
         return None
-    return (f"a straight line comes to {_seconds(reload_us)} where no broker is missing; where the controller died as "
-            f"a broker too, with its partitions' elections, to {_seconds(100_000 * changed_us)}")
+    return (f"a straight line comes to {measured_duration(reload_us)} where no broker is missing; "
+            "where the controller died as a broker too, with its partitions' elections, "
+            f"to {measured_duration(100_000 * changed_us)}")
 
 
 def _instantaneous(comparison: Comparison) -> str | None:
     fewest, most = (
         comparison.figures("failover", "kraft", partitions)["first_change"]
         for partitions in (comparison.order.partitions[0], comparison.order.partitions[-1]))
-    return (f"{_seconds(fewest)} to the first change with {comparison.order.partitions[0]:,} partitions, "
-            f"{_seconds(most)} with {comparison.order.partitions[-1]:,}")
+    return (f"{measured_duration(fewest)} to the first change with {comparison.order.partitions[0]:,} partitions, "
+            f"{measured_duration(most)} with {comparison.order.partitions[-1]:,}")
 
 
 def _two_million(what: str, figure: str, since: str | None) -> Callable[[Comparison], str | None]:
@@ -75,7 +76,7 @@ def _two_million(what: str, figure: str, since: str | None) -> Callable[[Compari
             line_us(comparison, what, mode, figure, since, 2_000_000) for mode in MODES)
         if on_zookeeper is None or on_quorum is None:
             return None
-        return (f"a straight line comes to {_seconds(on_zookeeper)} against {_seconds(on_quorum)}, "
+        return (f"a straight line comes to {measured_duration(on_zookeeper)} against {measured_duration(on_quorum)}, "
                 f"{on_zookeeper / on_quorum:.1f} times as long")
     return here
 
@@ -83,17 +84,14 @@ def _two_million(what: str, figure: str, since: str | None) -> Callable[[Compari
 def _ten_thousand_replicas(comparison: Comparison) -> str | None:
     """25,000 partitions with two replicas are 10,000 on each of five brokers."""
     total_us = line_us(comparison, "controlled-shutdown", "zk", "ended", None, 25_000)
-    return None if total_us is None else f"a straight line comes to {_seconds(total_us)} at 25,000 partitions"
+    return None if total_us is None else f"a straight line comes to {measured_duration(total_us)} at 25,000 partitions"
 
 
 def _creation(comparison: Comparison) -> str | None:
     most = comparison.order.partitions[-1]
     created = [comparison.figures("topic-create", mode, most)["create"] for mode in MODES]
-    return f"{_seconds(created[0])} against {_seconds(created[1])} for a topic of ten with {most:,} partitions there"
-
-
-def _seconds(time_us: float) -> str:
-    return f"{time_us / _SECOND_US:,.3g} s" if time_us < 1000 * _SECOND_US else f"{time_us / _SECOND_US:,.0f} s"
+    return (f"{measured_duration(created[0])} against {measured_duration(created[1])} "
+            f"for a topic of ten with {most:,} partitions there")
 
 
 CLAIMS = (

@@ -62,15 +62,6 @@ TABLES: dict[str, Table] = {
 }
 
 
-def duration_text(time_us: int) -> str:
-    """Three digits: "23.8 ms", "19.4 s"; whole seconds from 100 s on."""
-    if time_us < 1_000_000:
-        return f"{time_us / 1000:#.3g}".rstrip(".") + " ms"
-    if time_us < 100_000_000:
-        return f"{time_us / 1_000_000:#.3g} s"
-    return f"{time_us / 1_000_000:,.0f} s"
-
-
 def growth_lines(comparison: Comparison, what: str) -> list[str]:
     """For each figure that can grow: what a thousand partitions more add, in either mode."""
     lines = []

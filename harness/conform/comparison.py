@@ -22,7 +22,7 @@ from itertools import chain
 from fencepost.checkers.core.findings import INVALID, UNKNOWN, VALID
 from fencepost.harness.conform.facts import UNSEEN_US, After, Course, Facts, answer_of
 from fencepost.harness.conform.real_run import REPEATED, RealRun, absences
-from fencepost.harness.text.words import seconds
+from fencepost.histories.durations import rough_duration, seconds
 from fencepost.histories.event import INVOKE, OK, Event
 
 OFTEN, FEW = 3, 5
@@ -129,18 +129,15 @@ def _compare_after(
         allowed_us = comparison.tolerance_us + (_slowest_start_us(real) if fault.f in REPEATED else 0)
         fits = min(times_us) - allowed_us <= recovery_us <= max(times_us) + allowed_us
         comparison.note(None if fits else Difference(
-            RECOVERIES, f"{name}: {what} back", _short(recovery_us),
-            f"{_short(min(times_us))} to {_short(max(times_us))}, give or take {_short(allowed_us)}", fault.index),
+            RECOVERIES, f"{name}: {what} back", rough_duration(recovery_us),
+            f"{rough_duration(min(times_us))} to {rough_duration(max(times_us))}, "
+            f"give or take {rough_duration(allowed_us)}", fault.index),
             RECOVERIES)
 
 
 def course_words(course: Course) -> str:
     """ "stays", or who had the role one after the other."""
     return "stays" if len(course) == 1 else " > ".join(course)
-
-
-def _short(time_us: int) -> str:
-    return f"{time_us / 1_000_000:.1f} s"
 
 
 # --- the tolerance ----------------------------------------------------------------------------------------------------

@@ -14,7 +14,7 @@ from fencepost.harness.debugger.trace import Message
 from fencepost.harness.debugger.views import print_messages
 from fencepost.harness.debugger.what_if import Outcome
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import seconds
+from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
 

@@ -11,7 +11,8 @@ from typing import Any, NamedTuple
 from fencepost.harness.analysis.explain import Explainer
 from fencepost.harness.analysis.sentences import event_sentence
 from fencepost.harness.debugger.trace import START, Message, Trace
-from fencepost.harness.text.words import count, seconds
+from fencepost.harness.text.words import count
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INVOKE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.metadata.records import NO_LEADER_CHANGE

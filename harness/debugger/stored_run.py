@@ -20,7 +20,7 @@ from fencepost.harness.runs.replay import (
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.text.words import read_duration
+from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.event import Event
 from fencepost.histories.history import read_history

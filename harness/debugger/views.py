@@ -8,7 +8,8 @@ from fencepost.harness.debugger.places import Places
 from fencepost.harness.debugger.trace import Message
 from fencepost.harness.terminal.replay_output import facts
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import NodeNames, count, seconds
+from fencepost.harness.text.words import NodeNames, count
+from fencepost.histories.durations import seconds
 from fencepost.model.broker.kafka_apis import KafkaApis
 
 _COLUMNS = ("role", "leader", "epoch", "ISR", "high watermark", "log end", "on disk")

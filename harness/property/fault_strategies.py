@@ -19,7 +19,7 @@ from fencepost.harness.property.draws import HypothesisDraws
 from fencepost.harness.simulation.execution import rhythm_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import phases
-from fencepost.harness.text.words import read_duration
+from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.nemesis.core.failpoints import PARTITION_POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS

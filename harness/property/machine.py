@@ -44,7 +44,7 @@ from fencepost.harness.property.written_operations import check_fields
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec, check_workload
 from fencepost.harness.simulation.workload import membership
-from fencepost.harness.text.words import read_duration
+from fencepost.histories.durations import read_duration
 from fencepost.histories.event import COMPLETIONS, Event
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.nemesis.core.faults import Fault, fault_from_data

@@ -6,7 +6,7 @@ from typing import Any
 
 from fencepost.harness.property.defaults import DURATION, SHAPE
 from fencepost.harness.simulation.spec import MODES, RunSpec, check_spec
-from fencepost.harness.text.words import read_duration
+from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.escaping import printable
 from fencepost.model.bugs.catalogue import composer_with

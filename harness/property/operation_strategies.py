@@ -23,7 +23,7 @@ from fencepost.harness.simulation.workload import (
     partitions_of,
     topic_creations,
 )
-from fencepost.harness.text.words import read_duration, seconds
+from fencepost.histories.durations import read_duration, seconds
 from fencepost.histories.errors import InputError
 
 _AT_US = 10_000

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from fencepost.harness.property.defaults import BEGIN_US, DURATION, SHAPE, TOPICS
 from fencepost.harness.property.fault_strategies import fault_at, later, numbered
 from fencepost.harness.property.operation_strategies import USUAL, ClientOperation, bursts, operation_at
-from fencepost.harness.text.words import read_duration
+from fencepost.histories.durations import read_duration
 from fencepost.nemesis.core.faults import Fault
 
 #: How a step begins: whether it is a fault, and how long after the one before.

@@ -11,7 +11,7 @@ from fencepost.harness.property.operation_strategies import framed, workloads
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.runs.run import injects_no_fault
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.text.words import read_duration
+from fencepost.histories.durations import read_duration
 from fencepost.model.configuration.shape import Shape
 
 #: Kafka's name of a property, and the values that are worth trying, the campaign profile's own first.

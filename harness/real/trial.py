@@ -16,7 +16,7 @@ from fencepost.harness.real.spec import TrialSpec
 from fencepost.harness.runs.run import RunResult, judged
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.simulation.spec import asked_in_header
-from fencepost.harness.text.words import seconds
+from fencepost.histories.durations import seconds
 from fencepost.histories.errors import StoreError
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault, fault_from_data

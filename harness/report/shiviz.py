@@ -10,7 +10,7 @@ from typing import IO
 from fencepost.harness.analysis.explain import Explainer
 from fencepost.harness.analysis.sentences import event_sentence
 from fencepost.harness.report.writing import Judged, drawn, facts_expected
-from fencepost.harness.text.words import seconds
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, OBSERVE
 
 _EXPRESSION = r"(?<host>\S*) (?<clock>{.*})\n(?<event>.*)"

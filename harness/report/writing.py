@@ -18,7 +18,8 @@ from fencepost.harness.report.rule_words import rule_words
 from fencepost.harness.report.steps import steps_to_violations
 from fencepost.harness.runs.replay import stored_results
 from fencepost.harness.simulation.generated_cluster import DRAWN
-from fencepost.harness.text.words import count, duration, joined, seconds
+from fencepost.harness.text.words import count, joined
+from fencepost.histories.durations import duration, seconds
 from fencepost.histories.errors import FencepostError, HistoryError, InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.history import read_history

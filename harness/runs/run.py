@@ -20,7 +20,7 @@ from fencepost.harness.runs.online_checker import OnlineChecker
 from fencepost.harness.runtime.gc_tuning import unhurried_collector
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.text.words import seconds
+from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
 from fencepost.histories.recorder import digest
 from fencepost.histories.store import RESULTS, RunWriter, read_json, run_file

@@ -14,7 +14,7 @@ from typing import Any
 
 from fencepost.harness.schedules.schedule_file import asked, read_schedule
 from fencepost.harness.simulation.spec import RunSpec, spec_from_data
-from fencepost.harness.text.words import read_duration
+from fencepost.histories.durations import read_duration
 from fencepost.histories.store import read_json
 from fencepost.model.bugs.catalogue import all_bugs
 

@@ -14,7 +14,8 @@ from fencepost.harness.analysis.outages.totals import away_words
 from fencepost.harness.analysis.skips import skip_line
 from fencepost.harness.text.plain import say
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import count, duration, joined, seconds
+from fencepost.harness.text.words import count, joined
+from fencepost.histories.durations import duration, seconds
 from fencepost.histories.store import REPORT
 from fencepost.model.bugs.registry import KnownBug
 

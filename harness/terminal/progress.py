@@ -12,7 +12,7 @@ from rich.live import Live
 from rich.text import Text
 
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.text.words import clock
+from fencepost.histories.durations import clock
 from fencepost.histories.escaping import printable
 
 #: Wall-clock seconds: work shorter than the first shows nothing; afterwards the line is renewed so often.

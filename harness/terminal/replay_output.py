@@ -4,7 +4,8 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.harness.terminal.output import print_verdict
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import NodeNames, count, seconds
+from fencepost.harness.text.words import NodeNames, count
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 if TYPE_CHECKING:

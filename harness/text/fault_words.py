@@ -3,7 +3,8 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from fencepost.harness.text.words import count, duration
+from fencepost.harness.text.words import count
+from fencepost.histories.durations import duration, rounded_duration
 from fencepost.nemesis.core.fields import FIELDS
 
 #: Roles that need more than an article.
@@ -28,10 +29,11 @@ def scheduled_fault_words(fault: Mapping[str, Any], schedule: Sequence[Mapping[s
     if fault.get("remains"):
         words += " to the end"
     elif fault.get("duration_us"):
-        words += f" for {_rounded(fault['duration_us'])}"
+        words += f" for {rounded_duration(fault['duration_us'])}"
     details = [
         f"{name.removesuffix('_us').replace('_', ' ')}: " + (
-            _target_words(value, names) if name == "other" else _rounded(value) if name.endswith("_us") else str(value))
+            _target_words(value, names) if name == "other"
+            else rounded_duration(value) if name.endswith("_us") else str(value))
         for name in FIELDS if name != "remains" and (value := fault.get(name)) is not None]
     return f"{words} ({', '.join(details)})" if details else words
 
@@ -42,10 +44,6 @@ def _target_words(target: Mapping[str, Any], names: Mapping[str, str]) -> str:
     plain = " ".join([role, *others]) if others else f"a {role}"
     words = _TARGETS[role].format_map(facts) if role in _TARGETS else plain
     return f"{words} other than {facts['but']}" if "but" in facts else words
-
-
-def _rounded(time_us: int) -> str:
-    return duration(round(time_us, -3) or time_us)
 
 
 def disk_loss_words(value: dict[str, Any], who: str, file: str, when: str) -> str:

@@ -4,20 +4,9 @@ import re
 from collections.abc import Iterable
 from typing import Any
 
-from fencepost.histories.durations import read_duration as read_duration
 from fencepost.histories.errors import InputError
 
 _SIZES = {"": 1, "b": 1, "kb": 1000, "mb": 1000**2, "gb": 1000**3, "kib": 1024, "mib": 1024**2, "gib": 1024**3}
-
-
-def seconds(time_us: int) -> str:
-    """12404000 -> "12.404 s"."""
-    return f"{time_us / 1_000_000:.3f} s"
-
-
-def duration(time_us: int) -> str:
-    """A duration without needless digits: 30000000 -> "30 s"."""
-    return f"{time_us / 1_000_000:.6f}".rstrip("0").rstrip(".") + " s"
 
 
 def read_size(text: str) -> int:
@@ -27,12 +16,6 @@ def read_size(text: str) -> int:
     if match is None or scale is None:
         raise InputError(f"{text!r} is not a size; use a number with a unit, such as 2GiB or 500MB")
     return int(match[1]) * scale + int((match[2] or "0").ljust(6, "0")) * scale // 1_000_000
-
-
-def clock(total_seconds: float) -> str:
-    """Wall-clock seconds as m:ss."""
-    whole = max(0, round(total_seconds))
-    return f"{whole // 60}:{whole % 60:02d}"
 
 
 def count(number: int, thing: str) -> str:

@@ -8,6 +8,7 @@ time.
 
 from collections.abc import Mapping, Sequence
 
+from fencepost.histories.durations import duration
 from fencepost.histories.suggestions import did_you_mean, nearest
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
@@ -54,8 +55,8 @@ def _late(fault: Fault, end_us: int) -> str | None:
     if _earliest_us(fault) <= end_us:
         return None
     name = "at" if fault.at_point is None else "at_point: from"
-    return (f"{name}: the fault would begin at {_seconds(_earliest_us(fault))}, but all faults end at "
-            f"{_seconds(end_us)}; begin it earlier, or give a longer --duration")
+    return (f"{name}: the fault would begin at {duration(_earliest_us(fault))}, but all faults end at "
+            f"{duration(end_us)}; begin it earlier, or give a longer --duration")
 
 
 def _nobody_yet(index: int, faults: Sequence[Fault]) -> str | None:
@@ -160,12 +161,7 @@ def _is_down(index: int, faults: Sequence[Fault]) -> str | None:
         ends_us = None if other.remains else other.at_us + other.duration_us
         begun = (other.at_us, place) < (fault.at_us, index)
         if begun and (ends_us is None or fault.at_us < ends_us or fault.at_us == other.at_us):
-            until = "for good" if ends_us is None else f"until {_seconds(ends_us)}"
-            return (f"{fault.kind} of node {fault.target['id']} at {_seconds(fault.at_us)} contradicts fault {place}, "
-                    f"{other.kind} at {_seconds(other.at_us)}, which keeps it down {until}")
+            until = "for good" if ends_us is None else f"until {duration(ends_us)}"
+            return (f"{fault.kind} of node {fault.target['id']} at {duration(fault.at_us)} contradicts fault {place}, "
+                    f"{other.kind} at {duration(other.at_us)}, which keeps it down {until}")
     return None
-
-
-def _seconds(time_us: int) -> str:
-    whole, rest = divmod(time_us, 1_000_000)
-    return f"{whole}.{rest:06d}".rstrip("0").rstrip(".") + " s"

@@ -9,7 +9,8 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from fencepost.harness.compare.scene import MODES
-from fencepost.harness.compare.tables import MODE_NAMES, duration_text
+from fencepost.harness.compare.tables import MODE_NAMES
+from fencepost.histories.durations import measured_duration
 
 #: (measurement, figure, its words in the table)
 _LINES = (
@@ -34,7 +35,7 @@ def rows(measured: Measured, partitions: Sequence[int]) -> Iterator[list[str]]:
     """The table's rows: words, mode, a figure for each number of partitions."""
     for what, figure, words in _LINES:
         for mode in MODES:
-            figures = [duration_text(measured[(what, mode, count)][figure]) for count in partitions]
+            figures = [measured_duration(measured[(what, mode, count)][figure]) for count in partitions]
             yield [words if mode == MODES[0] else "", MODE_NAMES[mode], *figures]
 
 

@@ -6,6 +6,7 @@ from statistics import median_low
 from typing import Any
 
 from fencepost.harness.analysis.outages.measurement import CONTROLLER, COORDINATOR, LEADER, WHAT, WRITES, Outage
+from fencepost.histories.durations import rough_duration
 
 #: Of each kind of outage: what it is called, and what is to be said of one partition.
 _WORDS = {
@@ -83,7 +84,8 @@ def away_words(data: dict[str, Any], verbose: bool = False, times: int = 1) -> l
     if not data:
         return []
     figures = ", ".join(
-        f"{_WORDS[what][0]} {_short(one['median_us'] * times)} / {_short(one['worst_us'] * times)} s"
+        f"{_WORDS[what][0]} {rough_duration(one['median_us'] * times).removesuffix(' s')} / "
+        f"{rough_duration(one['worst_us'] * times)}"
         for what, one in data.items())
     whose = ", in your cluster's own time" if times > 1 else ""
     longest = max(reversed([*data]), key=lambda what: data[what]["worst_us"])
@@ -96,12 +98,7 @@ def worst_words(what: str, outage: dict[str, Any], times: int = 1) -> str:
 
     outage: of `outage_data`. times: as of `away_words`.
     """
-    time = f"{_short((outage['until_us'] - outage['from_us']) * times)} s"
+    time = rough_duration((outage["until_us"] - outage["from_us"]) * times)
     why = ", ".join(text for text in (outage["fault"] or NO_FAULT, outage["setting"]) if text)
     to_the_end = "" if outage["ended"] else ", to the end"
     return f"{_WORDS[what][1].format(key=outage['key'], time=time)}{to_the_end} ({why})"
-
-
-def _short(time_us: int) -> str:
-    """Seconds with as many digits as anybody reads."""
-    return f"{time_us / 1_000_000:.2g}" if time_us < 10_000_000 else f"{time_us / 1_000_000:.0f}"

@@ -9,11 +9,11 @@ from fencepost.harness.compare import assumptions
 from fencepost.harness.compare.comparison import Comparison, Order
 from fencepost.harness.compare.published import CLAIMS, growth_us
 from fencepost.harness.compare.scene import modes_of
-from fencepost.harness.compare.tables import MODE_NAMES, TABLES, duration_text, growth_lines
+from fencepost.harness.compare.tables import MODE_NAMES, TABLES, growth_lines
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.terminal import output
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import clock
+from fencepost.histories.durations import clock, measured_duration
 
 #: The longest bar of a plot in text, in characters.
 BAR = 50
@@ -47,7 +47,7 @@ def _print_measurement(page: Printer, comparison: Comparison, what: str) -> None
     page.line((what, "bold"), f"  {table.title}")
     rows = [
         [f"{partitions:,}", MODE_NAMES[mode],
-         *(duration_text(comparison.figures(what, mode, partitions)[column.figure]) for column in table.columns)]
+         *(measured_duration(comparison.figures(what, mode, partitions)[column.figure]) for column in table.columns)]
         for partitions in comparison.order.partitions for mode in modes_of(what)]
     page.line()
     page.table(["partitions", "mode", *(column.head for column in table.columns)], rows, indent=2)
@@ -77,7 +77,7 @@ def bars(comparison: Comparison, what: str, page: Printer) -> list[str]:
     room = BAR if page.width is None else min(BAR, page.width - width - 24)
     return [
         f"{f'{partitions:,}' if mode == modes_of(what)[0] else '':>{width}} {MODE_NAMES[mode]:<9} "
-        f"{page.block * max(1, round(room * value / longest))} {duration_text(value)}"
+        f"{page.block * max(1, round(room * value / longest))} {measured_duration(value)}"
         for partitions, mode, value in values]
 
 

@@ -75,8 +75,8 @@ def _preconditions(asked: RunOptions, blocks: bool) -> list[str]:
 
 def _print_text(advice: Any, asked: RunOptions) -> None:
     from fencepost.harness.advice.migration_words import WORDS, basis, sizes, totals, worst
-    from fencepost.harness.compare.tables import duration_text
     from fencepost.harness.text.printer import Printer
+    from fencepost.histories.durations import measured_duration
 
     page = Printer()
     page.line()
@@ -86,12 +86,12 @@ def _print_text(advice: Any, asked: RunOptions) -> None:
         page.line()
     heading = "After these changes, with" if blocking else "From ZooKeeper to KRaft with"
     page.line((f"{heading} {sizes(advice)}", "bold"),
-              "  ", (f"ABOUT {duration_text(advice.figures_us['total'])}", "bold"))
+              "  ", (f"ABOUT {measured_duration(advice.figures_us['total'])}", "bold"))
     if notes := _preconditions(asked, False):
         page.listed("check", notes, 2)
     page.listed("away", [totals(advice)], 2)
     for number, (step, words) in enumerate(WORDS.items(), 1):
-        page.line((f"  {number} {words.does}", "bold"), f"  {duration_text(advice.figures_us[step])}")
+        page.line((f"  {number} {words.does}", "bold"), f"  {measured_duration(advice.figures_us[step])}")
         page.listed("worst", [worst(advice.strikes[step])], 4)
         page.listed("back", [words.back], 4)
     page.line(f"  Times are {basis(advice)}; your own pauses come on top.", hang=2, style="dim")
@@ -100,16 +100,16 @@ def _print_text(advice: Any, asked: RunOptions) -> None:
 def _print_markdown(advice: Any, cluster: list[str], asked: RunOptions) -> None:
     from fencepost.harness.advice.migration_words import WORDS, basis, sizes, totals, worst
     from fencepost.harness.cli.commands.advise_output import escaped
-    from fencepost.harness.compare.tables import duration_text
+    from fencepost.histories.durations import measured_duration
 
     blocking, notes = ([f"- {escaped(line)}" for line in _preconditions(asked, blocks)] for blocks in (True, False))
     lines = [*(f"> {escaped(line)}  " for line in cluster), "",
              *([f"**{_NOT_READY}**", "", *blocking, ""] if blocking else []),
              *(["Check before you begin:", "", *notes, ""] if notes else []),
              f"**From ZooKeeper to KRaft with {sizes(advice)}** about "
-             f"{duration_text(advice.figures_us['total'])}; {totals(advice)}", "",
+             f"{measured_duration(advice.figures_us['total'])}; {totals(advice)}", "",
              "| step | takes | the worst if one node dies | way back |", "| --- | --- | --- | --- |"]
     lines += [
-        f"| {number}. {words.does} | {duration_text(advice.figures_us[step])} | {worst(advice.strikes[step])} | "
+        f"| {number}. {words.does} | {measured_duration(advice.figures_us[step])} | {worst(advice.strikes[step])} | "
         f"{words.back} |" for number, (step, words) in enumerate(WORDS.items(), 1)]
     say(*lines, "", f"Times are {basis(advice)}; your own pauses come on top.")

@@ -12,7 +12,7 @@ from fencepost.harness.cli.options import build_spec, path_type, spec_options
 from fencepost.harness.cli.run_argument import DEFAULT_STORE, chosen_run, run_argument, store_to_look_in
 from fencepost.harness.cli.values import TIME, Choice, IntRange, Name
 from fencepost.harness.text.plain import say
-from fencepost.harness.text.words import read_duration
+from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 
 

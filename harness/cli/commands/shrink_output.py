@@ -9,7 +9,8 @@ from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk, Size
 from fencepost.harness.terminal import output
 from fencepost.harness.text.fault_words import scheduled_fault_words
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import clock, count, duration, shape_words
+from fencepost.harness.text.words import count, shape_words
+from fencepost.histories.durations import clock, duration
 
 #: How many operations are told.
 MAX_OPERATIONS = 15

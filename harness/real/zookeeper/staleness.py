@@ -3,7 +3,7 @@
 from bisect import bisect_right
 from collections.abc import Sequence
 
-from fencepost.harness.text.words import seconds
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 
 _WORDS = {"read": "plain reads", "sync-read": "reads after a sync"}

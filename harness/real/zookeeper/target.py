@@ -13,7 +13,7 @@ from fencepost.harness.real.zookeeper.clients import ZooKeeperClients
 from fencepost.harness.real.zookeeper.ensemble import TICK_MS, Ensemble
 from fencepost.harness.real.zookeeper.session import TIMEOUT_S
 from fencepost.harness.real.zookeeper.staleness import staleness
-from fencepost.harness.text.words import seconds
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.fault_timing import FaultTiming

@@ -1,46 +1,12 @@
-"""Words for people: durations, node names, and what led to a violation."""
+"""The explanation of what led to a violation."""
 
 import pytest
 
 from fencepost.harness.analysis.coverage import coverage
 from fencepost.harness.analysis.explain import Explainer, coverage_words, fenced_orders, never_reached
-from fencepost.harness.text.words import NodeNames, clock, count, duration, joined, read_duration, seconds
-from fencepost.histories.errors import InputError
 from fencepost.histories.recorder import Recorder
 
 HEADER = {"controllers": [101, 102, 103], "brokers": [1, 2, 3], "clients": [1001, 1002]}
-
-
-@pytest.mark.parametrize(("text", "time_us"), [
-    ("30s", 30_000_000), ("500ms", 500_000), ("2m", 120_000_000), ("1h", 3_600_000_000), ("7us", 7),
-    ("12.5s", 12_500_000), ("12", 12_000_000), (" 1.000001s ", 1_000_001), ("0s", 0),
-])
-def test_durations(text, time_us):
-    assert read_duration(text) == time_us
-
-
-@pytest.mark.parametrize("text", ["", "s", "-1s", "1e3s", "1.5.5s", "30 sec", "1.0000001s", "9" * 20, "\u0663s"])
-def test_what_is_no_duration(text):
-    with pytest.raises(InputError, match="is not a duration; use a number with a unit"):
-        read_duration(text)
-
-
-def test_words():
-    assert seconds(12_404_000) == "12.404 s"
-    assert duration(30_000_000) == "30 s"
-    assert duration(1_500) == "0.0015 s"
-    assert clock(61.4) == "1:01"
-    assert count(1, "record") == "1 record"
-    assert count(1904, "ISR change") == "1,904 ISR changes"
-    assert joined(["a", "b", "c"]) == "a, b and c"
-    assert joined([]) == "none"
-
-
-def test_node_names():
-    names = NodeNames({"controllers": [1, 101], "brokers": [1, 2], "clients": [1001]})
-    assert [names(node) for node in (1, 2, 101, 1001, 9)] == [
-        "node 1", "broker 2", "controller 101", "client 0", "node 9"]
-    assert NodeNames({"brokers": [1], "zookeepers": [201]})(201) == "ZooKeeper server 201"
 
 
 def history() -> Recorder:

@@ -136,7 +136,7 @@ def test_a_recovery_outside_of_the_models_range_is_listed() -> None:
     assert _kinds(late) == [RECOVERIES] * 3
     assert [difference.what.rpartition(": ")[2] for difference in late.differences] == [
         "controller back", "leaders back", "acks=all back"]
-    assert (late.differences[0].real, late.differences[0].model) == ("8.0 s", "2.0 s to 2.0 s, give or take 1.1 s")
+    assert (late.differences[0].real, late.differences[0].model) == ("8 s", "2 s to 2 s, give or take 1.1 s")
     assert _kinds(_compared(_story(2), _story(8))) == [RECOVERIES] * 3, "too early, too"
     assert _compared(_story(8), _story(2), _story(8)).verdict == "valid"
 
