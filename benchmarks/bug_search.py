@@ -17,7 +17,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.search.campaign import Order, run_seed
+from fencepost.harness.search.campaign import CampaignConfig, run_seed
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.registry import KnownBug
@@ -45,12 +45,12 @@ def median_search(bug: KnownBug, most_runs: int, most_cpu_seconds: float) -> dic
         return {"mode": order.spec.mode, "rule": None, "runs": runs, "cpu_seconds": min(searching_seconds.values())}
 
 
-def _order(bug: KnownBug, store: Path) -> Order:
+def _order(bug: KnownBug, store: Path) -> CampaignConfig:
     spec = RunSpec(seed=0, mode="kraft" if bug.mode == "any" else bug.mode, bugs=(bug.bug_id,))
     spec = _with_known_fields(spec, draws_cluster=True)
     if faults := getattr(bug, "faults", ()):
         spec = replace(spec, draw_from=",".join(("all", *faults)))
-    return _with_known_fields(Order(spec, 0, 1, 1, store, sought=bug.rules), search_only=True)
+    return _with_known_fields(CampaignConfig(spec, 0, 1, 1, store, sought=bug.rules), search_only=True)
 
 
 def _with_known_fields(value: Any, **fields: Any) -> Any:

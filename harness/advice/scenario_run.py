@@ -26,7 +26,7 @@ from fencepost.harness.advice.scenarios import CRASH, DISK, LOG_DIRECTORY, PARTI
 from fencepost.harness.analysis.outages.measurement import Outage, outages
 from fencepost.harness.analysis.outages.totals import OutageStats
 from fencepost.harness.debugger.checkpoints import deep_recursion
-from fencepost.harness.runtime.gc_tuning import unhurried_collector
+from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.workload import GROUPS, TOPICS
@@ -83,7 +83,7 @@ def simulate(task: Task) -> Outcome:
         spec, mode="zk" if spec.mode == "migration" else spec.mode, steady=True,
         properties={**spec.properties, "allow.everyone.if.no.acl.found": "true"},
         consumer_properties={**spec.consumer_properties, "max.poll.records": "1"})
-    with unhurried_collector():
+    with infrequent_gc():
         for seed in range(spec.seed, spec.seed + _SEEDS):
             try:
                 return _worst_outcome(replace(spec, seed=seed), task.layout, task.scenario)

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from fencepost.harness.conform.facts import Facts, facts
-from fencepost.harness.runtime.gc_tuning import unhurried_collector
+from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.simulation.execution import Execution
@@ -28,7 +28,7 @@ def _told(played: Iterator[Facts | None], watch: ProgressListener) -> Iterator[F
 
 def play_seed(spec: RunSpec) -> Facts:
     """The facts of one run of the model, which has as many faults as its spec: one that was skipped, too."""
-    with unhurried_collector():
+    with infrequent_gc():
         execution = Execution(spec)
         execution.run_to_end()
     events = execution.recorder.events

@@ -9,7 +9,7 @@ from dataclasses import fields, replace
 from typing import Any, NamedTuple
 
 from fencepost.harness.debugger.stored_run import StoredRun
-from fencepost.harness.runs.run import judged
+from fencepost.harness.runs.run import check_events
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import config_of
@@ -61,7 +61,7 @@ def _copy(run: StoredRun, time_us: int) -> Execution:
 def _gone_on(run: StoredRun, time_us: int, copy: Execution, header: dict[str, Any], watch: ProgressListener) -> Outcome:
     copy.watched(watch).run_to_end()
     events = copy.recorder.events
-    found = [violation for result in judged(header, events, watch) for violation in result.violations]
+    found = [violation for result in check_events(header, events, watch) for violation in result.violations]
     return Outcome(
         [(one["rule"], one["time_us"], one["message"]) for one in run.violations if one["time_us"] > time_us],
         [(one.rule, one.time_us, one.message) for one in sorted(found, key=lambda one: one.time_us)

@@ -13,7 +13,7 @@ from fencepost.harness.real.cluster import RealCluster
 from fencepost.harness.real.deadlines import still_running
 from fencepost.harness.real.redaction import redacted
 from fencepost.harness.real.spec import TrialSpec
-from fencepost.harness.runs.run import RunResult, judged
+from fencepost.harness.runs.run import RunResult, check_events
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.simulation.spec import asked_in_header
 from fencepost.histories.durations import seconds
@@ -166,7 +166,7 @@ def judge(cluster: RealCluster, spec: TrialSpec, header: dict[str, Any], watch: 
         **asked_in_header(spec.faults), **header}
     if cluster.gaps:
         whole |= {"gaps": list(dict.fromkeys(cluster.gaps)), "recovery_checked": cluster.recovery_checked}
-    results = judged(whole, events, watch)
+    results = check_events(whole, events, watch)
     verdict, evidence = conclude(whole, events, results)
     return TrialResult(
         spec, whole, events, results, verdict, coverage(events), 0, round(events[-1].time_us, -5), evidence=evidence)

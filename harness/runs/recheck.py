@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.suite.conclusion import conclude
-from fencepost.harness.runs.run import judged, verdict_report
+from fencepost.harness.runs.run import check_events, verdict_report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.text.words import count
 from fencepost.histories.history import History, read_history
@@ -20,7 +20,7 @@ def recheck(path: Path, excuses: bool | None = None, watch: ProgressListener = N
     watch.begin(f"reading {path}")
     history = read_history(history_file(path))
     header = history.header if excuses is None else {**history.header, "excuses": excuses}
-    results = judged(header, history.events, watch)
+    results = check_events(header, history.events, watch)
     conclusion = conclude(header, history.events, results, _gaps(history))
     report = verdict_report(conclusion, history.digest, header, history.events, results)
     return {**report, "mode": header.get("mode"), "seed": header.get("seed"), "history": str(path),

@@ -17,7 +17,7 @@ from fencepost.harness.analysis.skips import skipped_faults
 from fencepost.harness.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.runs.fingerprint import written_by
 from fencepost.harness.runs.online_checker import OnlineChecker
-from fencepost.harness.runtime.gc_tuning import unhurried_collector
+from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.durations import seconds
@@ -106,13 +106,13 @@ def run(
     until_rules: the same, for a violation of one of these rules only. watch: told how far the run is.
     Raises InputError when the spec cannot be run. A failure of the model itself is a result (`crash`), not an error.
     """
-    with unhurried_collector():
+    with infrequent_gc():
         return _run(spec, until_failure, until_rules, watch)
 
 
 def run_seeking(spec: "RunSpec", rules: "Collection[str]") -> RunResult:
     """As `run` with `until_rules`, for runs of which few break them: it is faster, and ends a little later."""
-    with unhurried_collector():
+    with infrequent_gc():
         execution = Execution(spec)
         stopper = OnlineChecker(execution, rules, _SEEKING_BATCH_EVENTS)
         crash = _drive(execution)
@@ -125,7 +125,7 @@ def run_until_broken(spec: "RunSpec", rule: str, until_us: int | None = None) ->
     until_us: virtual time at which to give up. A rule that is told at the end of runs only needs None.
     Raises InputError when the spec cannot be run.
     """
-    with unhurried_collector():
+    with infrequent_gc():
         execution = Execution(spec)
         stopper = OnlineChecker(execution, (rule,))
         crash = _drive(execution, until_us)
@@ -150,11 +150,11 @@ def _run(spec: "RunSpec", until_failure: bool, until_rules: "Collection[str]", w
     execution = Execution(spec).watched(watch)
     stopper = OnlineChecker(execution, until_rules) if until_failure or until_rules else None
     crash = _drive(execution)
-    results = judged(execution.header, execution.recorder.events, watch) if stopper is None else stopper.results()
+    results = check_events(execution.header, execution.recorder.events, watch) if stopper is None else stopper.results()
     return _result(execution, results, crash, stopper)
 
 
-def judged(header: dict[str, Any], events: "Sequence[Event]", watch: ProgressListener) -> list[Result]:
+def check_events(header: dict[str, Any], events: "Sequence[Event]", watch: ProgressListener) -> list[Result]:
     """What every checker finds in a whole history."""
     return run_checkers(header, _told(events, watch))
 

@@ -14,7 +14,7 @@ _LOOK_EVERY_OBJECTS = 1_000_000
 
 
 @contextmanager
-def unhurried_collector() -> Iterator[None]:
+def infrequent_gc() -> Iterator[None]:
     """Look for garbage cycles less often inside the block; afterwards as before."""
     before = gc.get_threshold()
     gc.set_threshold(max(before[0], _LOOK_EVERY_OBJECTS), *before[1:])

@@ -15,7 +15,7 @@ from multiprocessing.connection import Connection, wait
 from multiprocessing.process import BaseProcess
 from typing import Any
 
-from fencepost.harness.runtime.gc_tuning import unhurried_collector
+from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.histories.errors import FencepostError
 
 #: So many deaths in a row without any result between them are no accident.
@@ -27,7 +27,7 @@ _answers: list[Connection] = []
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
+class TaskResult:
     """What became of an item: a value, or an error that the task raised, or the death of its worker, in words.
 
     is_part: the value was reported on the way; more of the item is to come.
@@ -63,7 +63,7 @@ class Pool:
         self._deaths_in_a_row = 0
         self.deaths = 0
 
-    def run(self, items: Iterator[Any]) -> Iterator[Outcome]:
+    def run(self, items: Iterator[Any]) -> Iterator[TaskResult]:
         """Outcomes as they come, in no order. Close the generator to end early; `busy` then says what was under way."""
         try:
             self._fill(items)
@@ -98,7 +98,7 @@ class Pool:
             with contextlib.suppress(OSError):
                 worker.connection.send(item)
 
-    def _collect(self) -> Iterator[Outcome]:
+    def _collect(self) -> Iterator[TaskResult]:
         by_connection = {worker.connection: worker for worker in self._workers}
         for ready in wait(list(by_connection)):
             worker = by_connection[ready]  # type: ignore[index]
@@ -109,9 +109,9 @@ class Pool:
                 continue
             self._deaths_in_a_row = 0
             worker.busy = is_part
-            yield Outcome(worker.item, value, error, is_part=is_part)
+            yield TaskResult(worker.item, value, error, is_part=is_part)
 
-    def _bury(self, worker: _Worker) -> Outcome:
+    def _bury(self, worker: _Worker) -> TaskResult:
         self._workers.remove(worker)
         worker.connection.close()
         worker.process.join(5)
@@ -119,7 +119,7 @@ class Pool:
         self._deaths_in_a_row += 1
         if self._deaths_in_a_row >= MAX_DEATHS:
             raise FencepostError(f"{MAX_DEATHS} worker processes died one after the other ({_how(worker.process)})")
-        return Outcome(worker.item, death=_how(worker.process))
+        return TaskResult(worker.item, death=_how(worker.process))
 
     def _hire(self) -> _Worker:
         ours, theirs = self._context.Pipe()
@@ -149,7 +149,7 @@ def _work(connection: Connection, task: Callable[[Any], Any]) -> None:
     """A worker's life: items in, (value, error) out, until the parent closes the connection."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     _answers.append(connection)
-    with unhurried_collector(), contextlib.suppress(EOFError, OSError):
+    with infrequent_gc(), contextlib.suppress(EOFError, OSError):
         while True:
             item = connection.recv()
             try:

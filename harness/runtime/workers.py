@@ -11,7 +11,7 @@ from itertools import count
 from types import TracebackType
 from typing import Any, Generic, Self, TypeVar
 
-from fencepost.harness.runtime.pool import NotYet, Outcome, Pool
+from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
 
 Item = TypeVar("Item")
 Result = TypeVar("Result")
@@ -24,7 +24,7 @@ class Workers(Generic[Item, Result]):
         self._task = task
         self._pool = Pool(jobs, partial(_numbered, task)) if jobs > 1 else None
         self._waiting: deque[tuple[int, Item]] = deque()
-        self._outcomes: Iterator[Outcome] | None = None
+        self._outcomes: Iterator[TaskResult] | None = None
         self._numbers = count()
         self._jobs = jobs
 

@@ -20,7 +20,7 @@ from fencepost.checkers.core.decision import Evidence, decide
 from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
 from fencepost.harness.analysis.coverage import Coverage
 from fencepost.harness.analysis.outages.totals import OutageStats
-from fencepost.harness.runtime.pool import NotYet, Outcome, Pool
+from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
 from fencepost.harness.search.summary import store_campaign
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.text.words import count, joined
@@ -29,7 +29,7 @@ from fencepost.nemesis.kinds import KINDS
 
 
 @dataclass(frozen=True, slots=True)
-class Order:
+class CampaignConfig:
     """A campaign as ordered.
 
     spec: what every seed runs; its own seed is not looked at. keep: "failures" or "all" run directories.
@@ -55,7 +55,7 @@ class Order:
 
 
 #: What a worker runs: a seed of an order, with this schedule if a guide has planned it.
-Item = tuple[Order, int, list[dict[str, Any]] | None]
+Item = tuple[CampaignConfig, int, list[dict[str, Any]] | None]
 
 
 @dataclass(slots=True)
@@ -94,7 +94,7 @@ class Campaign:
     unwritten: which files are missing and why, in words; but for the runs', of which the outcomes tell.
     """
 
-    order: Order
+    config: CampaignConfig
     outcomes: dict[int, SeedOutcome] = field(default_factory=dict)
     started: float = 0.0
     ended: float = 0.0
@@ -119,7 +119,7 @@ class Campaign:
 
     def evidence(self) -> Evidence:
         """What the runs show together. A generated run in which no fault was injected is left out."""
-        spec, evidence = self.order.spec, Evidence()
+        spec, evidence = self.config.spec, Evidence()
         for outcome in self.sorted_outcomes():
             if outcome.verdict != "unknown":
                 evidence.check("runs")
@@ -128,8 +128,8 @@ class Campaign:
             elif not evidence.gaps:
                 evidence.gap(f"seed {outcome.seed}: {outcome.trouble}")
         if self.interrupted:
-            evidence.gap(f"interrupted after {len(self.outcomes)} of {self.order.seeds} runs")
-        if spec.faults is None and self.outcomes and not self.order.search_only and not self.count("invalid"):
+            evidence.gap(f"interrupted after {len(self.outcomes)} of {self.config.seeds} runs")
+        if spec.faults is None and self.outcomes and not self.config.search_only and not self.count("invalid"):
             injected = self.coverage().faults
             named = [name for name in map(str.strip, spec.draw_from.split(",")) if name in KINDS]
             missing = [name for name in named if name not in injected]
@@ -178,13 +178,13 @@ class Campaign:
     def sought_rules(self, outcome: SeedOutcome) -> list[str]:
         """The rules that are sought among those that a seed broke."""
         broken = dict.fromkeys(violation["rule"] for violation in outcome.violations)
-        return [rule for rule in broken if rule in self.order.sought]
+        return [rule for rule in broken if rule in self.config.sought]
 
     def found(self) -> list[SeedOutcome]:
         """The seeds that `until_failure` waits for: that broke a rule which is sought, or failed where none is."""
         return [
             outcome for outcome in self.sorted_outcomes() if outcome.verdict == "invalid"
-            and (not self.order.sought or self.sought_rules(outcome))]
+            and (not self.config.sought or self.sought_rules(outcome))]
 
     def excused_by_reason(self) -> dict[str, list[tuple[int, dict[str, Any]]]]:
         """(seed, excused loss) by the reason of the excuse."""
@@ -203,16 +203,16 @@ def available_cpus() -> int:
     return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 
 
-def run_campaign(order: Order, progress: Progress, deadline: float | None = None) -> Campaign:
+def run_campaign(config: CampaignConfig, progress: Progress, deadline: float | None = None) -> Campaign:
     """Run a campaign; `progress` is called after every seed. Ctrl-C ends it with what it has, and so does the deadline
     (in seconds of the monotonic clock), or an error once there is an outcome.
 
     Raises StoreError when the store cannot be written to begin with, InputError when the spec cannot be run. What
     cannot be stored later on costs the files only: the campaign says so in `unstored`.
     """
-    campaign = Campaign(order, started=time.monotonic())
-    check_store(order.store)
-    pool = Pool(min(order.jobs, order.seeds), run_seed)
+    campaign = Campaign(config, started=time.monotonic())
+    check_store(config.store)
+    pool = Pool(min(config.jobs, config.seeds), run_seed)
     outcomes = pool.run(_items(campaign))
     try:
         for outcome in outcomes:
@@ -238,7 +238,7 @@ def run_campaign(order: Order, progress: Progress, deadline: float | None = None
     finally:
         outcomes.close()  # type: ignore[attr-defined]
         campaign.ended = time.monotonic()
-    if campaign.outcomes and not order.search_only:
+    if campaign.outcomes and not config.search_only:
         try:
             campaign.summary = store_campaign(campaign)
         except StoreError as error:
@@ -247,26 +247,26 @@ def run_campaign(order: Order, progress: Progress, deadline: float | None = None
 
 
 def _items(campaign: Campaign) -> Iterator[Item | NotYet]:
-    order = campaign.order
-    plans = _planned(campaign) if order.guided else ((seed, None) for seed in _seeds(order))
+    config = campaign.config
+    plans = _planned(campaign) if config.guided else ((seed, None) for seed in _seeds(config))
     for plan in plans:
-        if order.until_failure and campaign.found():
+        if config.until_failure and campaign.found():
             return
-        yield plan if isinstance(plan, NotYet) else (order, *plan)
+        yield plan if isinstance(plan, NotYet) else (config, *plan)
 
 
-def _seeds(order: Order) -> range:
-    return range(order.first, order.first + order.seeds)
+def _seeds(config: CampaignConfig) -> range:
+    return range(config.first, config.first + config.seeds)
 
 
 def _planned(campaign: Campaign) -> Iterator[tuple[int, list[dict[str, Any]] | None] | NotYet]:
     """The seeds, each with its schedule if it is not to draw one; waits for the outcomes that a plan depends on."""
     from fencepost.harness.search.guide import LAG, Guide
 
-    guide = Guide(campaign.order.spec)
-    for seed in _seeds(campaign.order):
+    guide = Guide(campaign.config.spec)
+    for seed in _seeds(campaign.config):
         known = seed - LAG
-        if known >= campaign.order.first:
+        if known >= campaign.config.first:
             while known not in campaign.outcomes:
                 yield NotYet()
             outcome = campaign.outcomes[known]
@@ -278,7 +278,7 @@ def _planned(campaign: Campaign) -> Iterator[tuple[int, list[dict[str, Any]] | N
 
 def _is_over(campaign: Campaign, pool: Pool) -> bool:
     """Whether a failure was found and every lower seed is done; drops what higher seeds gave meanwhile."""
-    found = campaign.found() if campaign.order.until_failure else []
+    found = campaign.found() if campaign.config.until_failure else []
     if not found:
         return False
     lowest = found[0].seed
@@ -290,7 +290,7 @@ def _is_over(campaign: Campaign, pool: Pool) -> bool:
     return True
 
 
-def _seed_outcome(outcome: Outcome) -> SeedOutcome:
+def _seed_outcome(outcome: TaskResult) -> SeedOutcome:
     if outcome.death is None:
         assert isinstance(outcome.value, SeedOutcome)
         return outcome.value
@@ -310,26 +310,26 @@ def run_seed(item: Item) -> SeedOutcome:
             f"fencepost crashed: {type(error).__name__}: {error} in {Path(where.filename).name} line {where.lineno}"))
 
 
-def _run_seed(order: Order, seed: int, faults: list[dict[str, Any]] | None) -> SeedOutcome:
+def _run_seed(config: CampaignConfig, seed: int, faults: list[dict[str, Any]] | None) -> SeedOutcome:
     from fencepost.harness.analysis.states import states
     from fencepost.harness.report.writing import report_failure
     from fencepost.harness.runs.run import report, run, run_seeking, store_run
 
     started = time.process_time()
-    spec = replace(order.spec, seed=seed, faults=order.spec.faults if faults is None else faults)
-    result = run_seeking(spec, order.sought) if order.search_only else run(spec)
-    learned = (result.spec.faults, states(result.events)) if order.guided else (None, ())
-    if order.search_only and result.verdict == "valid":
+    spec = replace(config.spec, seed=seed, faults=config.spec.faults if faults is None else faults)
+    result = run_seeking(spec, config.sought) if config.search_only else run(spec)
+    learned = (result.spec.faults, states(result.events)) if config.guided else (None, ())
+    if config.search_only and result.verdict == "valid":
         return SeedOutcome(
             seed, result.verdict, cpu_seconds=time.process_time() - started, faults=learned[0], states=learned[1])
     run_directory = unstored = None
-    if result.verdict != "valid" or order.keep == "all":
+    if result.verdict != "valid" or config.keep == "all":
         try:
-            run_directory = str(store_run(result, order.store, order.not_modelled))
+            run_directory = str(store_run(result, config.store, config.not_modelled))
         except StoreError as error:
             unstored = str(error)
-    data = report(result, order.not_modelled)
-    if not order.search_only:
+    data = report(result, config.not_modelled)
+    if not config.search_only:
         unstored = unstored or report_failure(result, data)
     return SeedOutcome(
         seed, result.verdict, result.digest, data["violations"], data["excused"], result.coverage, run_directory,

@@ -13,7 +13,7 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from fencepost.harness.search.campaign import Campaign, Order, Progress, run_campaign
+from fencepost.harness.search.campaign import Campaign, CampaignConfig, Progress, run_campaign
 from fencepost.harness.search.shrinking import shrink_failures
 from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk
 from fencepost.harness.simulation.spec import RunSpec
@@ -68,9 +68,10 @@ def hunt(
                        draws_cluster=True, draw_from=",".join((ALL, *bug.faults)))
         searches: list[Campaign] = []
         for first in first_seeds:
-            order = Order(spec, first, most_runs or _MAX_SEEDS, jobs, store, True, sought=bug.rules, guided=guided,
-                          search_only=True)
-            searches.append(run_campaign(order, searching(bug), deadline=time.monotonic() + budget_seconds))
+            config = CampaignConfig(
+                spec, first, most_runs or _MAX_SEEDS, jobs, store, True, sought=bug.rules, guided=guided,
+                search_only=True)
+            searches.append(run_campaign(config, searching(bug), deadline=time.monotonic() + budget_seconds))
             if searches[-1].interrupted:
                 break
         ranked = sorted(searches, key=lambda search: _runs_to_find(search) or math.inf)
@@ -85,13 +86,13 @@ def hunt(
 
 def _runs_to_find(campaign: Campaign) -> int | None:
     found = campaign.found()
-    return found[0].seed - campaign.order.first + 1 if found else None
+    return found[0].seed - campaign.config.first + 1 if found else None
 
 
 def _hunted(
     bug: KnownBug, campaign: Campaign, left_seconds: float, shrinking: Callable[[Shrinker], None] | None
 ) -> Hunted:
-    mode = campaign.order.spec.mode
+    mode = campaign.config.spec.mode
     runs = _runs_to_find(campaign)
     cpu_seconds = sum(outcome.cpu_seconds for outcome in campaign.outcomes.values())
     if runs is None:
@@ -100,7 +101,7 @@ def _hunted(
     rule = campaign.sought_rules(campaign.found()[0])[0]
     shrunk, interrupted = None, campaign.interrupted
     if shrinking is not None and not interrupted:
-        shrunk = shrink_failures(campaign, left_seconds, shrinking, campaign.order.jobs).get(rule)
+        shrunk = shrink_failures(campaign, left_seconds, shrinking, campaign.config.jobs).get(rule)
         interrupted = shrunk is None or shrunk.interrupted
     unstored = [*campaign.unstored, *([shrunk.unstored] if shrunk is not None and shrunk.unstored else [])]
     return Hunted(bug, mode, runs, cpu_seconds, rule, shrunk, interrupted, tuple(unstored))

@@ -16,14 +16,14 @@ from pathlib import Path
 from typing import Any
 
 from fencepost import __version__
-from fencepost.harness.search.campaign import Campaign, Order, Progress, run_campaign
+from fencepost.harness.search.campaign import Campaign, CampaignConfig, Progress, run_campaign
 from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, MODES, RunSpec
 from fencepost.histories.errors import InputError, StoreError
 
 #: The version of the ledger's format.
 FORMAT = 1
 #: Seeds in one stretch: what an interruption may cost.
-STRETCH = 100
+BATCH_SEEDS = 100
 #: Seeds below are other campaigns', tests' and documents'.
 FIRST_SEED = 100_000
 
@@ -47,7 +47,7 @@ class SeedRange:
 class Ledger:
     """What is known of earlier sittings. torn: where a last line stands that was not written to its end, or None."""
 
-    stretches: list[SeedRange]
+    batches: list[SeedRange]
     torn: str | None = None
 
 
@@ -76,7 +76,7 @@ def read_ledger(path: Path) -> Ledger:
         torn = f"{path} line {len(lines) + 1}"
     elif last:
         lines.append(last)
-    return Ledger([_stretch(line, f"{path} line {number}") for number, line in enumerate(lines, start=1)], torn)
+    return Ledger([_read_batch(line, f"{path} line {number}") for number, line in enumerate(lines, start=1)], torn)
 
 
 def _is_torn(last: str) -> bool:
@@ -88,21 +88,21 @@ def _is_torn(last: str) -> bool:
     return False
 
 
-def _stretch(line: str, where: str) -> SeedRange:
+def _read_batch(line: str, where: str) -> SeedRange:
     try:
         data = json.loads(line)
         written = data.get("format", FORMAT)
-        stretch = SeedRange(**{name: value for name, value in data.items() if name in SeedRange.__slots__})
+        batch = SeedRange(**{name: value for name, value in data.items() if name in SeedRange.__slots__})
     except (ValueError, TypeError, AttributeError):
         raise InputError(f"{where}: this is not a line of a soak's ledger; move the file away to "
                          "begin a new one") from None
     if written != FORMAT:
         raise InputError(f"{where}: format {written!r:.60} cannot be read; this Fencepost reads format {FORMAT}")
     for name, (is_allowed, allowed) in _ALLOWED.items():
-        value = getattr(stretch, name)
+        value = getattr(batch, name)
         if not is_allowed(value):
             raise InputError(f"{where}: {name} is {value!r:.60}; it must be {allowed}")
-    return stretch
+    return batch
 
 
 def _is_count(value: Any) -> bool:
@@ -134,7 +134,7 @@ _ALLOWED: dict[str, tuple[Callable[[Any], bool], str]] = {
 def next_seed(ledger: Ledger, mode: str) -> int:
     """The first seed that was never run in that mode."""
     return max(
-        (stretch.first + stretch.seeds for stretch in ledger.stretches if stretch.mode == mode), default=FIRST_SEED)
+        (batch.first + batch.seeds for batch in ledger.batches if batch.mode == mode), default=FIRST_SEED)
 
 
 def soak(
@@ -149,33 +149,33 @@ def soak(
     """
     commit = current_commit()
     first = next_seed(read_ledger(path), mode)
-    for begin in range(first, first + seeds, STRETCH):
+    for begin in range(first, first + seeds, BATCH_SEEDS):
         spec = RunSpec(seed=0, mode=mode, duration_us=duration_us, draws_cluster=True)
-        order = Order(spec, begin, min(STRETCH, first + seeds - begin), jobs, store)
-        campaign = run_campaign(order, progress)
-        stretch = _stretch_of(campaign, commit)
-        noted = not campaign.interrupted
-        if noted:
+        config = CampaignConfig(spec, begin, min(BATCH_SEEDS, first + seeds - begin), jobs, store)
+        campaign = run_campaign(config, progress)
+        batch = _batch_of(campaign, commit)
+        is_logged = not campaign.interrupted
+        if is_logged:
             try:
-                _append(path, stretch)
+                _append(path, batch)
             except StoreError as error:
                 campaign.unwritten.append(str(error))
-                noted = False
-        yield campaign, stretch, noted
-        if not noted:
+                is_logged = False
+        yield campaign, batch, is_logged
+        if not is_logged:
             return
 
 
-def _stretch_of(campaign: Campaign, commit: str) -> SeedRange:
-    order = campaign.order
+def _batch_of(campaign: Campaign, commit: str) -> SeedRange:
+    config = campaign.config
     return SeedRange(
-        commit, order.spec.mode, order.first, len(campaign.outcomes) if campaign.interrupted else order.seeds,
+        commit, config.spec.mode, config.first, len(campaign.outcomes) if campaign.interrupted else config.seeds,
         {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
         [outcome.seed for outcome in campaign.sorted_outcomes() if outcome.verdict != "valid"], campaign.digest,
-        {reason: len(excuses) for reason, excuses in campaign.excused_by_reason().items()}, order.spec.duration_us)
+        {reason: len(excuses) for reason, excuses in campaign.excused_by_reason().items()}, config.spec.duration_us)
 
 
-def _append(path: Path, stretch: SeedRange) -> None:
+def _append(path: Path, batch: SeedRange) -> None:
     """Add a line. A torn last line goes, one that only lacks its end is given it."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -186,7 +186,7 @@ def _append(path: Path, stretch: SeedRange) -> None:
                 file.truncate(file.tell() - len(last))
             elif last:
                 file.write(b"\n")
-            file.write(json.dumps(asdict(stretch)).encode() + b"\n")
+            file.write(json.dumps(asdict(batch)).encode() + b"\n")
     except OSError as error:
         raise StoreError(f"{path}: the ledger cannot be written: {error.strerror or error}") from None
 
@@ -210,14 +210,14 @@ def _git(folder: Path, *arguments: str) -> str | None:
     return said.stdout.strip()
 
 
-def totals(stretches: list[SeedRange]) -> dict[tuple[str, str, int], Total]:
+def totals(batches: list[SeedRange]) -> dict[tuple[str, str, int], Total]:
     """By (mode, commit, duration), in the order of the ledger."""
     sums: dict[tuple[str, str, int], Total] = {}
-    for stretch in stretches:
-        total = sums.setdefault((stretch.mode, stretch.commit, stretch.duration_us), Total())
-        for counts, more in ((total.verdicts, stretch.verdicts), (total.excused, stretch.excused or {})):
+    for batch in batches:
+        total = sums.setdefault((batch.mode, batch.commit, batch.duration_us), Total())
+        for counts, more in ((total.verdicts, batch.verdicts), (total.excused, batch.excused or {})):
             for name, count in more.items():
                 counts[name] = counts.get(name, 0) + count
-        if stretch.excused is None:
-            total.unnoted += stretch.seeds
+        if batch.excused is None:
+            total.unnoted += batch.seeds
     return sums

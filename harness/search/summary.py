@@ -12,7 +12,7 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.store import read_json, store_summary
 
 if TYPE_CHECKING:
-    from fencepost.harness.search.campaign import Campaign, Order
+    from fencepost.harness.search.campaign import Campaign, CampaignConfig
 
 #: The version of the format, in the summary's `format`.
 FORMAT = 1
@@ -20,10 +20,10 @@ FORMAT = 1
 
 def store_campaign(campaign: "Campaign") -> Path:
     """Write the summary of a campaign and return its file. Raises StoreError."""
-    order = campaign.order
-    name = f"campaign-{order.spec.name.rpartition('-')[0]}-{order.first}-to-{order.first + order.seeds - 1}"
+    config = campaign.config
+    name = f"campaign-{config.spec.name.rpartition('-')[0]}-{config.first}-to-{config.first + config.seeds - 1}"
     summary = {
-        "format": FORMAT, "written_by": written_by(), "options": options(order), "verdict": campaign.verdict,
+        "format": FORMAT, "written_by": written_by(), "options": options(config), "verdict": campaign.verdict,
         "digest": campaign.digest, "stopped": campaign.stopped,
         "seeds": [
             {"seed": outcome.seed, "verdict": outcome.verdict, "digest": outcome.digest,
@@ -40,13 +40,14 @@ def store_campaign(campaign: "Campaign") -> Path:
         return (isinstance(earlier, dict) and earlier.get("options") == summary["options"]
                 and len(earlier.get("seeds", ())) <= len(campaign.outcomes))
 
-    return store_summary(order.store, name, summary, is_earlier)
+    return store_summary(config.store, name, summary, is_earlier)
 
 
-def options(order: "Order") -> dict[str, Any]:
+def options(config: "CampaignConfig") -> dict[str, Any]:
     """All that decides what a campaign gives and keeps: the spec without its seed, and which seeds are run how."""
-    spec = order.spec.to_data()
+    spec = config.spec.to_data()
     del spec["seed"]
     return {
-        "first": order.first, "seeds": order.seeds, "until_failure": order.until_failure, "sought": list(order.sought),
-        "guided": order.guided, "keep": order.keep, "draw_from": order.spec.draw_from, "spec": spec}
+        "first": config.first, "seeds": config.seeds, "until_failure": config.until_failure,
+        "sought": list(config.sought), "guided": config.guided, "keep": config.keep,
+        "draw_from": config.spec.draw_from, "spec": spec}

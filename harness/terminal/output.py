@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 COLOURS = {"valid": "green", "invalid": "bold red", "unknown": "yellow", "not-applicable": "dim"}
 #: How many violations, refused orders and skipped faults of one run are told without --verbose.
-MAX_TOLD = 3
+MAX_SHOWN = 3
 
 
 def print_json(data: Any) -> None:
@@ -35,7 +35,7 @@ def print_json(data: Any) -> None:
     print(json.dumps(data, indent=2))
 
 
-def tell_unstored(lines: Iterable[str]) -> None:
+def warn_unstored(lines: Iterable[str]) -> None:
     """What could not be stored and why, a line each on stderr; the report itself goes on."""
     for line in lines:
         say(f"fencepost: {line}", err=True)
@@ -81,9 +81,9 @@ def print_run(result: "RunResult", data: dict[str, Any], verbose: bool = False) 
 
 def shortened(lines: list[str], what: str, verbose: bool) -> list[str]:
     """As many lines as are read; --verbose tells the rest."""
-    if verbose or len(lines) <= MAX_TOLD:
+    if verbose or len(lines) <= MAX_SHOWN:
         return lines
-    return [*lines[:MAX_TOLD], f"and {count(len(lines) - MAX_TOLD, f'more {what}')} (--verbose tells all)"]
+    return [*lines[:MAX_SHOWN], f"and {count(len(lines) - MAX_SHOWN, f'more {what}')} (--verbose tells all)"]
 
 
 def print_check(data: dict[str, Any]) -> None:
@@ -104,10 +104,10 @@ def print_verdict(page: Printer, data: dict[str, Any], verbose: bool = False, la
     violations = data["violations"]
     told = f"  {joined(rules(violations))}" if violations else ""
     page.line(label, (data["verdict"].upper(), COLOURS[data["verdict"]]), told, hang=9)
-    for violation in violations if verbose else violations[:MAX_TOLD]:
+    for violation in violations if verbose else violations[:MAX_SHOWN]:
         print_violation(page, violation)
-    if len(violations) > MAX_TOLD and not verbose:
-        page.line(f"  and {count(len(violations) - MAX_TOLD, 'more violation')} (results.json has them)")
+    if len(violations) > MAX_SHOWN and not verbose:
+        page.line(f"  and {count(len(violations) - MAX_SHOWN, 'more violation')} (results.json has them)")
     print_evidence(page, data, verbose)
     page.listed("beyond", [
         note for checker in data["checkers"] if checker["checker"] == BeyondPromises.name for note in checker["notes"]

@@ -71,7 +71,7 @@ class Progress(ProgressListener):
         """See `ProgressListener`."""
         self._done = Done(done, also, time.monotonic() - self._part.began)
 
-    def tell(self) -> None:
+    def show(self) -> None:
         """Show where the work is now."""
         with self._drawing:
             words = printable(line(self._part, self._done, time.monotonic() - self._part.began))
@@ -85,7 +85,7 @@ class Progress(ProgressListener):
             self._live.update(Text(words, no_wrap=True, overflow="crop"), refresh=True)
 
     @contextmanager
-    def aside(self) -> Iterator[None]:
+    def paused(self) -> Iterator[None]:
         """Inside the block others may write to the terminal."""
         with self._drawing:
             if self._live is not None:
@@ -109,7 +109,7 @@ class Progress(ProgressListener):
         wait_s = first_s
         while not self._over.wait(wait_s):
             try:
-                self.tell()
+                self.show()
             except OSError:
                 # Nobody reads it any more.
                 return

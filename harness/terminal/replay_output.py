@@ -115,10 +115,10 @@ def event_words(event: Event, names: NodeNames) -> str:
 
 def facts(state: dict[str, Any]) -> str:
     """A component's state in one line, without what is not the case."""
-    return ", ".join(f"{name.replace('_', ' ')} {plain(value)}" for name, value in state.items() if is_told(value))
+    return ", ".join(f"{name.replace('_', ' ')} {plain(value)}" for name, value in state.items() if _is_shown(value))
 
 
-def is_told(value: Any) -> bool:
+def _is_shown(value: Any) -> bool:
     """Whether a value says more than that something is not the case."""
     return value is not False and value not in ([], {})
 

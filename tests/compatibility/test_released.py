@@ -62,7 +62,7 @@ def test_a_schedule_opens(command: Command) -> None:
 
 def test_a_ledger_opens_and_is_gone_on_with() -> None:
     ledger = soaks.read_ledger(FORMAT_1 / "soak.jsonl")
-    assert [(stretch.mode, stretch.first, stretch.seeds) for stretch in ledger.stretches] == [
+    assert [(batch.mode, batch.first, batch.seeds) for batch in ledger.batches] == [
         ("kraft", 100_000, 1), ("zk", 100_000, 1)]
     assert (soaks.next_seed(ledger, "kraft"), ledger.torn) == (100_001, None)
 

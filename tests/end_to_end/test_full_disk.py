@@ -14,7 +14,7 @@ from fencepost.harness.property import pytest_plugin
 from fencepost.harness.property.trial import ClusterFailure, Trial
 from fencepost.harness.runs import run as runs
 from fencepost.harness.search import campaign as campaigns
-from fencepost.harness.search.campaign import Campaign, Order
+from fencepost.harness.search.campaign import Campaign, CampaignConfig
 from fencepost.harness.search.hunt import _hunted
 from fencepost.harness.search.shrinking import shrink_failures
 from fencepost.histories import store
@@ -97,7 +97,7 @@ def test_a_failing_test_tells_what_broke(monkeypatch: pytest.MonkeyPatch, tmp_pa
 
 @pytest.mark.usefixtures("full_disk")
 def test_a_campaign_goes_on_and_shrinks_what_it_could_not_store(tmp_path: Path) -> None:
-    order = Order(SMALL_SPEC, 0, 1, 1, tmp_path, sought=("LeaderCompleteness",))
+    order = CampaignConfig(SMALL_SPEC, 0, 1, 1, tmp_path, sought=("LeaderCompleteness",))
     outcome = campaigns.run_seed((order, 0, None))
     assert (outcome.verdict, outcome.run_directory, outcome.unstored) == ("invalid", None, f"{tmp_path}: {WHY}")
     campaign = Campaign(order, {0: outcome})

@@ -76,7 +76,7 @@ def test_ledgers(tmp_path: Path) -> None:
         "commit": "c", "mode": "zk", "first": 0, "seeds": 1, "verdicts": {}, "failing": [], "digest": ""}
     path = tmp_path / "soak.jsonl"
     path.write_bytes((json.dumps(line) + "\r\n").encode("utf-8-sig"))
-    assert [stretch.mode for stretch in read_ledger(path).stretches] == ["zk"]
+    assert [batch.mode for batch in read_ledger(path).batches] == ["zk"]
 
 
 def test_what_is_no_text_is_told(tmp_path: Path) -> None:

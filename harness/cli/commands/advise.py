@@ -123,7 +123,7 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     if form == "text":
         output.print_config(advise_output.as_shown(cluster, asked), asked, names=False)
     with Progress() as watch:
-        advice = assessment.advise(groups, release, plan, watch, shrink_output.telling(watch))
+        advice = assessment.advise(groups, release, plan, watch, shrink_output.progress_callback(watch))
     for group in advice.groups if asked.is_ephemeral else ():
         group.table = on_ephemeral_storage(group.table)
     # Without files the timeouts are a tenth of Kafka's defaults, unless the user has asked for exactly those.
@@ -133,7 +133,7 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
         output.print_json(advise_output.to_data(answer))
     else:
         (advise_output.print_markdown if form == "markdown" else advise_output.print_text)(answer)
-    output.tell_unstored([advice.shrunk.unstored] if advice.shrunk is not None and advice.shrunk.unstored else [])
+    output.warn_unstored([advice.shrunk.unstored] if advice.shrunk is not None and advice.shrunk.unstored else [])
     return EXIT_CODES[advice.gate_verdict or advice.verdict]
 
 

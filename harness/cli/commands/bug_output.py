@@ -11,18 +11,18 @@ if TYPE_CHECKING:
     from fencepost.harness.schedules.bug_reproductions import BugReproduction
 
 
-def story_data(bug: KnownBug, story: "BugReproduction") -> dict[str, Any]:
+def bug_data(bug: KnownBug, reproduction: "BugReproduction") -> dict[str, Any]:
     """All that is known of a bug, as plain data."""
     return {
         "bug_id": bug.bug_id, "mode": bug.mode, "what_went_wrong": bug.what_went_wrong,
-        "versions": story.versions, "trigger": story.trigger, "fix": story.fix,
+        "versions": reproduction.versions, "trigger": reproduction.trigger, "fix": reproduction.fix,
         "guards": [guard._asdict() for guard in guards_of(bug)],
         "settings": dict(bug.consumer_config + bug.kafka_config),
         "rules": list(bug.rules), "also": list(bug.also), "source": bug.source,
         "replay": f"fencepost bugs replay {bug.bug_id}"}
 
 
-def print_story(data: dict[str, Any]) -> None:
+def print_bug(data: dict[str, Any]) -> None:
     """The story in words."""
     page = Printer()
     page.line((data["bug_id"], "bold"), "" if data["mode"] == "any" else f"  (--mode {data['mode']} only)")

@@ -47,8 +47,8 @@ def show(bug_id: str, as_json: bool) -> int:
     from fencepost.harness.terminal import output
 
     bug = _known(bug_id)
-    data = bug_output.story_data(bug, bug_reproduction(bug.bug_id))
-    output.print_json(data) if as_json else bug_output.print_story(data)
+    data = bug_output.bug_data(bug, bug_reproduction(bug.bug_id))
+    output.print_json(data) if as_json else bug_output.print_bug(data)
     return EXIT_VALID
 
 
@@ -63,12 +63,13 @@ def replay_bug(bug_id: str, without: bool, store: Path, verbose: bool, as_json: 
 
     It is a run like any other: judged, stored, and open to `report` and `debug`.
     """
-    from fencepost.harness.cli.commands.one_run import run_and_tell
+    from fencepost.harness.cli.commands.one_run import run_and_print
     from fencepost.harness.cli.options import RunOptions
     from fencepost.harness.schedules.bug_reproductions import bug_reproduction
 
-    story = bug_reproduction(_known(bug_id).bug_id)
-    return run_and_tell(RunOptions(story.sound_run if without else story.run, [], {}, []), store, as_json, verbose)
+    reproduction = bug_reproduction(_known(bug_id).bug_id)
+    spec = reproduction.sound_run if without else reproduction.run
+    return run_and_print(RunOptions(spec, [], {}, []), store, as_json, verbose)
 
 
 def _known(bug_id: str) -> "KnownBug":
@@ -118,11 +119,12 @@ def hunt(
     done: list[Hunted] = []
     with contextlib.suppress(KeyboardInterrupt), Progress() as watch:
         for one in hunts(hunted, jobs or available_cpus(), store, budget / 1_000_000,
-                         hunt_output.telling(watch, hunted, budget / 1_000_000), shrink_output.telling(watch),
+                         hunt_output.progress_callback(watch, hunted, budget / 1_000_000),
+                         shrink_output.progress_callback(watch),
                          guided=guide is not None, mode=mode or "kraft", first_seeds=first_seeds or (0,),
                          most_runs=runs, shrinks=shrink):
             done.append(one)
     interrupted = len(done) < len(hunted) or any(one.interrupted for one in done)
     hunt_output.print_hunted(done, len(hunted), interrupted, as_json)
-    output.tell_unstored(dict.fromkeys(line for one in done for line in one.unstored))
+    output.warn_unstored(dict.fromkeys(line for one in done for line in one.unstored))
     return EXIT_UNKNOWN if interrupted or any(one.rule is None for one in done) else EXIT_VALID

@@ -34,25 +34,25 @@ _EXAMPLES = {
     "kraft": "--bug KAFKA-1211", "zk": "--mode zk --bug ZOMBIE-CTRL", "migration": "--mode migration --bug KAFKA-15010"}
 
 
-def telling(watch: ProgressListener, what: str, first: int, seeds: int) -> Callable[[Campaign], None]:
+def progress_callback(watch: ProgressListener, what: str, first: int, seeds: int) -> Callable[[Campaign], None]:
     """What to call after every run of a campaign, or of several over these seeds."""
     watch.begin(what, "runs", seeds)
 
     def show(campaign: Campaign) -> None:
         failed = "".join(f"   {verdict} {number}" for verdict in ("invalid", "unknown")
                          if (number := campaign.count(verdict)))
-        watch.at(campaign.order.first - first + len(campaign.outcomes), failed.lstrip())
+        watch.at(campaign.config.first - first + len(campaign.outcomes), failed.lstrip())
     return show
 
 
 def print_campaign(campaign: Campaign, verbose: bool = False) -> None:
     """What was run and reached, and each failure; with `verbose`, what never was, too, and each excused loss."""
-    page, order = Printer(), campaign.order
-    spec = order.spec
+    page, config = Printer(), campaign.config
+    spec = config.spec
     bugs = f"  with {', '.join(spec.bugs)}" if spec.bugs else ""
     shape = BROKERS_WORDS if spec.draws_cluster else shape_words(spec.mode, spec.shape)
     page.line(f"{spec.mode}  {shape}, {duration(spec.duration_us)} each{bugs}   "
-              f"{len(campaign.outcomes)}/{order.seeds} seeds   {clock(campaign.ended - campaign.started)}", hang=9)
+              f"{len(campaign.outcomes)}/{config.seeds} seeds   {clock(campaign.ended - campaign.started)}", hang=9)
     reached = coverage_words(campaign.coverage().to_data(), *_known(campaign))
     page.listed("reached", reached if verbose else reached[:1])
     ends = sorted(campaign.coverage().migrations.items())
@@ -71,7 +71,7 @@ def print_campaign(campaign: Campaign, verbose: bool = False) -> None:
     if campaign.deaths:
         page.line(f"{count(campaign.deaths, 'worker')} died; new ones took over", style="yellow")
     if campaign.stopped is not None:
-        page.line(f"ended early: {campaign.stopped} after {len(campaign.outcomes)} of {order.seeds} seeds",
+        page.line(f"ended early: {campaign.stopped} after {len(campaign.outcomes)} of {config.seeds} seeds",
                   style="yellow" if campaign.interrupted else "")
 
 
@@ -98,7 +98,7 @@ def _print_unknown(page: Printer, campaign: Campaign) -> None:
     """By what went wrong, numbers aside: the lowest seed in full, of the others how many there are."""
     groups: dict[str, list[SeedOutcome]] = {}
     for outcome in campaign.sorted_outcomes():
-        is_left_out = outcome.trouble == NO_FAULT_INJECTED and campaign.order.spec.faults is None
+        is_left_out = outcome.trouble == NO_FAULT_INJECTED and campaign.config.spec.faults is None
         if outcome.trouble is not None and not is_left_out:
             groups.setdefault(re.sub(r"\d+", "#", outcome.trouble), []).append(outcome)
     for outcomes in groups.values():
@@ -122,7 +122,7 @@ def print_end(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> None:
 
 def verdict_words(campaign: Campaign) -> str:
     """The verdict on all runs, in one sentence."""
-    runs, spec = len(campaign.outcomes), campaign.order.spec
+    runs, spec = len(campaign.outcomes), campaign.config.spec
     failed, unknown = campaign.count("invalid"), campaign.count("unknown")
     if failed:
         broken = joined(campaign.failures_by_rule())
@@ -134,7 +134,7 @@ def verdict_words(campaign: Campaign) -> str:
     faults = count(sum(campaign.coverage().faults.values()), "fault")
     words = f"{count(runs - unknown, 'run')} of {duration(spec.duration_us)} each, with {faults}, broke no rule"
     if campaign.interrupted:
-        return f"interrupted after {runs} of {campaign.order.seeds} runs, none of which broke a rule."
+        return f"interrupted after {runs} of {campaign.config.seeds} runs, none of which broke a rule."
     if evidence.reasons:
         return f"{evidence.reasons[0]}."
     if unknown:
@@ -144,7 +144,7 @@ def verdict_words(campaign: Campaign) -> str:
 
 def _next(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> tuple[str, str, str]:
     """What to try next: what it does, the command, and the page to read."""
-    order = campaign.order
+    config = campaign.config
     failures = campaign.found() or [
         outcome for outcome in campaign.sorted_outcomes() if outcome.verdict != "valid" != campaign.verdict]
     stored = [
@@ -155,20 +155,20 @@ def _next(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> tuple[str, str,
             output.debug_line(output.replay_line(stored[0]))), "docs/how-to/read-a-failure.md"
     if failures:
         return "Next, run the first of them again", replay_of(campaign, failures[0]), "docs/how-to/read-a-failure.md"
-    if order.spec.bugs:
-        wanted = " ".join(f"--bug {bug}" for bug in order.spec.bugs)
+    if config.spec.bugs:
+        wanted = " ".join(f"--bug {bug}" for bug in config.spec.bugs)
         return "Next, try seeds that were not tried yet", (
-            f"fencepost campaign --mode {order.spec.mode} {wanted} --first {order.first + order.seeds} --seeds 300 "
+            f"fencepost campaign --mode {config.spec.mode} {wanted} --first {config.first + config.seeds} --seeds 300 "
             f"--until-failure{typed_options(_OF_RUNS)}"), "docs/explanation/what-it-takes-to-find-a-bug.md"
     return "Next, see a bug that Kafka really had being caught", (
-        f"fencepost campaign {_EXAMPLES[order.spec.mode]} --until-failure"), "docs/tutorial/first-failure.md"
+        f"fencepost campaign {_EXAMPLES[config.spec.mode]} --until-failure"), "docs/tutorial/first-failure.md"
 
 
 def replay_of(campaign: Campaign, outcome: SeedOutcome) -> str:
     """The line that replays a seed; one that was not stored is run."""
     if outcome.run_directory is not None:
         return output.replay_line(outcome.run_directory)
-    spec = campaign.order.spec
+    spec = campaign.config.spec
     bugs = "".join(f" --bug {bug}" for bug in spec.bugs)
     faults = f" --faults {spec.draw_from}" if spec.draw_from != ALL else ""
     return f"fencepost run --mode {spec.mode} --seed {outcome.seed}{bugs}{faults}{typed_options(_OF_RUNS)}"
@@ -179,7 +179,7 @@ def _known(campaign: Campaign) -> tuple[Sequence[str], Sequence[str], Sequence[s
     from fencepost.harness.simulation.execution import branches_of
     from fencepost.model.protocol import errors
 
-    spec = campaign.order.spec
+    spec = campaign.config.spec
     codes = sorted(value for name, value in vars(errors).items() if name.isupper() and isinstance(value, str))
     return selected_kinds(spec.draw_from, spec.mode), codes, branches_of(spec.mode)
 
@@ -188,8 +188,8 @@ def print_json(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> None:
     """One JSON object on standard output; `shrunk` by rule."""
     outcomes, reached = campaign.sorted_outcomes(), campaign.coverage().to_data()
     output.print_json({
-        "verdict": campaign.verdict, "digest": campaign.digest, "mode": campaign.order.spec.mode,
-        "first": campaign.order.first, "seeds": campaign.order.seeds, "done": len(outcomes),
+        "verdict": campaign.verdict, "digest": campaign.digest, "mode": campaign.config.spec.mode,
+        "first": campaign.config.first, "seeds": campaign.config.seeds, "done": len(outcomes),
         "counts": {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
         "violations": [
             {"seed": outcome.seed, "run_directory": outcome.run_directory,
@@ -207,9 +207,9 @@ def print_json(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> None:
         "evidence": campaign.evidence().to_json(),
         "digests": {str(outcome.seed): outcome.digest for outcome in outcomes},
         "away": campaign.away().to_data(), "coverage": reached, "never": never_reached(reached, *_known(campaign)),
-        "judged": cluster_under_test(campaign.order.spec).to_data(),
-        "not_modelled": list(campaign.order.not_modelled), "may_decide": campaign.order.may_decide,
-        "sought": list(campaign.order.sought), "found": [outcome.seed for outcome in campaign.found()],
+        "judged": cluster_under_test(campaign.config.spec).to_data(),
+        "not_modelled": list(campaign.config.not_modelled), "may_decide": campaign.config.may_decide,
+        "sought": list(campaign.config.sought), "found": [outcome.seed for outcome in campaign.found()],
         "stopped": campaign.stopped, "interrupted": campaign.interrupted, "workers_died": campaign.deaths,
         "summary": None if campaign.summary is None else str(campaign.summary), "unstored": campaign.unstored,
         "wall_seconds": round(campaign.ended - campaign.started, 3),

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import Any
 
-from fencepost.harness.terminal.output import COLOURS, MAX_TOLD, print_json
+from fencepost.harness.terminal.output import COLOURS, MAX_SHOWN, print_json
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import count
 from fencepost.histories.escaping import printable
@@ -46,7 +46,7 @@ def print_judgement(data: dict[str, Any], explain: bool) -> None:
 def _first_findings(lines: list[str]) -> list[str]:
     """The first findings, each with the indented lines that explain it."""
     begins = [place for place, line in enumerate(lines) if not line.startswith(" ")]
-    end = min(begins[MAX_TOLD] if len(begins) > MAX_TOLD else len(lines), _MOST_LINES)
+    end = min(begins[MAX_SHOWN] if len(begins) > MAX_SHOWN else len(lines), _MOST_LINES)
     return lines if end == len(lines) - 1 else lines[:end]
 
 

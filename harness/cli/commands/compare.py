@@ -67,5 +67,5 @@ def compare(
         except StoreError as error:
             plot, unstored = None, [str(error)]
     compare_output.print_json(done) if as_json else compare_output.print_comparison(done, plot)
-    output.tell_unstored(unstored)
+    output.warn_unstored(unstored)
     return EXIT_VALID

@@ -16,7 +16,9 @@ _COLUMNS = ("bug", "mode", "rule", "runs to find", "CPU s")
 _SIZES = ("faults", "operations", "nodes")
 
 
-def telling(watch: ProgressListener, bugs: Sequence[KnownBug], budget_s: float) -> Callable[[KnownBug], Progress]:
+def progress_callback(
+    watch: ProgressListener, bugs: Sequence[KnownBug], budget_s: float
+) -> Callable[[KnownBug], Progress]:
     """What to call when the search for a bug begins; gives what to call after every seed of its campaign."""
     places = {bug.bug_id: place for place, bug in enumerate(bugs, 1)}
 

@@ -89,7 +89,7 @@ def run_and_tell(target: Target, options: dict[str, Any]) -> int:
     with interruptible(), target.site() as site, ExitStack() as at_the_end:
         cluster = target.cluster(site, WallClock())
         # Also after a crash the user must learn what has stayed on the cluster.
-        at_the_end.callback(lambda: output.tell_unstored(dict.fromkeys((*cluster.warnings, *left))))
+        at_the_end.callback(lambda: output.warn_unstored(dict.fromkeys((*cluster.warnings, *left))))
         kinds = _kinds(cluster, options["faults"], target.kinds_mode)
         faults = asked.faults if asked.faults is not None else [
             fault.to_data() for fault in target.draw(asked.seed, asked.duration_us, kinds)]
@@ -112,7 +112,7 @@ def run_and_tell(target: Target, options: dict[str, Any]) -> int:
             result = trial.judge(cluster, spec, target.header(cluster), watch)
         data = {**_stored(target, cluster, result, options["store"]), "left_behind": left}
         output.print_json(data) if options["as_json"] else output.print_run(result, data, options["verbose"])
-    output.tell_unstored([*filter(None, [data["unstored"]]), *(["interrupted"] if interrupted.is_set() else [])])
+    output.warn_unstored([*filter(None, [data["unstored"]]), *(["interrupted"] if interrupted.is_set() else [])])
     return EXIT_CODES[data["verdict"]]
 
 

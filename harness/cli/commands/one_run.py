@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from fencepost.harness.cli.options import RunOptions
 
 
-def run_and_tell(asked: "RunOptions", store: Path, as_json: bool, verbose: bool) -> int:
+def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool) -> int:
     """Run it, store it and print the verdict; gives the exit code. Raises InputError when it cannot be run."""
     from fencepost.harness.report.writing import report_failure
     from fencepost.harness.runs import run as runs
@@ -37,5 +37,5 @@ def run_and_tell(asked: "RunOptions", store: Path, as_json: bool, verbose: bool)
     except StoreError as error:
         data["unstored"], data["replay"] = str(error), shlex.join(["fencepost", *sys.argv[1:]])
     output.print_json(data) if as_json else output.print_run(result, data, verbose)
-    output.tell_unstored([data["unstored"]] if data["unstored"] else [])
+    output.warn_unstored([data["unstored"]] if data["unstored"] else [])
     return EXIT_CRASH if result.crash is not None and data["verdict"] != "invalid" else EXIT_CODES[data["verdict"]]

@@ -7,7 +7,7 @@ import click
 
 from fencepost.harness.cli import completion
 from fencepost.harness.cli.commands.debug import open_session
-from fencepost.harness.cli.commands.one_run import run_and_tell
+from fencepost.harness.cli.commands.one_run import run_and_print
 from fencepost.harness.cli.options import build_spec, path_type, spec_options
 from fencepost.harness.cli.run_argument import DEFAULT_STORE, chosen_run, run_argument, store_to_look_in
 from fencepost.harness.cli.values import TIME, Choice, IntRange, Name
@@ -24,7 +24,7 @@ from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 def run(seed: int | None, as_json: bool, verbose: bool, **options: Any) -> int:
     """Drive one cluster through one schedule of faults and judge what happened."""
     asked = build_spec(1 if seed is None else seed, options, has_seed=seed is not None)
-    return run_and_tell(asked, options["store"], as_json, verbose)
+    return run_and_print(asked, options["store"], as_json, verbose)
 
 
 @click.command(short_help="Run many seeds in parallel; group failures by rule.")
@@ -60,27 +60,27 @@ def campaign(
     from fencepost.model.bugs.catalogue import all_bugs
 
     sought = tuple(dict.fromkeys(rule for bug in spec.bugs for rule in all_bugs()[bug].rules))
-    order = campaigns.Order(
+    config = campaigns.CampaignConfig(
         spec, first, seeds, jobs or campaigns.available_cpus(), options["store"], until_failure, keep,
         tuple(asked.not_modelled), sought, guide is not None, asked.may_decide)
     if not as_json:
         output.print_config(cluster_under_test(spec), asked)
     with Progress() as watch:
-        done = campaigns.run_campaign(order, campaign_output.telling(watch, "campaign", first, seeds))
+        done = campaigns.run_campaign(config, campaign_output.progress_callback(watch, "campaign", first, seeds))
     campaigns.raise_if_nothing(done)
     if not as_json:
         campaign_output.print_campaign(done, verbose)
     shrunk = {}
     if shrinks and not done.interrupted:
         with Progress() as watch:
-            shrunk = shrink_failures(done, budget / 1_000_000, shrink_output.telling(watch), order.jobs)
+            shrunk = shrink_failures(done, budget / 1_000_000, shrink_output.progress_callback(watch), config.jobs)
     if as_json:
         campaign_output.print_json(done, shrunk)
     else:
         for one in shrunk.values():
             say()
             shrink_output.print_shrunk(one)
-    output.tell_unstored(
+    output.warn_unstored(
         dict.fromkeys([*done.unstored, *(one.unstored for one in shrunk.values() if one.unstored is not None)]))
     if not as_json:
         campaign_output.print_end(done, shrunk)
@@ -141,7 +141,7 @@ def shrink(
     check_store(store)
     with Progress() as watch:
         shrunk = shrink_run(
-            run_dir, store, rule, budget / 1_000_000, shrink_output.telling(watch), jobs or available_cpus())
+            run_dir, store, rule, budget / 1_000_000, shrink_output.progress_callback(watch), jobs or available_cpus())
     output.print_json(shrunk.to_data()) if as_json else shrink_output.print_shrunk(shrunk)
-    output.tell_unstored([shrunk.unstored] if shrunk.unstored else [])
+    output.warn_unstored([shrunk.unstored] if shrunk.unstored else [])
     return EXIT_VALID

@@ -18,7 +18,7 @@ MAX_OPERATIONS = 15
 _TOLD = ("at_us", "client", "f", "retry", "topics", "configs")
 
 
-def telling(watch: ProgressListener) -> Callable[[Shrinker], None]:
+def progress_callback(watch: ProgressListener) -> Callable[[Shrinker], None]:
     """What to call after every run of a shrinker, or of one after the other."""
     watch.begin("shrinking")
     latest: Shrinker | None = None

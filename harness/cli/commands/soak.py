@@ -30,7 +30,7 @@ def soak(
     from fencepost.checkers.core.decision import INVALID, UNKNOWN, Evidence, decide
     from fencepost.harness.cli.commands import campaign_output
     from fencepost.harness.search import soak as soaks
-    from fencepost.harness.search.campaign import Order, available_cpus, check_store
+    from fencepost.harness.search.campaign import CampaignConfig, available_cpus, check_store
     from fencepost.harness.simulation.spec import RunSpec
     from fencepost.harness.terminal import output
     from fencepost.harness.terminal.progress import Progress
@@ -42,21 +42,21 @@ def soak(
     known = soaks.read_ledger(ledger)
     if known.torn is not None:
         say(f"fencepost: {known.torn}: not written to its end: left out, and its seeds are run again", err=True)
-    whole = Order(RunSpec(seed=0, mode=mode), soaks.next_seed(known, mode), seeds, jobs, store)
+    whole = CampaignConfig(RunSpec(seed=0, mode=mode), soaks.next_seed(known, mode), seeds, jobs, store)
     verdicts, done, unnoted, unstored = [], 0, None, list[str]()
     with contextlib.suppress(KeyboardInterrupt), Progress() as watch:
-        show = campaign_output.telling(watch, f"soak {mode}", whole.first, seeds)
-        for campaign, stretch, noted in soaks.soak(ledger, mode, seeds, jobs, store, show, duration):
+        show = campaign_output.progress_callback(watch, f"soak {mode}", whole.first, seeds)
+        for campaign, batch, is_logged in soaks.soak(ledger, mode, seeds, jobs, store, show, duration):
             verdicts.append(campaign.verdict)
             unstored += campaign.unstored
-            if noted:
-                done += stretch.seeds
+            if is_logged:
+                done += batch.seeds
             else:
-                unnoted = stretch
-            if not as_json and not (noted and campaign.verdict == "valid"):
-                with watch.aside():
+                unnoted = batch
+            if not as_json and not (is_logged and campaign.verdict == "valid"):
+                with watch.paused():
                     campaign_output.print_campaign(campaign)
-    sums = soaks.totals(soaks.read_ledger(ledger).stretches)
+    sums = soaks.totals(soaks.read_ledger(ledger).batches)
     if as_json:
         output.print_json({
             "mode": mode, "first": whole.first, "done": done,
@@ -70,7 +70,7 @@ def soak(
         if done < seeds:
             say(f"{'ended early' if unstored else 'interrupted'}: {done} of {seeds} seeds are in the ledger; a "
                 "later sitting goes on from there")
-    output.tell_unstored(dict.fromkeys(unstored))
+    output.warn_unstored(dict.fromkeys(unstored))
     ran = done + (unnoted.seeds if unnoted is not None else 0)
     gaps = ["a batch is unknown, or not all seeds were run"] if UNKNOWN in verdicts or ran < seeds else []
     return EXIT_CODES[decide(INVALID in verdicts, Evidence({"seeds": ran}, gaps=gaps))]

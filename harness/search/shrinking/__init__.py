@@ -10,9 +10,9 @@ from fencepost.harness.report.writing import SHRUNK, report_failure, stored_run,
 from fencepost.harness.runs.replay import SAME, SINCE, model_of, stored_results, stored_spec
 from fencepost.harness.runs.run import report, run, store_run
 from fencepost.harness.search.campaign import Campaign
+from fencepost.harness.search.shrinking.candidates import CandidateRunner
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk, begin
-from fencepost.harness.search.shrinking.trials import Trials
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError, StoreError
 
@@ -51,8 +51,8 @@ def shrink_spec(
     digest: its history's, where it is stored.
     """
     interrupted, unstored = False, None
-    with Trials(jobs) as trials:
-        shrinker = begin(spec, rule, budget_seconds, progress, trials)
+    with CandidateRunner(jobs) as runner:
+        shrinker = begin(spec, rule, budget_seconds, progress, runner)
         try:
             shrink(shrinker)
         except KeyboardInterrupt:
@@ -80,12 +80,12 @@ def shrink_failures(
     is left out, and so is one that cannot be shrunk: the campaign says so in `unstored`.
     """
     firsts = {rule: outcomes[0] for rule, outcomes in campaign.failures_by_rule().items()}
-    hunted = campaign.found() if campaign.order.sought else []
+    hunted = campaign.found() if campaign.config.sought else []
     if hunted:
         firsts = {campaign.sought_rules(hunted[0])[0]: hunted[0]}
     shrunk = {}
     for rule, outcome in firsts.items():
-        store = campaign.order.store
+        store = campaign.config.store
         try:
             if outcome.run_directory is not None:
                 shrunk[rule] = shrink_run(Path(outcome.run_directory), store, rule, budget_seconds, progress, jobs)

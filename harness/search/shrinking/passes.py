@@ -32,20 +32,20 @@ def shrink(shrinker: Shrinker) -> None:
         before = None
         while before != shrinker.spec and shrinker.seconds_left:
             before = shrinker.spec
-            for one in (drop_what_came_too_late, drop_the_beginning, make_steady, drop_drawn_settings, drop_faults,
+            for one in (drop_after_violation, drop_the_beginning, make_steady, drop_generated_settings, drop_faults,
                         drop_operations, close_gaps, drop_nodes, simplify_faults, simplify_operations):
                 one(shrinker)
 
 
-def drop_what_came_too_late(shrinker: Shrinker) -> None:
+def drop_after_violation(shrinker: Shrinker) -> None:
     """Faults that struck nobody before the violation, operations that began after it, and the time after it."""
     best = shrinker.best
     spec = best.spec
-    faults = [fault for place, fault in enumerate(spec.faults or ()) if place in best.struck]
+    faults = [fault for place, fault in enumerate(spec.faults or ()) if place in best.injected]
     workload = [operation for operation in spec.workload or () if operation["at_us"] <= best.end_us]
     shrinker.accepts(faults=faults, workload=workload)
     ends_us = [record.get("at_us", 0) + record.get("duration_us", 0) for record in [*faults, *workload]]
-    until_us = best.end_us if best.told_early else max(ends_us, default=0)
+    until_us = best.end_us if best.detected_early else max(ends_us, default=0)
     whole_seconds_us = max(_SECOND_US, -(-until_us // _SECOND_US) * _SECOND_US)
     if whole_seconds_us < spec.duration_us:
         shrinker.accepts(duration_us=whole_seconds_us)
@@ -83,7 +83,7 @@ def make_steady(shrinker: Shrinker) -> None:
         shrinker.accepts(steady=True)
 
 
-def drop_drawn_settings(shrinker: Shrinker) -> None:
+def drop_generated_settings(shrinker: Shrinker) -> None:
     """What the seed has drawn of the cluster and the failure does not need."""
     drawn = [name for name, source in shrinker.spec.sources.items() if source == DRAWN]
     for name in drawn:

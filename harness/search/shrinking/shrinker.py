@@ -12,7 +12,7 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from fencepost.harness.runs.run import RunResult
-from fencepost.harness.search.shrinking.trials import Failure, Trial, Trials, attempt
+from fencepost.harness.search.shrinking.candidates import Candidate, CandidateRunner, Failure, attempt
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError
 from fencepost.nemesis.core.faults import fault_from_data, without_dangling
@@ -52,7 +52,7 @@ class Shrinker:
     budget_seconds: float
     progress: Callable[["Shrinker"], None]
     before: Size
-    trials: Trials
+    runner: CandidateRunner
     began: float = field(default_factory=time.monotonic)
     runs: int = 1
     first_seed: int = 0
@@ -82,7 +82,7 @@ class Shrinker:
         """The number of the first of several changes of the best spec with which it still breaks the rule; that is the
         best then. None if there is none."""
         numbers: list[int] = []
-        outcomes = self.trials.run(self._untried(candidates, numbers))
+        outcomes = self.runner.run(self._untried(candidates, numbers))
         for place, failure in enumerate(outcomes):
             self.runs += 1
             self.progress(self)
@@ -91,24 +91,24 @@ class Shrinker:
                 return numbers[place]
         return None
 
-    def _untried(self, candidates: Iterable[dict[str, Any]], numbers: list[int]) -> Iterator[Trial]:
+    def _untried(self, candidates: Iterable[dict[str, Any]], numbers: list[int]) -> Iterator[Candidate]:
         """The trials that were not made before, while there is time; `numbers` tells of which candidate each is."""
         best = self.best
-        until_us = best.end_us + best.end_us // 4 + _LATER_US if best.told_early else None
+        until_us = best.end_us + best.end_us // 4 + _LATER_US if best.detected_early else None
         for number, changes in enumerate(candidates):
-            candidate = _changed(best.spec, changes)
-            if candidate is None:
+            changed = _changed(best.spec, changes)
+            if changed is None:
                 continue
             others = [seed for seed in range(self.first_seed, self.first_seed + self.seeds) if seed != best.spec.seed]
             for seed in [best.spec.seed, *others][:self.seeds]:
                 if not self.seconds_left:
                     return
-                trial = Trial(replace(candidate, seed=seed), self.rule, until_us)
-                key = json.dumps(trial.spec.to_data(), sort_keys=True)
+                candidate = Candidate(replace(changed, seed=seed), self.rule, until_us)
+                key = json.dumps(candidate.spec.to_data(), sort_keys=True)
                 if key not in self._tried:
                     self._tried.add(key)
                     numbers.append(number)
-                    yield trial
+                    yield candidate
 
 
 def _changed(spec: RunSpec, changes: dict[str, Any]) -> RunSpec | None:
@@ -154,12 +154,12 @@ class Shrunk:
 
 
 def begin(
-    spec: RunSpec, rule: str, budget_seconds: float, progress: Callable[[Shrinker], None], trials: Trials
+    spec: RunSpec, rule: str, budget_seconds: float, progress: Callable[[Shrinker], None], runner: CandidateRunner
 ) -> Shrinker:
     """A shrinker for a complete spec. Raises FencepostError if that does not break the rule."""
     numbered = [
         {**fault, "draws": fault.get("draws", place)} for place, fault in enumerate(spec.faults or ())]
-    failure = attempt(Trial(replace(spec, faults=numbered), rule))
+    failure = attempt(Candidate(replace(spec, faults=numbered), rule))
     if failure is None:
         raise FencepostError(f"{spec.name}: run again it does not break {rule}: `fencepost replay` tells what differs")
-    return Shrinker(rule, failure, budget_seconds, progress, size_of(failure.spec), trials, first_seed=spec.seed)
+    return Shrinker(rule, failure, budget_seconds, progress, size_of(failure.spec), runner, first_seed=spec.seed)

@@ -13,7 +13,7 @@ from fencepost.checkers.suite.beyond import BeyondPromises
 from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED, conclude
 from fencepost.checkers.suite.registry import CheckerSet
 from fencepost.harness.analysis.coverage import Coverage
-from fencepost.harness.search.campaign import Campaign, Order, SeedOutcome
+from fencepost.harness.search.campaign import Campaign, CampaignConfig, SeedOutcome
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import FAULT, OBSERVE, Event
 
@@ -119,5 +119,5 @@ def test_a_campaign_needs_each_kind_of_fault_that_it_names(kinds: str, seeds: li
         SeedOutcome(0, VALID, coverage=Coverage(faults={"kill": 1})),
         SeedOutcome(1, UNKNOWN, trouble=NO_FAULT_INJECTED), SeedOutcome(2, UNKNOWN, trouble="the model crashed"),
         SeedOutcome(3, VALID)]
-    order = Order(RunSpec(0, draw_from=kinds), 0, len(seeds), 1, Path("store"))
+    order = CampaignConfig(RunSpec(0, draw_from=kinds), 0, len(seeds), 1, Path("store"))
     assert Campaign(order, {seed: outcomes[seed] for seed in seeds}).verdict == verdict

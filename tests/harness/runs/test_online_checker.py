@@ -7,7 +7,7 @@ from command_line import in_process
 
 from fencepost.checkers.suite.registry import CheckerSet
 from fencepost.harness.runs.run import run, run_seeking
-from fencepost.harness.search.campaign import Order, run_seed
+from fencepost.harness.search.campaign import CampaignConfig, run_seed
 from fencepost.harness.simulation.spec import RunSpec
 
 RULE = "OffsetStoresAgree"
@@ -28,7 +28,7 @@ def test_a_rule_that_is_not_sought_does_not_end_the_run():
 
 
 def test_a_search_ends_its_run_at_the_same_violation_and_that_run_replays(tmp_path, monkeypatch, capsys):
-    order = Order(BROKEN, 0, 1, 1, tmp_path, sought=(RULE,))
+    order = CampaignConfig(BROKEN, 0, 1, 1, tmp_path, sought=(RULE,))
     whole = run_seed((order, 0, None))
     found = run_seed((replace(order, search_only=True), 0, None))
     assert found.violations[0]["rule"] == RULE

@@ -12,7 +12,7 @@ from fencepost.harness.cli.commands import runs as commands
 from fencepost.harness.runtime.pool import Pool
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.search import campaign as campaigns
-from fencepost.harness.search.campaign import Campaign, Order, SeedOutcome, run_campaign
+from fencepost.harness.search.campaign import Campaign, CampaignConfig, SeedOutcome, run_campaign
 from fencepost.harness.search.shrinking import shrink_failures
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError, StoreError
@@ -71,7 +71,7 @@ def test_nothing_but_deaths_ends_the_pool():
 @pytest.fixture
 def order(tmp_path, monkeypatch):
     monkeypatch.setattr(campaigns, "run_seed", pool_tasks.fake_seed)
-    return Order(RunSpec(seed=0), first=1, seeds=4, jobs=1, store=tmp_path / "store")
+    return CampaignConfig(RunSpec(seed=0), first=1, seeds=4, jobs=1, store=tmp_path / "store")
 
 
 def quiet(campaign: Campaign) -> None:
@@ -282,7 +282,7 @@ def test_a_campaign_tells_how_many_runs_are_done_and_how_many_failed(order):
             self.said = (*self.said[:3], *said)
 
     watch = Told()
-    show = campaign_output.telling(watch, "campaign", order.first, order.seeds)
+    show = campaign_output.progress_callback(watch, "campaign", order.first, order.seeds)
     show(Campaign(order, {1: SeedOutcome(1, "valid"), 2: SeedOutcome(2, "unknown")}))
     assert watch.said == ("campaign", "runs", 4, 2, "unknown 1")
 

@@ -9,7 +9,7 @@ from command_line import Command, in_process
 
 from fencepost.harness.analysis.states import states
 from fencepost.harness.runs.run import run
-from fencepost.harness.search.campaign import Campaign, Order, run_campaign
+from fencepost.harness.search.campaign import Campaign, CampaignConfig, run_campaign
 from fencepost.harness.search.guide import LAG, Guide
 from fencepost.harness.simulation.execution import rhythm_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
@@ -127,18 +127,18 @@ def test_rare_states_draw_the_search() -> None:
 def guided(tmp_path_factory: pytest.TempPathFactory) -> Campaign:
     """A few seeds more than a guide waits for, by one worker."""
     spec = RunSpec(seed=0, duration_us=1_000_000, shape=Shape(1, 1, 1))
-    order = Order(spec, 0, LAG + 4, 1, tmp_path_factory.mktemp("store"), keep="all", guided=True)
+    order = CampaignConfig(spec, 0, LAG + 4, 1, tmp_path_factory.mktemp("store"), keep="all", guided=True)
     return run_campaign(order, lambda campaign: None)
 
 
 @pytest.mark.soak
 def test_a_guided_campaign_is_the_same_with_any_number_of_workers(guided: Campaign) -> None:
-    other = run_campaign(replace(guided.order, jobs=2, keep="failures"), lambda campaign: None)
+    other = run_campaign(replace(guided.config, jobs=2, keep="failures"), lambda campaign: None)
     assert other.digest == guided.digest
 
 
 def test_a_guided_seed_has_what_it_would_draw_and_more(guided: Campaign) -> None:
-    plan, drawn = Guide(guided.order.spec).plan(3), run(replace(guided.order.spec, seed=3)).spec.faults
+    plan, drawn = Guide(guided.config.spec).plan(3), run(replace(guided.order.spec, seed=3)).spec.faults
     assert drawn is not None
     missing = [fault for fault in drawn if {**fault, "draws": None} not in [{**other, "draws": None} for other in plan]]
     assert not missing

@@ -67,7 +67,7 @@ HUNTED = ("KAFKA-15489", "KAFKA-1211", "KAFKA-10661")
 def hunt(fencepost, monkeypatch, tmp_path):
     """Hunts three bugs, each found by its first seed unless told otherwise; gives the exit code, output and error."""
     def shrunk(campaign, *_):
-        rule = campaign.order.sought[0]
+        rule = campaign.config.sought[0]
         return {rule: Shrunk(rule, None, Size(9, 800, 6, 30), Size(1, 20, 4, 5), 50, 1.0, True)}
 
     def call(*more, search=lambda bug_id: None, shrinks=shrunk):

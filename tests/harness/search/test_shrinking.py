@@ -11,12 +11,12 @@ from fencepost.harness.cli.commands import shrink_output
 from fencepost.harness.runs import run as runs
 from fencepost.harness.runs.replay import replay, stored_spec
 from fencepost.harness.search import shrinking
-from fencepost.harness.search.campaign import Campaign, Order, SeedOutcome
+from fencepost.harness.search.campaign import Campaign, CampaignConfig, SeedOutcome
 from fencepost.harness.search.shrinking import shrink_run
+from fencepost.harness.search.shrinking.candidates import CandidateRunner
 from fencepost.harness.search.shrinking.minimise import minimise
-from fencepost.harness.search.shrinking.passes import drop_drawn_settings, drop_the_beginning, simplify_faults
+from fencepost.harness.search.shrinking.passes import drop_generated_settings, drop_the_beginning, simplify_faults
 from fencepost.harness.search.shrinking.shrinker import begin
-from fencepost.harness.search.shrinking.trials import Trials
 from fencepost.harness.simulation.generated_cluster import DRAWN
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
@@ -106,8 +106,8 @@ def test_what_came_long_before_the_violation_goes_with_its_time(failing):
     spec = replace(stored_spec(failing), faults=[
         {"kind": "isolate", "at_us": 20_000_000, "duration_us": 3_000_000, "target": {"role": "active-controller"}}],
         duration_us=30_000_000)
-    with Trials() as trials:
-        shrinker = begin(spec, RULE, 600, lambda _: None, trials)
+    with CandidateRunner() as runner:
+        shrinker = begin(spec, RULE, 600, lambda _: None, runner)
         assert shrinker.best.end_us > 20_000_000
         drop_the_beginning(shrinker)
     assert shrinker.best.end_us < 10_000_000
@@ -124,8 +124,8 @@ def test_a_fault_may_go_with_the_name_of_another():
         {"kind": "kill", "at_us": 1_600_000, "duration_us": 1000, "target": {"role": "struck", "name": "deaf"}}]
     spec = RunSpec(
         seed=1, bugs=("KAFKA-15489",), duration_us=2_000_000, shape=Shape(3, 1, 1), faults=faults, workload=[])
-    with Trials(1) as trials:
-        shrinker = begin(spec, RULE, 60, lambda _: None, trials)
+    with CandidateRunner(1) as runner:
+        shrinker = begin(spec, RULE, 60, lambda _: None, runner)
         simplify_faults(shrinker)
     assert [fault["kind"] for fault in shrinker.spec.faults] == ["one-way"]
     assert "name" not in shrinker.spec.faults[0]
@@ -138,9 +138,9 @@ def test_what_a_seed_has_drawn_goes_and_what_a_user_gave_stays():
     spec = RunSpec(
         seed=1, bugs=("KAFKA-15489",), duration_us=2_000_000, shape=Shape(3, 1, 1), faults=faults, workload=[],
         properties={**given, **drawn}, sources={**dict.fromkeys(given, "options"), **dict.fromkeys(drawn, DRAWN)})
-    with Trials(1) as trials:
-        shrinker = begin(spec, RULE, 60, lambda _: None, trials)
-        drop_drawn_settings(shrinker)
+    with CandidateRunner(1) as runner:
+        shrinker = begin(spec, RULE, 60, lambda _: None, runner)
+        drop_generated_settings(shrinker)
     assert shrinker.spec.properties == given
 
 
@@ -192,7 +192,7 @@ def test_an_interrupt_before_the_first_try_goes_on_to_the_next_failure(failing, 
     monkeypatch.setattr(shrinking, "shrink_run", interrupted_at_first)
     outcomes = {seed: SeedOutcome(seed, "invalid", violations=[{"rule": f"Rule{seed}"}], run_directory=f"run-{seed}")
                 for seed in (1, 2)}
-    campaign = Campaign(Order(RunSpec(seed=0), 1, 2, 1, tmp_path), outcomes)
+    campaign = Campaign(CampaignConfig(RunSpec(seed=0), 1, 2, 1, tmp_path), outcomes)
     assert shrinking.shrink_failures(campaign, 1, lambda _: None) == {"Rule2": "shrunk"}
     assert asked == ["run-1", "run-2"]
 

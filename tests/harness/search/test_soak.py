@@ -20,32 +20,32 @@ from fencepost.histories.errors import InputError, StoreError
 def sitting(tmp_path, monkeypatch):
     """Soaks so many seeds of fake runs; gives the stretches."""
     monkeypatch.setattr(campaigns, "run_seed", pool_tasks.fake_seed)
-    monkeypatch.setattr(soaks, "STRETCH", 2)
+    monkeypatch.setattr(soaks, "BATCH_SEEDS", 2)
     monkeypatch.setattr(soaks, "FIRST_SEED", 1)
 
     def soak(seeds, mode="kraft", progress=lambda campaign: None):
         ledger = tmp_path / "ledger" / "soak.jsonl"
-        return [stretch for _, stretch, noted in soaks.soak(ledger, mode, seeds, 1, tmp_path / "store", progress)
-                if noted]
+        return [batch for _, batch, is_logged in soaks.soak(ledger, mode, seeds, 1, tmp_path / "store", progress)
+                if is_logged]
 
     soak.ledger = tmp_path / "ledger" / "soak.jsonl"
     return soak
 
 
 def test_a_later_sitting_goes_on_where_the_last_one_ended(sitting):
-    assert [(stretch.first, stretch.seeds) for stretch in sitting(3)] == [(1, 2), (3, 1)]
-    assert [(stretch.first, stretch.seeds) for stretch in sitting(2)] == [(4, 2)]
-    assert [(stretch.first, stretch.seeds) for stretch in sitting(1, "zk")] == [(1, 1)]
+    assert [(batch.first, batch.seeds) for batch in sitting(3)] == [(1, 2), (3, 1)]
+    assert [(batch.first, batch.seeds) for batch in sitting(2)] == [(4, 2)]
+    assert [(batch.first, batch.seeds) for batch in sitting(1, "zk")] == [(1, 1)]
     assert soaks.next_seed(soaks.read_ledger(sitting.ledger), "kraft") == 6
 
 
 def test_verdicts_are_summed_by_mode_commit_and_duration(sitting):
     sitting(8)
-    stretches = soaks.read_ledger(sitting.ledger).stretches
-    ((mode, commit, duration_us), total), = soaks.totals(stretches).items()
+    batches = soaks.read_ledger(sitting.ledger).batches
+    ((mode, commit, duration_us), total), = soaks.totals(batches).items()
     assert (mode, commit, duration_us) == ("kraft", soaks.current_commit(), 30_000_000)
     assert sum(total.verdicts.values()) == 8
-    failing = [seed for stretch in stretches for seed in stretch.failing]
+    failing = [seed for batch in batches for seed in batch.failing]
     assert len(failing) == total.verdicts["invalid"] + total.verdicts["unknown"] > 0
     assert (total.excused, total.unnoted) == ({"last-replica-standing": 1}, 0)
 
@@ -57,7 +57,7 @@ def test_the_ledger_says_how_long_the_runs_were(sitting, tmp_path):
     assert [line["duration_us"] for line in lines] == [30_000_000, 5_000_000]
     del lines[0]["duration_us"]
     sitting.ledger.write_text("".join(json.dumps(line) + "\n" for line in lines))
-    sums = soaks.totals(soaks.read_ledger(sitting.ledger).stretches)
+    sums = soaks.totals(soaks.read_ledger(sitting.ledger).batches)
     assert [duration_us for _, _, duration_us in sums] == [30_000_000, 5_000_000]
 
 
@@ -66,7 +66,7 @@ def test_a_ledger_from_before_excused_losses_were_noted_is_read(sitting, capsys)
     lines = [json.loads(line) for line in sitting.ledger.read_text().splitlines()]
     del lines[0]["excused"]
     sitting.ledger.write_text("".join(json.dumps(line) + "\n" for line in lines))
-    sums = soaks.totals(soaks.read_ledger(sitting.ledger).stretches)
+    sums = soaks.totals(soaks.read_ledger(sitting.ledger).batches)
     output.print_ledger(sums)
     assert "excused 1 (1 x last-replica-standing; not noted for 2 seeds)\n" in capsys.readouterr().out
 
@@ -75,8 +75,8 @@ def test_an_interrupted_stretch_is_run_again(sitting):
     def interrupt(campaign):
         if 4 in campaign.outcomes:
             raise KeyboardInterrupt
-    assert [stretch.first for stretch in sitting(6, progress=interrupt)] == [1]
-    assert [stretch.first for stretch in sitting(2)] == [3]
+    assert [batch.first for batch in sitting(6, progress=interrupt)] == [1]
+    assert [batch.first for batch in sitting(2)] == [3]
 
 
 def line(**changes):
@@ -99,15 +99,15 @@ def test_a_file_that_is_no_ledger_is_refused(sitting, line):
 def test_such_a_line_is_none_of_them(sitting, later):
     sitting.ledger.parent.mkdir()
     sitting.ledger.write_text(line(**later) + "\n")
-    assert [stretch.first for stretch in sitting(1)] == [3]
+    assert [batch.first for batch in sitting(1)] == [3]
 
 
 def test_a_last_line_without_its_end_is_kept_whole(sitting):
     sitting(2)
     sitting.ledger.write_text(sitting.ledger.read_text().rstrip("\n"))
-    assert [stretch.first for stretch in sitting(2)] == [3]
+    assert [batch.first for batch in sitting(2)] == [3]
     ledger = soaks.read_ledger(sitting.ledger)
-    assert ([stretch.first for stretch in ledger.stretches], ledger.torn) == ([1, 3], None)
+    assert ([batch.first for batch in ledger.batches], ledger.torn) == ([1, 3], None)
 
 
 @pytest.mark.parametrize("left", [1, 40, -2])
@@ -116,8 +116,8 @@ def test_a_torn_last_line_is_left_out_and_its_seeds_are_run_again(sitting, left)
     first, second = sitting.ledger.read_text().splitlines(keepends=True)
     sitting.ledger.write_text(first + second[:left])
     ledger = soaks.read_ledger(sitting.ledger)
-    assert ([stretch.first for stretch in ledger.stretches], ledger.torn) == ([1], f"{sitting.ledger} line 2")
-    assert [stretch.first for stretch in sitting(2)] == [3]
+    assert ([batch.first for batch in ledger.batches], ledger.torn) == ([1], f"{sitting.ledger} line 2")
+    assert [batch.first for batch in sitting(2)] == [3]
     assert sitting.ledger.read_text() == first + second
 
 
@@ -155,8 +155,8 @@ def test_what_was_seen_of_an_interrupted_stretch_is_told(sitting, monkeypatch, c
             if last in campaign.outcomes:
                 raise KeyboardInterrupt
         return show
-    monkeypatch.setattr(campaign_output, "telling", interrupting)
-    monkeypatch.setattr(soaks, "STRETCH", 100)
+    monkeypatch.setattr(campaign_output, "progress_callback", interrupting)
+    monkeypatch.setattr(soaks, "BATCH_SEEDS", 100)
     fencepost = in_process(monkeypatch, capsys)
     arguments = ("soak", "--seeds", 100, "--jobs", 1, "--ledger", sitting.ledger, "--store", tmp_path / "store")
     exit_code, out, _ = fencepost(*arguments)
@@ -185,7 +185,7 @@ def test_a_ledger_that_can_no_longer_be_written_costs_its_line_only(
     assert "kraft  3 to 6 brokers, 30 s each   2/2 seeds" in out
     assert f"ended early: 0 of {seeds} seeds are in the ledger" in out
     assert err == "fencepost: soak.jsonl: the ledger cannot be written: No space left on device\n"
-    assert [stretch.first for stretch in soaks.read_ledger(sitting.ledger).stretches] == []
+    assert [batch.first for batch in soaks.read_ledger(sitting.ledger).batches] == []
 
 
 @pytest.mark.skipif(shutil.which("git") is None, reason="needs git")

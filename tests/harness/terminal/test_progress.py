@@ -28,7 +28,7 @@ def test_without_a_terminal_it_is_a_plain_line(capsys):
     with Progress() as watch:
         watch.begin("judging", "events", 3)
         assert list(watch.each("abc")) == ["a", "b", "c"]
-        watch.tell()
+        watch.show()
     captured = capsys.readouterr()
     assert captured.out == ""
     assert captured.err.startswith("judging   2 of 3 events   ")
@@ -49,8 +49,8 @@ def test_on_a_terminal_the_line_is_gone_at_the_end(monkeypatch):
         monkeypatch.setattr(progress, "TERMINAL_S", (1_000.0, 1_000.0))
         with Progress() as watch:
             watch.begin("reading", "lines")
-            watch.tell()
-            with watch.aside():
+            watch.show()
+            with watch.paused():
                 terminal.write("between\n")
     said = ""
     with contextlib.suppress(OSError):  # The other end is closed, and all of it is read.

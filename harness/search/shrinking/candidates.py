@@ -13,7 +13,7 @@ from fencepost.histories.event import FAULT
 
 
 @dataclass(frozen=True, slots=True)
-class Trial:
+class Candidate:
     """A spec to be run until it breaks the rule. until_us: virtual time at which to give up; None: the run's end."""
 
     spec: RunSpec
@@ -30,28 +30,28 @@ class Failure:
 
     spec: RunSpec
     end_us: int
-    told_early: bool
-    struck: frozenset[int]
+    detected_early: bool
+    injected: frozenset[int]
 
 
-def attempt(trial: Trial) -> Failure | None:
+def attempt(candidate: Candidate) -> Failure | None:
     """Run it; None if it does not break the rule, or cannot be run at all."""
     try:
-        check_spec(trial.spec, trial.spec.name)
-        result = run_until_broken(trial.spec, trial.rule, trial.until_us)
+        check_spec(candidate.spec, candidate.spec.name)
+        result = run_until_broken(candidate.spec, candidate.rule, candidate.until_us)
     except InputError:
         return None
     return None if result is None else _failure(result)
 
 
 def _failure(result: RunResult) -> Failure:
-    struck = frozenset(
+    injected = frozenset(
         event.value["fault"] for event in result.events
         if event.type == FAULT and event.error is None and isinstance(event.value, dict) and "fault" in event.value)
-    return Failure(result.spec, result.end_us, result.stopped_at is not None, struck)
+    return Failure(result.spec, result.end_us, result.stopped_at is not None, injected)
 
 
-class Trials(Workers[Trial, Failure | None]):
+class CandidateRunner(Workers[Candidate, Failure | None]):
     """Where trials are run, in their order; a worker that died found nothing."""
 
     def __init__(self, jobs: int = 1) -> None:
