@@ -12,8 +12,8 @@ from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import COMPLETIONS, FAULT, Event
 from fencepost.model.metadata.placement import Placement
-from fencepost.nemesis.core.faults import fault_from_data
 from fencepost.nemesis.schedule.injector import Injector
+from fencepost.nemesis.schedule.reading import fault_from_data
 
 #: The duration of the run and of its faults until the driver ends them.
 _OPEN_END_US = 1 << 50

@@ -6,6 +6,7 @@ from typing import Any
 
 from fencepost.harness.analysis.skips import reason_class
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.vocabulary import MARKS
 
 
@@ -104,5 +105,5 @@ def _end_of_migration(state: dict[str, Any], faults: Iterable[str]) -> str:
         down = [name for name, node in state["nodes"].items() if not node["running"] and not node.get("removed")]
         return f"stuck at {operator['next']}" + (f" (down: {', '.join(down)})" if down else "")
     if operator.get("rolls_back"):
-        return f"rolled back ({', '.join(kind for kind in faults if kind.endswith('roll-back'))})"
+        return f"rolled back ({', '.join(kind for kind in faults if has_trait(kind, Trait.ROLLS_BACK_MIGRATION))})"
     return "finalised"

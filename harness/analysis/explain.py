@@ -11,6 +11,7 @@ from fencepost.harness.text.fault_words import disk_loss_words
 from fencepost.harness.text.words import NodeNames, count
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, Event
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.vocabulary import MARKS
 from fencepost.nemesis.kinds import KINDS
@@ -18,18 +19,8 @@ from fencepost.nemesis.kinds import KINDS
 #: How many lines an explanation has at most.
 MAX_FAULTS, MAX_TURNS, MAX_CUTS = 4, 4, 2
 
-_PROCESS_FAULTS = {
-    "pause": "paused (a GC pause)", "kill": "killed", "power-loss": "without power", "shutdown": "shut down",
-}
-#: Done to the ensemble, in an instant.
-_SESSION_FAULTS = {
-    "expire-session": "the ZooKeeper session of {} was ended",
-    "delete-controller": "somebody deleted /controller, the office of {},",
-}
-_GLOBAL_FAULTS = {
-    "halves": "the Kafka nodes were split into halves",
-    "majorities-ring": "every server saw a majority, and no two the same",
-}
+#: A process fault with one of these traits ends when the node runs again.
+_STOPS = Trait.PAUSES_PROCESS | Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS
 
 
 class Explainer:
@@ -117,8 +108,8 @@ class Explainer:
         """When a fault was over; None: not within the run."""
         value = fault.value if isinstance(fault.value, dict) else {}
         nodes = self.nodes_of(fault)
-        if fault.f in _PROCESS_FAULTS and nodes:
-            back = "node-resumed" if fault.f == "pause" else "node-started"
+        if has_trait(fault.f, _STOPS) and KINDS[fault.f].plane == "process" and nodes:
+            back = "node-resumed" if has_trait(fault.f, Trait.PAUSES_PROCESS) else "node-started"
             return next((up_us for up_us in self._ups.get((nodes[0], back), ()) if up_us > fault.time_us), None)
         return None if value.get("remains") else min(fault.time_us + int(value.get("duration_us", 0)), self._heal_us)
 
@@ -130,19 +121,10 @@ class Explainer:
         span = f"from {seconds(fault.time_us)} " + ("on" if end_us is None else f"to {seconds(end_us)}")
         if end_us is not None and seconds(end_us) == seconds(fault.time_us):
             span = f"at {seconds(fault.time_us)}, for less than 1 ms"
-        if fault.f in _PROCESS_FAULTS and nodes:
-            return f"{self.names(nodes[0])} was {_PROCESS_FAULTS[fault.f]} {span}"
-        if _is_global(fault):
-            return f"{_GLOBAL_FAULTS[fault.f]} {span}"
-        if fault.f in _SESSION_FAULTS:
-            return f"{_SESSION_FAULTS[fault.f].format(self.names.all(nodes))} at {seconds(fault.time_us)}"
-        if fault.f == "slow-controller":
-            delay = f"{value['delay_us'] / 1_000:g} ms longer for each event"
-            return f"the controller of {self.names.all(nodes)} took {delay} {span}"
         kind = KINDS.get(fault.f)
-        if kind is not None and kind.told is not None:
+        if kind is not None and kind.description is not None:
             when = span if kind.lasts else f"at {seconds(fault.time_us)}"
-            return f"{kind.told.format_map(self._told(nodes, value))} {when}"
+            return f"{kind.description.format_map(self._told(nodes, value))} {when}"
         words = self._cut_words(fault.f, nodes, value.get("links") or [])
         if fault.f == "slow":
             words += f" took {value['latency_us'] / 1_000:g} ms longer"
@@ -151,7 +133,7 @@ class Explainer:
     def _told(self, nodes: list[int], value: dict[str, Any]) -> dict[str, str]:
         """What the placeholders of a kind's own words stand for."""
         others = dict.fromkeys(end for link in value.get("links") or [] for end in link if end not in nodes)
-        told = {"struck": self.names.all(nodes), "others": self.names.all(sorted(others)), "replicas": "other replicas"}
+        told = {"nodes": self.names.all(nodes), "others": self.names.all(sorted(others)), "replicas": "other replicas"}
         for name, given in value.items():
             if name.endswith("_us"):
                 told[name] = f"{given / 1_000:g} ms"
@@ -167,10 +149,6 @@ class Explainer:
 
     def _cut_words(self, kind: str, nodes: list[int], links: list[list[int]]) -> str:
         struck = self.names.all(nodes)
-        if kind == "bridge":
-            return f"the Kafka nodes were split into halves that only {struck} talked to"
-        if kind == "isolate":
-            return f"{struck} was cut off from everyone"
         if kind == "one-way":
             inward = any(destination in nodes for _, destination in links)
             return f"nothing reached {struck}" if inward else f"nothing that {struck} sent arrived"
@@ -179,8 +157,6 @@ class Explainer:
             ways = [source in nodes for source, _ in links]
             between = "between {} and {}" if len(set(ways)) > 1 else "from {} to {}" if ways[0] else "from {1} to {0}"
             return f"everything {between.format(struck, self.names.all(others))}"
-        if kind in ("link", "cut-roles") and others:
-            return f"{struck} was cut off from {self.names.all(others)}"
         return f"{kind} struck {struck}"
 
     def _turn_words(self, turn: Event) -> str:
@@ -220,7 +196,7 @@ def _is_about(fault: Event, key: str | None) -> bool:
 
 
 def _is_global(fault: Event) -> bool:
-    return fault.f in ("halves", "majorities-ring")
+    return has_trait(fault.f, Trait.SPLITS_CLUSTER)
 
 
 def fenced_orders(header: dict[str, Any], events: Sequence[Event]) -> list[str]:

@@ -19,8 +19,8 @@ def bug_ids(context: click.Context) -> Iterable[str]:
 
 def fault_kinds(context: click.Context) -> Iterable[str]:
     """What schedules may be drawn from."""
-    from fencepost.nemesis.core.faults import kinds_of
     from fencepost.nemesis.generators.selection import ALL, CORE
+    from fencepost.nemesis.schedule.reading import kinds_of
     from fencepost.nemesis.sequences.beyond import BEYOND
 
     return [ALL, CORE, BEYOND, *kinds_of(context.params.get("mode") or "kraft")]

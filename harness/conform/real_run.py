@@ -23,6 +23,7 @@ from fencepost.harness.simulation.spec import RunSpec, check_faults, check_spec
 from fencepost.harness.simulation.workload import TOPICS, Operations, membership
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, INVOKE, Event
+from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.history import read_history
 from fencepost.histories.store import HISTORY, SPEC, read_json, run_file
 from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
@@ -35,7 +36,7 @@ STARTED_US = 10_000_000
 #: A server, when its process ended, and when it was heard of again.
 Absence = tuple[int, int, int]
 #: Faults that stop processes again and again: no length of theirs makes up for the time in which Java starts.
-REPEATED = ("restart-loop", "rolling-restart")
+REPEATED = kinds_with(Trait.RESTARTS_REPEATEDLY)
 #: Targets that do not say which role a node has.
 _ANY = ("broker", "controller", "zookeeper", "client", "node")
 #: A client that asks for nothing for so many times its usual pause is waiting for an answer.

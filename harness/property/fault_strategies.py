@@ -24,10 +24,11 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.nemesis.core.failpoints import PARTITION_POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.faults import Fault, Trigger, kinds_of, unknown_kind, without_dangling
+from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.generators.core_faults import in_order
 from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.schedule.reading import kinds_of, unknown_kind, without_dangling
 from fencepost.nemesis.sequences.kraft import STORYLINES
 from fencepost.nemesis.sequences.zookeeper import ZK_STORYLINES
 

@@ -47,7 +47,8 @@ from fencepost.harness.simulation.workload import membership
 from fencepost.histories.durations import read_duration
 from fencepost.histories.event import COMPLETIONS, Event
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
-from fencepost.nemesis.core.faults import Fault, fault_from_data
+from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.schedule.reading import fault_from_data
 
 #: Each step takes so long; a run has at least so many microseconds in which steps may fall.
 STEP_US, _SHORTEST_US = 10_000, 2_000_000

@@ -27,7 +27,7 @@ from fencepost.histories.errors import StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import event_line
 from fencepost.model.configuration.shape import Shape
-from fencepost.nemesis.core.faults import fault_from_data
+from fencepost.nemesis.schedule.reading import fault_from_data
 
 #: How many faults, operations and events an assertion shows, and how much of a line.
 _SHOWN, _LINE = 8, 200

@@ -17,10 +17,11 @@ from fencepost.harness.real.host import Host
 from fencepost.harness.real.links import Links
 from fencepost.harness.real.site import Site
 from fencepost.harness.real.wall_clock import WallClock, WallRecorder
+from fencepost.histories.fault_traits import Trait, has_trait, kinds_with
 
-_LINKS = ("isolate", "one-way", "cut-roles", "link", "halves", "majorities-ring", "bridge", "flap", "loss")
-_SLOW = ("slow", "latency-spikes", "hold")
-_INSIDE = ("power-loss", "clock-jump", "clock-skew", "clock-drift", "slow-fsync", "stalled-disk", "io-error")
+_LINKS = Trait.CUTS_LINKS | Trait.LOSES_PACKETS
+_SLOW = Trait.DELAYS_MESSAGES | Trait.HOLDS_MESSAGES
+_NETWORK = _LINKS | _SLOW | Trait.RESETS_CONNECTIONS
 _FROM_OUTSIDE = "real servers cannot be had to do that from outside"
 
 
@@ -43,9 +44,8 @@ class RealCluster:
     NOT_THERE: ClassVar[str] = "there is no Kafka here"
     #: Kind of fault -> why it cannot be had; a subclass adds its own, or takes some out.
     CANNOT: ClassVar[dict[str, str]] = {
-        "torn-tail": _FROM_OUTSIDE, "slow-node": _FROM_OUTSIDE, "slow-controller": _FROM_OUTSIDE,
-        "controller-exception": _FROM_OUTSIDE, "corrupted-record": _FROM_OUTSIDE, "late-timers": _FROM_OUTSIDE,
-        "full-queue": _FROM_OUTSIDE, "log-directory-failure": "real brokers run with one log directory",
+        **dict.fromkeys(kinds_with(Trait.SIMULATION_ONLY), _FROM_OUTSIDE),
+        **dict.fromkeys(kinds_with(Trait.FAILS_LOG_DIRECTORY), "real brokers run with one log directory"),
     }
 
     def __init__(self, site: Site, clock: WallClock, recorder: WallRecorder) -> None:
@@ -187,18 +187,18 @@ class RealCluster:
         """See `Cluster`."""
         if kind in self.CANNOT:
             return self.CANNOT[kind]
-        if kind in (*_LINKS, *_SLOW, "reset", "full-disk") and self.site.why_no_network is not None:
-            by_proxies = self._links is not None and kind != "full-disk" and node_id not in self.client_ids
+        if has_trait(kind, _NETWORK | Trait.FILLS_DISK) and self.site.why_no_network is not None:
+            by_proxies = self._links is not None and has_trait(kind, _NETWORK) and node_id not in self.client_ids
             return None if by_proxies else self.site.why_no_network
-        if kind in _SLOW:
+        if has_trait(kind, _SLOW):
             return late_packets.why_not()
-        if kind == "reset":
+        if has_trait(kind, Trait.RESETS_CONNECTIONS):
             return resets.why_not()
-        if kind in _LINKS:
+        if has_trait(kind, _LINKS):
             return None
         if node_id in self.client_ids:
             return "the clients are threads of Fencepost"
-        if kind in _INSIDE and library() is None:
+        if has_trait(kind, Trait.NEEDS_PRELOAD) and library() is None:
             return "it needs a library that is compiled when Fencepost is installed, if there is a C compiler"
         return None
 

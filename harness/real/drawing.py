@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fencepost.harness.real.cluster import RealCluster
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
@@ -29,8 +30,9 @@ def kinds_for(cluster: RealCluster, selection: str, mode: str) -> tuple[str, ...
     if selection not in ("all", "core"):
         return selected
     server = (*cluster.brokers, *cluster.zookeepers)[0]
-    return tuple(kind for kind in selected if cluster.cannot(kind, server) is None and kind != "hold" and not (
-        kind == "wiped-disk" and cluster.last_copy_on(server, None)))
+    return tuple(
+        kind for kind in selected if cluster.cannot(kind, server) is None and not has_trait(kind, Trait.HOLDS_MESSAGES)
+        and not (has_trait(kind, Trait.WIPES_DISK) and cluster.last_copy_on(server, None)))
 
 
 def draw_schedule(seed: int, rhythm: FaultTiming, kinds: Sequence[str]) -> list[Fault]:

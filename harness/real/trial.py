@@ -19,9 +19,10 @@ from fencepost.harness.simulation.spec import asked_in_header
 from fencepost.histories.durations import seconds
 from fencepost.histories.errors import StoreError
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.core.faults import Fault, fault_from_data
+from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.kinds.kind import servers
 from fencepost.nemesis.schedule.injector import Injector
+from fencepost.nemesis.schedule.reading import fault_from_data
 
 _LOOK_S = 0.25
 #: How long clients get to end what is under way: longer than the timeouts of any of their operations.

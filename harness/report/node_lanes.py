@@ -5,11 +5,12 @@ from typing import Any
 
 from fencepost.harness.analysis.explain import Explainer
 from fencepost.histories.event import OBSERVE, Event
+from fencepost.histories.fault_traits import Trait, kinds_with
 
 #: What a process is once one of these is observed.
 _PROCESS = {"node-started": "up", "node-resumed": "up", "node-paused": "paused", "node-stopped": "down"}
-_CUTS = ("isolate", "one-way", "cut-roles", "link", "halves", "majorities-ring", "bridge", "flap", "hold")
-_SLOWS = ("slow", "latency-spikes", "loss", "stutter", "slow-node", "slow-controller", "slow-fsync", "stalled-disk")
+_CUTS = kinds_with(Trait.CUTS_LINKS | Trait.HOLDS_MESSAGES)
+_SLOWS = kinds_with(Trait.DELAYS_MESSAGES | Trait.LOSES_PACKETS | Trait.SLOWS_PROCESS | Trait.DELAYS_FSYNC)
 #: What replicas of the quorum and servers of the ensemble call their states.
 _ROLES = {
     "leader": "leads", "leading": "leads", "follower": "follows", "following": "follows", "candidate": "elects",

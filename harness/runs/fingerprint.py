@@ -11,7 +11,9 @@ from pathlib import Path
 import fencepost
 
 #: Folders and files of the package, by their path in it.
-SOURCES = ("harness/simulation", "histories/event.py", "histories/recorder.py", "model", "nemesis")
+SOURCES = (
+    "harness/simulation", "histories/event.py", "histories/fault_traits.py", "histories/recorder.py", "model",
+    "nemesis")
 
 
 @cache

@@ -18,9 +18,10 @@ from fencepost.harness.simulation.execution import rhythm_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import phases
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.core.faults import Fault, fault_from_data
+from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.mutation import joined, mutated
 from fencepost.nemesis.generators.selection import draw_schedule
+from fencepost.nemesis.schedule.reading import fault_from_data
 
 #: So many runs later at the earliest a run's states are looked at; no more workers than that have work.
 LAG = 8

@@ -33,10 +33,10 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.placement import Placement
 from fencepost.model.migration.migration_cluster import MigrationCluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.faults import fault_from_data
 from fencepost.nemesis.generators.selection import ALL, draw_schedule
 from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
 from fencepost.nemesis.schedule.injector import Injector
+from fencepost.nemesis.schedule.reading import fault_from_data
 
 #: How often the end of the run is looked for once the final reads have begun.
 _END_CHECK_US = 50_000

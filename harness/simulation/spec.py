@@ -13,6 +13,7 @@ from fencepost.harness.simulation.spec_placement import RACK_FIELDS, check_assig
 from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS
 from fencepost.harness.text.words import shape_words
 from fencepost.histories.errors import InputError
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.histories.vocabulary import OPERATIONS
@@ -35,12 +36,11 @@ from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.shape import FIRST_CLIENT_ID, Shape
 from fencepost.model.configuration.shape import MAX_ZOOKEEPERS as MAX_ZOOKEEPERS
-from fencepost.nemesis.core.faults import Fault, schedule_from_data
+from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.selection import ALL
-from fencepost.nemesis.kinds import KINDS
-from fencepost.nemesis.kinds.voters import VotersKind
 from fencepost.nemesis.schedule.lint import check_hand_written
+from fencepost.nemesis.schedule.reading import schedule_from_data
 from fencepost.nemesis.schedule.validation import Topology, check_schedule
 
 VERSION = 1
@@ -226,7 +226,7 @@ def with_its_quorum(spec: RunSpec) -> RunSpec:
     if spec.mode != "kraft" or DYNAMIC_QUORUM in spec.properties:
         return spec
     drawn = spec.draw_from.split(",") if spec.faults is None else [fault.get("kind") for fault in spec.faults]
-    if not any(isinstance(KINDS.get(str(name).strip()), VotersKind) for name in drawn) and not _loses_majority(spec):
+    if not any(has_trait(str(name).strip(), Trait.CHANGES_VOTERS) for name in drawn) and not _loses_majority(spec):
         return spec
     return replace(spec, properties={**spec.properties, DYNAMIC_QUORUM: "true"})
 
@@ -240,7 +240,7 @@ def _loses_majority(spec: RunSpec) -> bool:
     if spec.workload is not None or spec.profile in (AS_CONFIGURED, SHORTENED):
         return False
     targets = [fault.get("target", {}) for fault in spec.faults or ()
-               if fault.get("kind") == "wiped-disk" and fault.get("asked")]
+               if has_trait(str(fault.get("kind")), Trait.WIPES_DISK) and fault.get("asked")]
     by_id = {target.get("id") for target in targets}.intersection(spec.shape.controller_ids())
     wiped: int = len(by_id) + sum(target.get("role", "").endswith("controller") for target in targets)
     return wiped >= 2 and 2 * wiped >= spec.shape.controllers

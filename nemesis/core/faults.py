@@ -22,23 +22,19 @@ majority of its role is left, or if it is asked; what is demanded of the quiet p
 What else a fault needs or may have is said by its kind, and nothing beyond that is accepted.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import InitVar, dataclass, field, fields, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import InitVar, dataclass, field, fields
 from typing import Any
 
 from fencepost.histories.errors import InputError
+from fencepost.histories.fault_traits import TRAITS, Trait, has_trait
 from fencepost.histories.suggestions import did_you_mean
-from fencepost.nemesis.core.aliases import KIND_WORDS
-from fencepost.nemesis.core.fields import ASKED, AT, BEYOND, DRAWS, DURATION, FIELDS, FaultError
-from fencepost.nemesis.core.modes import supports_mode
+from fencepost.nemesis.core.fields import AT, FIELDS, FaultError
 from fencepost.nemesis.core.spellings import stored_form
-from fencepost.nemesis.core.targets import check_target
-from fencepost.nemesis.kinds import KINDS
 
-_COMMON = ("kind", "name", "at_us", "at_point", "duration_us", "target", "draws", "asked", "beyond")
 _TRIGGER = ("point", "count", "from_us", "delay_us", "by")
 #: The default of an argument for which "not given" differs from every value.
-_NOT_GIVEN: Any = None
+NOT_GIVEN: Any = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +76,7 @@ class Fault:
     """
 
     kind: str
-    duration_us: int = _NOT_GIVEN
+    duration_us: int = NOT_GIVEN
     at_us: int | None = None
     at_point: Trigger | None = None
     target: Any = field(default_factory=dict)
@@ -102,7 +98,7 @@ class Fault:
     rate_ppm: int | None = None
     remains: bool | None = None
     draws: int | None = None
-    asked: bool = _NOT_GIVEN
+    asked: bool = NOT_GIVEN
     beyond: bool = False
     directory: int | None = None
     wiped: bool | None = None
@@ -125,13 +121,13 @@ class Fault:
         where = f"Fault({self.kind!r})"
         for name, value in stored_form(written, where).items():
             try:
-                object.__setattr__(self, name, _trigger(value, where) if name == "at_point" else value)
+                object.__setattr__(self, name, trigger_from_data(value, where) if name == "at_point" else value)
             except FaultError as error:
                 raise InputError(str(error)) from None
         if not isinstance(self.at_point, Trigger | None):
             raise InputError(f'{where}: at_point must be a Trigger or a dict, such as {{"point": "broker.appended"}}')
-        if self.duration_us is _NOT_GIVEN:
-            if not self.remains and self.kind in KINDS and KINDS[self.kind].lasts:
+        if self.duration_us is NOT_GIVEN:
+            if not self.remains and self.kind in TRAITS and not has_trait(self.kind, Trait.INSTANT):
                 raise InputError(f'{where}: the fault has no duration; give it one, such as duration="1s"')
             object.__setattr__(self, "duration_us", 0)
 
@@ -176,152 +172,14 @@ class Fault:
                 data[name] = dict(value) if isinstance(value, Mapping) else value
         if self.draws is not None:
             data["draws"] = self.draws
-        if self.asked is not _NOT_GIVEN:
+        if self.asked is not NOT_GIVEN:
             data["asked"] = self.asked
         if self.beyond:
             data["beyond"] = True
         return data
 
 
-def kinds_of(mode: str) -> tuple[str, ...]:
-    """The names of the kinds that schedules of this mode are drawn from, if nobody names others."""
-    return tuple(name for name, kind in KINDS.items() if supports_mode(kind.modes, mode) and not kind.only_if_named)
-
-
-def unknown_kind(name: Any, known: Iterable[str]) -> str:
-    """What to say of a kind of fault that is none of the known."""
-    if name is None:
-        return "the fault has no kind, such as \"kind\": \"pause\""
-    return f"unknown kind of fault {name!r:.60}; " + did_you_mean(
-        name, known, listed_by="fencepost faults", other_words=KIND_WORDS)
-
-
-def _fields_of(kind: Any, name: str) -> str:
-    """The end of a message about an unknown field: what is meant, of the fields that a fault of that kind takes."""
-    own = (*KINDS[kind].needs, *KINDS[kind].may) if isinstance(kind, str) and kind in KINDS else FIELDS
-    return did_you_mean(name, (*_COMMON, *own))
-
-
-def fault_from_data(data: Any, where: str) -> Fault:
-    """Read a fault; raises FaultError with `where` (file and place) when a field is missing, wrong or not its."""
-    if not isinstance(data, dict):
-        raise FaultError(f"{where}: a fault must be an object with a kind, a time and a duration, not {data!r:.60}")
-    for name in data:
-        if name not in (*_COMMON, *FIELDS):
-            raise FaultError(f"{where}: unknown field {name!r}; {_fields_of(data.get('kind'), name)}")
-    if not isinstance(data.get("kind"), str) or data["kind"] not in KINDS:
-        raise FaultError(f"{where}: {unknown_kind(data.get('kind'), KINDS)}")
-    if ("at_us" in data) == ("at_point" in data):
-        both = "at and at_point contradict each other; keep one of them"
-        neither = 'the fault has no time; give it "at", such as "at": "3s", or "at_point"'
-        raise FaultError(f"{where}: {both if 'at_us' in data else neither}")
-    name = data.get("name")
-    if name is not None and not (isinstance(name, str) and name):
-        raise FaultError(f"{where}: name must be a text that is not empty, not {name!r:.60}")
-    if "remains" in data and data.get("duration_us", 0) != 0:
-        raise FaultError(f"{where}: a fault that remains has no duration; keep one of them")
-    needs_none = "remains" in data or not KINDS[data["kind"]].lasts
-    if "duration_us" not in data and not needs_none:
-        raise FaultError(f'{where}: the fault has no duration; give it one, such as "duration": "1s"')
-    return Fault(
-        data["kind"], DURATION.read(data.get("duration_us", 0 if needs_none else None), "duration_us", where),
-        AT.read(data["at_us"], "at_us", where) if "at_us" in data else None,
-        _trigger(data["at_point"], where) if "at_point" in data else None, _target(data, where), name=name,
-        draws=DRAWS.read(data["draws"], "draws", where) if "draws" in data else None,
-        asked=ASKED.read(data["asked"], "asked", where) if "asked" in data else _NOT_GIVEN,
-        beyond=BEYOND.read(data.get("beyond", False), "beyond", where), **_own_fields(data, where))
-
-
-def schedule_from_data(data: Sequence[Any], where: str) -> list[Fault]:
-    """Read a schedule; raises FaultError, also where faults contradict each other or refer to one that is not there."""
-    faults = [fault_from_data(fault, f"{where}: fault {index}") for index, fault in enumerate(data)]
-    names: dict[str, int] = {}
-    for index, fault in enumerate(faults):
-        if fault.name is not None and names.setdefault(fault.name, index) != index:
-            raise FaultError(f"{where}: fault {index}: fault {names[fault.name]} has the name {fault.name!r} too; "
-                             "give each fault another name")
-    for index, fault in enumerate(faults):
-        for field_name, name in references(fault):
-            if name not in names:
-                raise FaultError(f"{where}: fault {index}: {field_name} is {name!r:.60}, but no fault has that name; "
-                                 + (did_you_mean(name, names) if names else 'give one a "name"'))
-    return faults
-
-
-def references(fault: Fault) -> list[tuple[str, str]]:
-    """The names of other faults that a fault refers to, each with the field that does."""
-    found = [("by", fault.at_point.by)] if fault.at_point is not None and fault.at_point.by is not None else []
-    for target in (fault.target, fault.other or {}):
-        found += [(name, target[name]) for name in ("name", "but") if name in target]
-    return found
-
-
-def without_dangling(faults: Iterable[Fault]) -> list[Fault]:
-    """The faults of a schedule from which some were taken, so that it can be read again: who would strike nobody is
-    gone, too, nobody is spared or waited for who is not there, and of two with one name the later has lost it."""
-    kept = list(faults)
-    for place, fault in enumerate(kept):
-        if fault.name is not None and any(earlier.name == fault.name for earlier in kept[:place]):
-            kept[place] = replace(fault, name=None)
-    before = None
-    while before != kept:
-        before = kept
-        names = tuple(fault.name for fault in kept)
-        kept = [_settled(fault, names) for fault in kept
-                if all(target.get("name") in (None, *names) for target in (fault.target, fault.other or {}))]
-    return kept
-
-
-def _settled(fault: Fault, names: tuple[str | None, ...]) -> Fault:
-    """The fault without `but` and `by` that refer to nobody."""
-    def spares(target: Mapping[str, Any]) -> dict[str, Any]:
-        return {name: value for name, value in target.items() if name != "but" or value in names}
-
-    trigger = fault.at_point
-    if trigger is not None and trigger.by not in (None, *names):
-        trigger = replace(trigger, by=None)
-    other = None if fault.other is None else spares(fault.other)
-    return replace(fault, target=spares(fault.target), other=other, at_point=trigger)
-
-
-def _target(data: dict[str, Any], where: str) -> dict[str, Any]:
-    kind = KINDS[data["kind"]]
-    if "target" not in data:
-        if kind.has_target and kind.default_target is None:
-            raise FaultError(f'{where}: {kind.name} needs a target, such as "target": "active-controller"')
-        return dict(kind.default_target or {})
-    if not kind.has_target and "target" not in kind.ignores:
-        raise FaultError(f"{where}: {kind.name} has no target; take it out")
-    wrong = check_target(data["target"])
-    if wrong is not None:
-        raise FaultError(f"{where}: target: {wrong}")
-    return dict(data["target"])
-
-
-def _own_fields(data: dict[str, Any], where: str) -> dict[str, Any]:
-    """The fields that the kind brings along."""
-    kind = KINDS[data["kind"]]
-    for name in kind.needs:
-        if name not in data:
-            raise FaultError(f"{where}: {kind.name} needs {name.removesuffix('_us')}: {FIELDS[name].allowed}")
-    own: dict[str, Any] = {}
-    for name in data:
-        if name in _COMMON:
-            continue
-        if name not in (*kind.needs, *kind.may, *kind.ignores):
-            takes = ", ".join((*kind.needs, *kind.may))
-            raise FaultError(f"{where}: {kind.name} has no field {name}; " + (
-                f"it can have {takes}" if takes else "take it out"))
-        own[name] = FIELDS[name].read(data[name], name, where)
-    refusal = kind.refusal(own)
-    if refusal is not None:
-        raise FaultError(f"{where}: {refusal}")
-    if own.get("other") is not None:
-        own["other"] = dict(own["other"])
-    return own
-
-
-def _trigger(data: Any, where: str) -> Trigger:
+def trigger_from_data(data: Any, where: str) -> Trigger:
     if not isinstance(data, dict) or not isinstance(data.get("point"), str):
         raise FaultError(f"{where}: at_point needs a point, such as {{\"point\": \"broker.appended\"}}")
     for name in data:

@@ -9,10 +9,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.faults import Fault, without_dangling
+from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.generators.core_faults import in_order
 from fencepost.nemesis.generators.selection import draw_episode
+from fencepost.nemesis.schedule.reading import without_dangling
 
 #: A schedule that grew beyond so many faults only loses some: more would hide each other.
 _MOST_FAULTS = 50

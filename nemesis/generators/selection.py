@@ -20,7 +20,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.faults import Fault, Trigger, kinds_of, unknown_kind
+from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.core.modes import supports_mode
 from fencepost.nemesis.core.targets import RandomSource
@@ -33,6 +33,7 @@ from fencepost.nemesis.generators.core_faults import (
 )
 from fencepost.nemesis.generators.single_sequence import draw_single_story
 from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.schedule.reading import kinds_of, unknown_kind
 from fencepost.nemesis.sequences.beyond import BEYOND, BEYOND_KINDS, draw_beyond
 from fencepost.nemesis.sequences.choices import Choices
 from fencepost.nemesis.sequences.handovers import troubled_birth

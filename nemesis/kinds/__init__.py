@@ -14,12 +14,25 @@ from fencepost.nemesis.kinds import (
     voters,
     zookeeper,
 )
-from fencepost.nemesis.kinds.kind import DEFINED, PLANES, Kind, Strike
+from fencepost.nemesis.kinds.kind import DEFINED, PLANES, Injection, Kind
 
 #: Every kind by its name, plane by plane.
 KINDS: dict[str, Kind] = dict(sorted(DEFINED.items(), key=lambda item: PLANES.index(item[1].plane)))
 
 __all__ = [
-    "KINDS", "Kind", "Strike", "administration", "clock", "disk", "failures", "log_directories", "migration",
-    "partitions", "process", "repeated", "traffic", "voters", "zookeeper",
+    "KINDS",
+    "Injection",
+    "Kind",
+    "administration",
+    "clock",
+    "disk",
+    "failures",
+    "log_directories",
+    "migration",
+    "partitions",
+    "process",
+    "repeated",
+    "traffic",
+    "voters",
+    "zookeeper",
 ]

@@ -11,7 +11,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.kind import Kind, Strike, kind
+from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 from fencepost.nemesis.kinds.process import DOWN, ProcessKind, start_again
 
 #: The topics that drawn schedules create and delete.
@@ -30,18 +30,17 @@ class AdministrationKind(Kind):
     plane = "administration"
     has_target = False
     ignores = ("target",)
-    lasts = False
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Ask."""
-        operation = self.operation(strike)
+        operation = self.operation(injection)
         if isinstance(operation, str):
-            strike.skip(operation)
+            injection.skip(operation)
             return
-        strike.record([])
-        strike.cluster.administer(operation)
+        injection.record([])
+        injection.cluster.administer(operation)
 
-    def operation(self, strike: Strike) -> dict[str, Any] | str:
+    def operation(self, injection: Injection) -> dict[str, Any] | str:
         """What is asked for, or why nothing is."""
         raise NotImplementedError
 
@@ -57,21 +56,21 @@ class ReassignPartition(AdministrationKind):
     name = "reassign-partition"
     needs = ("partition",)
     may = ("replicas",)
-    told = "operators asked for {replicas} of {partition}"
+    description = "operators asked for {replicas} of {partition}"
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"partition": draws.choice(rhythm.partitions)}
 
-    def operation(self, strike: Strike) -> dict[str, Any] | str:
+    def operation(self, injection: Injection) -> dict[str, Any] | str:
         """See `AdministrationKind`."""
-        cluster, partition = strike.cluster, str(strike.fault.partition)
-        if strike.fault.replicas is not None:
-            return {"f": "reassign", "key": partition, "replicas": list(strike.fault.replicas)}
+        cluster, partition = injection.cluster, str(injection.fault.partition)
+        if injection.fault.replicas is not None:
+            return {"f": "reassign", "key": partition, "replicas": list(injection.fault.replicas)}
         count = len(cluster.replicas_of(partition))
         if not count:
             return f"no running broker knows {partition}"
-        replicas = strike.draws.shuffled(sorted(cluster.brokers))[:count]
+        replicas = injection.draws.shuffled(sorted(cluster.brokers))[:count]
         return {"f": "reassign", "key": partition, "replicas": replicas}
 
 
@@ -85,16 +84,16 @@ class ElectLeader(AdministrationKind):
 
     name = "elect-leader"
     needs = ("partition", "election")
-    told = "operators asked for an election ({election}) of the leader of {partition}"
+    description = "operators asked for an election ({election}) of the leader of {partition}"
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"partition": draws.choice(rhythm.partitions),
                 "election": draws.weighted((("preferred", 2), ("unclean", 1)))}
 
-    def operation(self, strike: Strike) -> dict[str, Any] | str:
+    def operation(self, injection: Injection) -> dict[str, Any] | str:
         """See `AdministrationKind`."""
-        return {"f": "elect-leader", "key": strike.fault.partition, "election_type": strike.fault.election}
+        return {"f": "elect-leader", "key": injection.fault.partition, "election_type": injection.fault.election}
 
 
 @kind
@@ -106,16 +105,16 @@ class CreateTopic(AdministrationKind):
 
     name = "create-topic"
     needs = ("topic",)
-    told = "operators asked for the topic {topic}"
+    description = "operators asked for the topic {topic}"
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"topic": draws.choice(OPERATORS_TOPICS)}
 
-    def operation(self, strike: Strike) -> dict[str, Any] | str:
+    def operation(self, injection: Injection) -> dict[str, Any] | str:
         """See `AdministrationKind`."""
-        return {"f": "create-topic", "key": strike.fault.topic, "partitions": CREATED_PARTITIONS,
-                "replication_factor": min(3, len(strike.cluster.brokers)), "configs": {}}
+        return {"f": "create-topic", "key": injection.fault.topic, "partitions": CREATED_PARTITIONS,
+                "replication_factor": min(3, len(injection.cluster.brokers)), "configs": {}}
 
 
 @kind
@@ -128,15 +127,15 @@ class DeleteTopic(AdministrationKind):
 
     name = "delete-topic"
     needs = ("topic",)
-    told = "operators asked for the deletion of the topic {topic}"
+    description = "operators asked for the deletion of the topic {topic}"
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"topic": draws.choice(OPERATORS_TOPICS)}
 
-    def operation(self, strike: Strike) -> dict[str, Any] | str:
+    def operation(self, injection: Injection) -> dict[str, Any] | str:
         """See `AdministrationKind`."""
-        return {"f": "delete-topic", "key": strike.fault.topic}
+        return {"f": "delete-topic", "key": injection.fault.topic}
 
     def refusal(self, fields: Mapping[str, Any]) -> str | None:
         """See `Kind`."""
@@ -154,8 +153,7 @@ class AlterConfig(AdministrationKind):
 
     name = "alter-config"
     needs = ("topic", "setting")
-    lasts = True
-    told = "operators set {setting} for the topic {topic}"
+    description = "operators set {setting} for the topic {topic}"
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """More replicas than may be there, or something that decides nothing."""
@@ -163,16 +161,16 @@ class AlterConfig(AdministrationKind):
         setting = draws.choice(("min.insync.replicas=3", f"retention.ms={draws.between(1, 1_000) * 1_000_000}"))
         return {"topic": draws.choice([name for name in names if not name.startswith("__")]), "setting": setting}
 
-    def operation(self, strike: Strike) -> dict[str, Any] | str:
+    def operation(self, injection: Injection) -> dict[str, Any] | str:
         """See `AdministrationKind`."""
-        name, _, value = str(strike.fault.setting).partition("=")
-        return {"f": "alter-config", "key": strike.fault.topic, "name": name, "value": value}
+        name, _, value = str(injection.fault.setting).partition("=")
+        return {"f": "alter-config", "key": injection.fault.topic, "name": name, "value": value}
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """What the topic's own value was before is not known; it has none, as a rule."""
-        name = str(strike.fault.setting).partition("=")[0]
-        strike.cluster.administer(
-            {"f": "alter-config", "key": strike.fault.topic, "name": name, "value": None, "retry": True})
+        name = str(injection.fault.setting).partition("=")[0]
+        injection.cluster.administer(
+            {"f": "alter-config", "key": injection.fault.topic, "name": name, "value": None, "retry": True})
 
 
 @kind
@@ -188,28 +186,28 @@ class AddBroker(Kind):
     needs = ("partition",)
     has_target = False
     ignores = ("target",)
-    told = "{struck} was added to the cluster, to get a replica of {partition},"
+    description = "{nodes} was added to the cluster, to get a replica of {partition},"
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"partition": draws.choice(rhythm.partitions)}
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Start it."""
-        if len(strike.cluster.brokers) >= MOST_BROKERS:
-            strike.skip(f"there are {MOST_BROKERS} brokers already")
+        if len(injection.cluster.brokers) >= MOST_BROKERS:
+            injection.skip(f"there are {MOST_BROKERS} brokers already")
             return
-        node = strike.cluster.add_broker()
-        strike.record([node])
-        strike.state = node
+        node = injection.cluster.add_broker()
+        injection.record([node])
+        injection.state = node
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """It has registered by now, as a rule; else the operation says so."""
-        partition = str(strike.fault.partition)
-        former = strike.cluster.replicas_of(partition)
+        partition = str(injection.fault.partition)
+        former = injection.cluster.replicas_of(partition)
         if former:
-            replicas = [strike.state, *(broker for broker in former if broker != strike.state)][:len(former)]
-            strike.cluster.administer({"f": "reassign", "key": partition, "replicas": replicas})
+            replicas = [injection.state, *(broker for broker in former if broker != injection.state)][:len(former)]
+            injection.cluster.administer({"f": "reassign", "key": partition, "replicas": replicas})
 
 
 class MembershipKind(ProcessKind):
@@ -221,24 +219,24 @@ class MembershipKind(ProcessKind):
         """Only brokers are members."""
         return node in cluster.brokers
 
-    def prevented(self, strike: Strike) -> str | None:
+    def prevented(self, injection: Injection) -> str | None:
         """Only brokers are members."""
-        return None if strike.target in strike.cluster.brokers else f"node {strike.target} is no broker"
+        return None if injection.target in injection.cluster.brokers else f"node {injection.target} is no broker"
 
     @staticmethod
-    def unregister(strike: Strike) -> None:
+    def unregister(injection: Injection) -> None:
         """Have the controller forget the broker; without controllers there is nothing to forget but its session."""
-        if strike.cluster.controllers:
-            strike.cluster.administer(_unregistration(strike))
+        if injection.cluster.controllers:
+            injection.cluster.administer(_unregistration(injection))
 
     @staticmethod
-    def keep(strike: Strike) -> None:
+    def keep(injection: Injection) -> None:
         """Operators who have not come to it yet, for they wait for another answer, must not do it any more."""
-        strike.cluster.withdraw(_unregistration(strike))
+        injection.cluster.withdraw(_unregistration(injection))
 
 
-def _unregistration(strike: Strike) -> dict[str, Any]:
-    return {"f": "unregister-broker", "key": str(strike.target)}
+def _unregistration(injection: Injection) -> dict[str, Any]:
+    return {"f": "unregister-broker", "key": str(injection.target)}
 
 
 @kind
@@ -251,24 +249,24 @@ class RemoveBroker(MembershipKind):
 
     name = "remove-broker"
     milder = "shutdown"
-    told = "{struck} was taken out of the cluster"
+    description = "{nodes} was taken out of the cluster"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Ask it to end."""
-        strike.hold(DOWN, strike.target)
-        strike.cluster.shut_down(strike.target)
-        strike.after(_LOOK_US, self._look)
+        injection.hold(DOWN, injection.target)
+        injection.cluster.shut_down(injection.target)
+        injection.after(_LOOK_US, self._look)
 
-    def _look(self, strike: Strike) -> None:
-        if strike.cluster.is_running(strike.target):
-            strike.after(_LOOK_US, self._look)
+    def _look(self, injection: Injection) -> None:
+        if injection.cluster.is_running(injection.target):
+            injection.after(_LOOK_US, self._look)
         else:
-            self.unregister(strike)
+            self.unregister(injection)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Add it."""
-        self.keep(strike)
-        start_again(strike, strike.target)
+        self.keep(injection)
+        start_again(injection, injection.target)
 
 
 @kind
@@ -281,21 +279,21 @@ class UnregisterBroker(MembershipKind):
 
     name = "unregister-broker"
     modes = ("kraft",)
-    told = "operators unregistered {struck}"
+    description = "operators unregistered {nodes}"
 
-    def prevented(self, strike: Strike) -> str | None:
+    def prevented(self, injection: Injection) -> str | None:
         """There is no such request in ZooKeeper mode."""
-        if not strike.cluster.controllers:
+        if not injection.cluster.controllers:
             return "brokers are unregistered in KRaft mode only"
-        return super().prevented(strike)
+        return super().prevented(injection)
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Ask for it."""
-        self.unregister(strike)
+        self.unregister(injection)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """A process that runs is started anew."""
-        self.keep(strike)
-        if strike.cluster.is_running(strike.target):
-            strike.cluster.kill(strike.target)
-            strike.cluster.start_node(strike.target)
+        self.keep(injection)
+        if injection.cluster.is_running(injection.target):
+            injection.cluster.kill(injection.target)
+            injection.cluster.start_node(injection.target)

@@ -10,11 +10,11 @@ Left out: the clients' and the replica fetchers' back-offs and time-outs, which 
 monotonic in the model. A jump makes them come early or late, as a slow or broken connection does.
 """
 
-from typing import Any, ClassVar
+from typing import Any
 
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.kind import Kind, Strike, kind
+from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 
 #: A clock that drifts is put on in steps of this length.
 _STEP_US = 10_000
@@ -26,12 +26,12 @@ class ClockKind(Kind):
     plane = "clock"
     heal_rank = 1
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Begin."""
-        strike.record([strike.target])
-        self.begin(strike)
+        injection.record([injection.target])
+        self.begin(injection)
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Do it."""
         raise NotImplementedError
 
@@ -50,12 +50,11 @@ class ClockJump(ClockKind):
 
     name = "clock-jump"
     needs = ("offset_us",)
-    lasts: ClassVar[bool] = False
-    told = "the wall clock of {struck} jumped by {offset_us}"
+    description = "the wall clock of {nodes} jumped by {offset_us}"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Move it."""
-        strike.cluster.move_clock(strike.target, strike.fault.offset_us or 0)
+        injection.cluster.move_clock(injection.target, injection.fault.offset_us or 0)
 
 
 @kind
@@ -68,15 +67,15 @@ class ClockSkew(ClockKind):
     name = "clock-skew"
     needs = ("offset_us",)
     milder = "clock-jump"
-    told = "the wall clock of {struck} was off by {offset_us}"
+    description = "the wall clock of {nodes} was off by {offset_us}"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Move it."""
-        strike.cluster.move_clock(strike.target, strike.fault.offset_us or 0)
+        injection.cluster.move_clock(injection.target, injection.fault.offset_us or 0)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Move it back."""
-        strike.cluster.move_clock(strike.target, -(strike.fault.offset_us or 0))
+        injection.cluster.move_clock(injection.target, -(injection.fault.offset_us or 0))
 
 
 @kind
@@ -88,24 +87,24 @@ class ClockDrift(ClockKind):
 
     name = "clock-drift"
     needs = ("rate_ppm",)
-    told = "the wall clock of {struck} ran wrong by {rate_ppm}"
+    description = "the wall clock of {nodes} ran wrong by {rate_ppm}"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Let it run."""
-        strike.left = [strike.cluster.now_us]
-        strike.after(_STEP_US, self._step)
+        injection.left = [injection.cluster.now_us]
+        injection.after(_STEP_US, self._step)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Put it right."""
-        strike.cluster.move_clock(strike.target, -strike.state)
+        injection.cluster.move_clock(injection.target, -injection.state)
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`: from what oscillators do to what only a virtual machine does."""
         return {"rate_ppm": draws.choice((1, -1)) * draws.choice((200, 10_000, 200_000, 800_000))}
 
-    def _step(self, strike: Strike) -> None:
-        elapsed_us = strike.cluster.now_us - strike.left[0]
-        off_us = elapsed_us * (strike.fault.rate_ppm or 0) // 1_000_000
-        strike.cluster.move_clock(strike.target, off_us - strike.state)
-        strike.state = off_us
-        strike.after(_STEP_US, self._step)
+    def _step(self, injection: Injection) -> None:
+        elapsed_us = injection.cluster.now_us - injection.left[0]
+        off_us = elapsed_us * (injection.fault.rate_ppm or 0) // 1_000_000
+        injection.cluster.move_clock(injection.target, off_us - injection.state)
+        injection.state = off_us
+        injection.after(_STEP_US, self._step)

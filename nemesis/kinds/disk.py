@@ -8,11 +8,11 @@ from typing import Any
 
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.kind import Strike, kind
+from fencepost.nemesis.kinds.kind import Injection, kind
 from fencepost.nemesis.kinds.process import DOWN, ProcessKind, StopKind, start_again
 from fencepost.nemesis.kinds.voters import replace_lost_voter
 
-#: What keeps a disk from taking anything, for `Strike.hold`.
+#: What keeps a disk from taking anything, for `Injection.hold`.
 FAILING = "disk fails"
 
 
@@ -22,9 +22,9 @@ class DiskKind(ProcessKind):
     plane = "disk"
     heal_rank = 1
 
-    def prevented(self, strike: Strike) -> str | None:
+    def prevented(self, injection: Injection) -> str | None:
         """Clients keep nothing on a disk."""
-        return f"node {strike.target} is a client" if strike.target in strike.cluster.client_ids else None
+        return f"node {injection.target} is a client" if injection.target in injection.cluster.client_ids else None
 
 
 @kind
@@ -35,7 +35,7 @@ class SlowFsync(DiskKind):
     """
 
     name = "slow-fsync"
-    told = "every fsync of {struck} took {delay_us} longer"
+    description = "every fsync of {nodes} took {delay_us} longer"
     needs = ("delay_us",)
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
@@ -43,13 +43,13 @@ class SlowFsync(DiskKind):
         longest_us = draws.choice((10_000, rhythm.fetch_timeout_us, rhythm.session_timeout_us))
         return {"delay_us": draws.between(1_000, longest_us)}
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Slow it down."""
-        strike.cluster.slow_disk(strike.target, strike.fault.delay_us or 0)
+        injection.cluster.slow_disk(injection.target, injection.fault.delay_us or 0)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """As quick as before."""
-        strike.cluster.slow_disk(strike.target, -(strike.fault.delay_us or 0))
+        injection.cluster.slow_disk(injection.target, -(injection.fault.delay_us or 0))
 
 
 @kind
@@ -60,15 +60,15 @@ class StalledDisk(DiskKind):
     """
 
     name = "stalled-disk"
-    told = "no fsync of {struck} returned"
+    description = "no fsync of {nodes} returned"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Hold it up."""
-        strike.cluster.stall_disk(strike.target)
+        injection.cluster.stall_disk(injection.target)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Let go, unless another fault holds it up."""
-        strike.cluster.release_disk(strike.target)
+        injection.cluster.release_disk(injection.target)
 
 
 class FailingDisk(DiskKind):
@@ -76,25 +76,25 @@ class FailingDisk(DiskKind):
 
     failure: str
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """From now on no write succeeds."""
-        strike.hold(FAILING, strike.target)
-        strike.cluster.fail_disk(strike.target, self.failure)
+        injection.hold(FAILING, injection.target)
+        injection.cluster.fail_disk(injection.target, self.failure)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Mend the disk and start what has ended, unless another fault keeps it so."""
-        if not mend(strike):
+        if not mend(injection):
             return
-        strike.hold(DOWN, strike.target)
-        if strike.release(DOWN, strike.target):
-            strike.cluster.start_node(strike.target)
+        injection.hold(DOWN, injection.target)
+        if injection.release(DOWN, injection.target):
+            injection.cluster.start_node(injection.target)
 
 
-def mend(strike: Strike) -> bool:
+def mend(injection: Injection) -> bool:
     """Whether writes succeed again: not if another fault still keeps them from it."""
-    is_mended = strike.release(FAILING, strike.target)
+    is_mended = injection.release(FAILING, injection.target)
     if is_mended:
-        strike.cluster.mend_disk(strike.target)
+        injection.cluster.mend_disk(injection.target)
     return is_mended
 
 
@@ -107,7 +107,7 @@ class FullDisk(FailingDisk):
 
     name = "full-disk"
     milder = "stalled-disk"
-    told = "the disk of {struck} was full"
+    description = "the disk of {nodes} was full"
     failure = "full"
 
 
@@ -120,7 +120,7 @@ class IoError(FailingDisk):
 
     name = "io-error"
     milder = "full-disk"
-    told = "every write to the disk of {struck} failed"
+    description = "every write to the disk of {nodes} failed"
     failure = "broken"
 
 
@@ -134,18 +134,18 @@ class LogDirectoryGone(DiskKind):
 
     name = "log-directory-gone"
     milder = "io-error"
-    told = "the log directory of {struck} was gone"
+    description = "the log directory of {nodes} was gone"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Take it away."""
-        strike.hold(FAILING, strike.target)
-        strike.hold(DOWN, strike.target)
-        strike.cluster.lose_log_directory(strike.target)
+        injection.hold(FAILING, injection.target)
+        injection.hold(DOWN, injection.target)
+        injection.cluster.lose_log_directory(injection.target)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Bring it back."""
-        mend(strike)
-        start_again(strike, strike.target)
+        mend(injection)
+        start_again(injection, injection.target)
 
 
 @kind
@@ -158,13 +158,13 @@ class TornTail(StopKind):
 
     name = "torn-tail"
     milder = "power-loss"
-    told = "{struck} lost power in the middle of a write and was away"
+    description = "{nodes} lost power in the middle of a write and was away"
     plane = "disk"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Take the power away."""
-        strike.hold(DOWN, strike.target)
-        strike.cluster.power_off_in_write(strike.target)
+        injection.hold(DOWN, injection.target)
+        injection.cluster.power_off_in_write(injection.target)
 
 
 @kind
@@ -178,34 +178,34 @@ class CorruptedRecord(DiskKind):
 
     name = "corrupted-record"
     milder = "kill"
-    told = "a bit was flipped in a record of {log} on the disk of {struck}"
+    description = "a bit was flipped in a record of {log} on the disk of {nodes}"
     may = ("file",)
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Choose a log that may be damaged, and a record of it."""
-        cluster, node, wanted = strike.cluster, strike.target, strike.fault.file
+        cluster, node, wanted = injection.cluster, injection.target, injection.fault.file
         if not cluster.is_running(node):
-            strike.skip(f"node {node} is down already")
+            injection.skip(f"node {node} is down already")
             return
         logs = [log for log in cluster.logs_on(node) if wanted in (None, log.partition("/")[0])]
         if not logs:
-            strike.skip(f"node {node} has no record there")
+            injection.skip(f"node {node} has no record there")
             return
-        log = strike.draws.choice(logs)
-        danger = strike.may_destroy(log)
+        log = injection.draws.choice(logs)
+        danger = injection.may_destroy(log)
         if danger is not None:
-            strike.skip(danger)
+            injection.skip(danger)
             return
-        strike.record([node], log=log)
-        cluster.corrupt_record(node, log, strike.draws.below(1 << 30))
+        injection.record([node], log=log)
+        cluster.corrupt_record(node, log, injection.draws.below(1 << 30))
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Have it found, if others still hold what would be cut off."""
-        if strike.cluster.is_running(strike.target):
-            if not strike.fault.destroys:
-                strike.cluster.mend_last_copies(strike.target)
-            strike.cluster.kill(strike.target)
-            strike.cluster.start_node(strike.target)
+        if injection.cluster.is_running(injection.target):
+            if not injection.fault.destroys:
+                injection.cluster.mend_last_copies(injection.target)
+            injection.cluster.kill(injection.target)
+            injection.cluster.start_node(injection.target)
 
 
 @kind
@@ -218,21 +218,21 @@ class WipedDisk(StopKind):
 
     name = "wiped-disk"
     milder = "power-loss"
-    told = "{struck} was replaced, by a host with an empty disk, and was away"
+    description = "{nodes} was replaced, by a host with an empty disk, and was away"
     plane = "disk"
 
-    def prevented(self, strike: Strike) -> str | None:
+    def prevented(self, injection: Injection) -> str | None:
         """Whether others hold everything that is committed."""
-        if strike.target in strike.cluster.client_ids:
-            return f"node {strike.target} is a client"
-        return strike.may_destroy(None)
+        if injection.target in injection.cluster.client_ids:
+            return f"node {injection.target} is a client"
+        return injection.may_destroy(None)
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Take it."""
-        strike.hold(DOWN, strike.target)
-        strike.cluster.wipe_disk(strike.target)
+        injection.hold(DOWN, injection.target)
+        injection.cluster.wipe_disk(injection.target)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Start it; with another disk it is another voter."""
-        super().undo(strike)
-        replace_lost_voter(strike, strike.target)
+        super().undo(injection)
+        replace_lost_voter(injection, injection.target)

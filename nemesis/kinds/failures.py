@@ -4,7 +4,7 @@ from typing import Any
 
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.kind import Kind, Strike, kind
+from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 from fencepost.nemesis.kinds.process import ProcessKind
 
 
@@ -21,17 +21,17 @@ class ControllerException(Kind):
     modes = ("kraft",)
     has_target = False
     ignores = ("target",)
-    lasts = False
     only_if_named = True
-    told = "{struck} met an exception in its controller"
+    description = "{nodes} met an exception in its controller"
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Let it fail; where two believe to be the active one, both."""
-        struck = [node for node in strike.cluster.roles()["active-controller"] if strike.cluster.fail_controller(node)]
-        if struck:
-            strike.record(struck)
+        cluster = injection.cluster
+        failed = [node for node in cluster.roles()["active-controller"] if cluster.fail_controller(node)]
+        if failed:
+            injection.record(failed)
         else:
-            strike.skip("there is no active controller")
+            injection.skip("there is no active controller")
 
 
 @kind
@@ -45,15 +45,15 @@ class LateTimers(ProcessKind):
     name = "late-timers"
     needs = ("delay_us",)
     only_if_named = True
-    told = "the timers of {struck} fired {delay_us} late"
+    description = "the timers of {nodes} fired {delay_us} late"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Let them lag."""
-        strike.cluster.stall_threads(strike.target, timer_lag_us=strike.fault.delay_us or 0)
+        injection.cluster.stall_threads(injection.target, timer_lag_us=injection.fault.delay_us or 0)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Those that are set from now on are in time."""
-        strike.cluster.stall_threads(strike.target, timer_lag_us=-(strike.fault.delay_us or 0))
+        injection.cluster.stall_threads(injection.target, timer_lag_us=-(injection.fault.delay_us or 0))
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
@@ -70,12 +70,12 @@ class FullQueue(ProcessKind):
 
     name = "full-queue"
     only_if_named = True
-    told = "the request queue of {struck} was full"
+    description = "the request queue of {nodes} was full"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Fill it."""
-        strike.cluster.stall_threads(strike.target, full_queues=1)
+        injection.cluster.stall_threads(injection.target, full_queues=1)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """What has waited is handled."""
-        strike.cluster.stall_threads(strike.target, full_queues=-1)
+        injection.cluster.stall_threads(injection.target, full_queues=-1)

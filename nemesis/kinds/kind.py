@@ -2,20 +2,19 @@
 
 A kind is a class that says in its docstring what happens and which real event that stands for, lists the fields that
 it takes, strikes, and takes back what it did. There is one instance of each, so whatever a fault at work has to
-remember is kept in its `Strike`. Writing the class, under the decorator `kind`, is all that adding a kind takes; a
+remember is kept in its `Injection`. Writing the class, under the decorator `kind`, is all that adding a kind takes; a
 module of kinds is imported by the package.
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
+from typing import Any, ClassVar, TypeVar
 
+from fencepost.histories.fault_traits import TRAITS, Trait
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.core.targets import RandomSource, TargetBindings, resolve_all
-
-if TYPE_CHECKING:
-    from fencepost.nemesis.core.faults import Fault
 
 #: What faults strike, the mildest first.
 PLANES = ("network", "process", "clock", "disk", "administration")
@@ -24,7 +23,7 @@ PLANES = ("network", "process", "clock", "disk", "administration")
 Link = tuple[int, int]
 
 
-class Strike:
+class Injection:
     """One fault at work: where it strikes, what it has to remember, and what is written down of it.
 
     node: whom it strikes; None for kinds that have no target. links: those that it touched.
@@ -38,7 +37,7 @@ class Strike:
         "struck")
 
     def __init__(
-        self, cluster: Cluster, index: int, fault: "Fault", draws: RandomSource, memory: TargetBindings,
+        self, cluster: Cluster, index: int, fault: Fault, draws: RandomSource, memory: TargetBindings,
         holds: dict[tuple[str, int], int],
     ) -> None:
         self.cluster = cluster
@@ -85,11 +84,11 @@ class Strike:
 
     # --- what repeats ---------------------------------------------------------------------------------------------
 
-    def after(self, delay_us: int, step: Callable[["Strike"], None]) -> None:
+    def after(self, delay_us: int, step: Callable[["Injection"], None]) -> None:
         """Take a further step in `delay_us`, unless it is over by then."""
         self.cluster.schedule(delay_us, self._step, step)
 
-    def _step(self, step: Callable[["Strike"], None]) -> None:
+    def _step(self, step: Callable[["Injection"], None]) -> None:
         if not self.over:
             step(self)
 
@@ -138,7 +137,7 @@ class Kind:
     hits_together: on a rack it acts once for all servers, not once for each.
     heal_rank: at the heal, kinds with a lower rank end first.
     milder: the kind that says less to a reader and may do as well; it takes no field that this one does not have.
-    told: what happened, for explanations; `{struck}`, `{others}` and the fields' names stand for what was recorded.
+    description: what happened, for explanations; `{nodes}`, `{others}` and field names are placeholders.
     """
 
     name: ClassVar[str]
@@ -148,13 +147,22 @@ class Kind:
     ignores: ClassVar[tuple[str, ...]] = ()
     has_target: ClassVar[bool] = True
     default_target: ClassVar[Mapping[str, Any] | None] = None
-    lasts: ClassVar[bool] = True
     modes: ClassVar[tuple[str, ...]] = ("kraft", "zk")
     only_if_named: ClassVar[bool] = False
     hits_together: ClassVar[bool] = False
     heal_rank: ClassVar[int] = 2
     milder: ClassVar[str | None] = None
-    told: ClassVar[str | None] = None
+    description: ClassVar[str | None] = None
+
+    @property
+    def traits(self) -> Trait:
+        """The kind's row in `fencepost.histories.fault_traits.TRAITS`."""
+        return TRAITS[self.name]
+
+    @property
+    def lasts(self) -> bool:
+        """Whether a fault of this kind has a duration."""
+        return Trait.INSTANT not in self.traits
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """The fields that it needs besides a target, for a schedule that is drawn; `duration_us` among them where a
@@ -169,14 +177,14 @@ class Kind:
         """Whether a fault on a rack includes this server of the rack."""
         return True
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Do it and record it, or skip it."""
         raise NotImplementedError
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Take it back, at its end or at the heal."""
 
-    def reapply(self, strike: Strike) -> None:
+    def reapply(self, injection: Injection) -> None:
         """It remains after the heal: see to it that it is so still, whatever else has struck since."""
 
 
@@ -189,6 +197,9 @@ K = TypeVar("K", bound=type[Kind])
 def kind(cls: K) -> K:
     """Make a kind known."""
     assert cls.name not in DEFINED, cls.name
+    if cls.name not in TRAITS:
+        raise LookupError(f'the kind {cls.name} has no traits; add the row `"{cls.name}": Trait.NONE,` to TRAITS in '
+                          "histories/fault_traits.py, with the traits that apply in place of NONE")
     DEFINED[cls.name] = cls()
     return cls
 

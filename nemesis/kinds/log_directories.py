@@ -7,13 +7,13 @@ from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.disk import FAILING, mend
-from fencepost.nemesis.kinds.kind import Kind, Strike, kind
+from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 from fencepost.nemesis.kinds.process import DOWN, start_again
 from fencepost.nemesis.kinds.voters import replace_lost_voter
 
 #: The controlled shutdown for the repair begins at most this long before the end of the fault.
 _SHUTDOWN_US = 1_000_000
-#: `Strike.state`: the broker runs; it was asked to shut down for the repair; the failure has stopped it.
+#: `Injection.state`: the broker runs; it was asked to shut down for the repair; the failure has stopped it.
 _RUNS, _SHUTS_DOWN, _HALTED = range(3)
 
 
@@ -34,7 +34,7 @@ class LogDirectoryFailure(Kind):
     default_target: ClassVar[Mapping[str, Any]] = {"role": "broker"}
     only_if_named = True
     heal_rank = 1
-    told = "a log directory of {struck} failed"
+    description = "a log directory of {nodes} failed"
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """The directory of a partition's leader or follower, with its data or without."""
@@ -51,27 +51,27 @@ class LogDirectoryFailure(Kind):
         """Only brokers have log.dirs."""
         return node in cluster.brokers
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Choose the directory, and let it fail."""
-        cluster, node, fault = strike.cluster, strike.target, strike.fault
-        index = self._directory(strike)
+        cluster, node, fault = injection.cluster, injection.target, injection.fault
+        index = self._directory(injection)
         if isinstance(index, str):
-            strike.skip(index)
+            injection.skip(index)
             return
-        strike.record([node], directory=index, partitions=cluster.log_directories(node)[index])
-        strike.left = [index]
+        injection.record([node], directory=index, partitions=cluster.log_directories(node)[index])
+        injection.left = [index]
         if not cluster.fail_log_directory(node, index, bool(fault.wiped)):
-            strike.state = _HALTED
-            strike.hold(DOWN, node)
-            strike.hold(FAILING, node)
+            injection.state = _HALTED
+            injection.hold(DOWN, node)
+            injection.hold(FAILING, node)
             cluster.fail_disk(node, "broken")
         else:
-            strike.after(fault.duration_us - min(fault.duration_us // 4, _SHUTDOWN_US), self._shut_down)
+            injection.after(fault.duration_us - min(fault.duration_us // 4, _SHUTDOWN_US), self._shut_down)
 
     @staticmethod
-    def _directory(strike: Strike) -> int | str:
+    def _directory(injection: Injection) -> int | str:
         """The index of the directory, or why none fails."""
-        cluster, node, fault = strike.cluster, strike.target, strike.fault
+        cluster, node, fault = injection.cluster, injection.target, injection.fault
         if node not in cluster.brokers:
             return f"node {node} is no broker"
         if not cluster.is_running(node):
@@ -80,24 +80,24 @@ class LogDirectoryFailure(Kind):
                    if fault.directory in (None, index) and fault.partition in (None, *partitions)]
         if not fitting:
             return f"node {node} has no such log directory that works"
-        danger = strike.may_destroy(None) if fault.wiped else None
-        return danger or int(strike.draws.choice(fitting))
+        danger = injection.may_destroy(None) if fault.wiped else None
+        return danger or int(injection.draws.choice(fitting))
 
     @staticmethod
-    def _shut_down(strike: Strike) -> None:
-        strike.state = _SHUTS_DOWN
-        strike.hold(DOWN, strike.target)
-        strike.cluster.shut_down(strike.target)
+    def _shut_down(injection: Injection) -> None:
+        injection.state = _SHUTS_DOWN
+        injection.hold(DOWN, injection.target)
+        injection.cluster.shut_down(injection.target)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Repair the directory while the broker is down, and start it."""
-        cluster, node = strike.cluster, strike.target
-        if strike.state == _RUNS:
-            strike.hold(DOWN, node)
+        cluster, node = injection.cluster, injection.target
+        if injection.state == _RUNS:
+            injection.hold(DOWN, node)
         if cluster.is_running(node):
             cluster.kill(node)
-        cluster.repair_log_directory(node, strike.left[0])
-        if strike.state == _HALTED:
-            mend(strike)
-        start_again(strike, node)
-        replace_lost_voter(strike, node)
+        cluster.repair_log_directory(node, injection.left[0])
+        if injection.state == _HALTED:
+            mend(injection)
+        start_again(injection, node)
+        replace_lost_voter(injection, node)

@@ -5,7 +5,7 @@ from typing import Any
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.kind import Kind, Strike, kind
+from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 
 _HELD = "left out of the migration"
 _NOBODY = "nobody migrates this cluster"
@@ -23,20 +23,20 @@ class DelayMigration(Kind):
     modes = ("migration",)
     has_target = False
     ignores = ("target",)
-    told = "the operator left the migration as it was"
+    description = "the operator left the migration as it was"
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Stop where the operator is."""
-        if strike.cluster.hold_migration(None, True):
-            strike.hold(_HELD, 0)
-            strike.record([])
+        if injection.cluster.hold_migration(None, True):
+            injection.hold(_HELD, 0)
+            injection.record([])
         else:
-            strike.skip(_NOBODY)
+            injection.skip(_NOBODY)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Go on, unless another fault still says no."""
-        if strike.release(_HELD, 0):
-            strike.cluster.hold_migration(None, False)
+        if injection.release(_HELD, 0):
+            injection.cluster.hold_migration(None, False)
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
@@ -54,26 +54,26 @@ class ForgetBroker(Kind):
     name = "forget-broker"
     plane = "administration"
     modes = ("migration",)
-    told = "the operator of the migration forgot {struck}"
+    description = "the operator of the migration forgot {nodes}"
 
     def applies_to(self, cluster: Cluster, node: int) -> bool:
         """The operator's list has only brokers."""
         return node in cluster.brokers
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Cross it off the list."""
-        if strike.target not in strike.cluster.brokers:
-            strike.skip(f"node {strike.target} is no broker")
-        elif strike.cluster.hold_migration(strike.target, True):
-            strike.hold(_HELD, strike.target)
-            strike.record([strike.target])
+        if injection.target not in injection.cluster.brokers:
+            injection.skip(f"node {injection.target} is no broker")
+        elif injection.cluster.hold_migration(injection.target, True):
+            injection.hold(_HELD, injection.target)
+            injection.record([injection.target])
         else:
-            strike.skip(_NOBODY)
+            injection.skip(_NOBODY)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Remember it, unless another fault has it forgotten as well."""
-        if strike.release(_HELD, strike.target):
-            strike.cluster.hold_migration(strike.target, False)
+        if injection.release(_HELD, injection.target):
+            injection.cluster.hold_migration(injection.target, False)
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
@@ -89,20 +89,20 @@ class RushBroker(ForgetBroker):
     """
 
     name = "rush-broker"
-    told = "the operator of the migration gave {struck} the configuration for KRaft mode too early"
+    description = "the operator of the migration gave {nodes} the configuration for KRaft mode too early"
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Mix its files up."""
-        is_broker = strike.target in strike.cluster.brokers
-        why = strike.cluster.rush_migration(strike.target, True) if is_broker else f"node {strike.target} is no broker"
+        cluster, node = injection.cluster, injection.target
+        why = cluster.rush_migration(node, True) if node in cluster.brokers else f"node {node} is no broker"
         if why is None:
-            strike.record([strike.target])
+            injection.record([injection.target])
         else:
-            strike.skip(why)
+            injection.skip(why)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Find out."""
-        strike.cluster.rush_migration(strike.target, False)
+        injection.cluster.rush_migration(injection.target, False)
 
 
 @kind
@@ -114,23 +114,24 @@ class FinaliseEarly(DelayMigration):
     """
 
     name = "finalise-early"
-    told = "the operator went on to end the migration before all brokers had come over"
+    description = "the operator went on to end the migration before all brokers had come over"
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Cross all brokers off the list."""
-        strike.left = [broker for broker in strike.cluster.brokers if strike.cluster.hold_migration(broker, True)]
-        for broker in strike.left:
-            strike.hold(_HELD, broker)
-        if strike.left:
-            strike.record([])
+        cluster = injection.cluster
+        injection.left = [broker for broker in cluster.brokers if cluster.hold_migration(broker, True)]
+        for broker in injection.left:
+            injection.hold(_HELD, broker)
+        if injection.left:
+            injection.record([])
         else:
-            strike.skip(_NOBODY)
+            injection.skip(_NOBODY)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Remember those that no other fault has forgotten."""
-        for broker in strike.left:
-            if strike.release(_HELD, broker):
-                strike.cluster.hold_migration(broker, False)
+        for broker in injection.left:
+            if injection.release(_HELD, broker):
+                injection.cluster.hold_migration(broker, False)
 
 
 @kind
@@ -147,17 +148,16 @@ class RollBack(Kind):
     modes = ("migration",)
     has_target = False
     ignores = ("target",)
-    lasts = False
-    told = "the operator rolled the migration back"
+    description = "the operator rolled the migration back"
     is_hasty = False
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Turn round."""
-        why = strike.cluster.roll_back_migration(self.is_hasty)
+        why = injection.cluster.roll_back_migration(self.is_hasty)
         if why is None:
-            strike.record([])
+            injection.record([])
         else:
-            strike.skip(why)
+            injection.skip(why)
 
 
 @kind
@@ -170,5 +170,5 @@ class HastyRollBack(RollBack):
     """
 
     name = "hasty-roll-back"
-    told = "the operator rolled the migration back in the wrong order"
+    description = "the operator rolled the migration back in the wrong order"
     is_hasty = True

@@ -7,7 +7,7 @@ from typing import Any, ClassVar
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.kind import Kind, Link, Strike, kind, servers
+from fencepost.nemesis.kinds.kind import Injection, Kind, Link, kind, servers
 
 
 class LinkKind(Kind):
@@ -17,28 +17,28 @@ class LinkKind(Kind):
     hits_together = True
     heal_rank = 0
 
-    def links(self, strike: Strike) -> list[Link]:
+    def links(self, injection: Injection) -> list[Link]:
         """The links that the fault touches; none when nobody fits."""
         raise NotImplementedError
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Begin on each link."""
-        links = strike.links = self.links(strike)
+        links = injection.links = self.links(injection)
         if not links:
-            strike.skip("no link fits the target")
+            injection.skip("no link fits the target")
             return
-        strike.record(strike.nodes or sorted({end for link in links for end in link}), links)
-        self.begin(strike)
+        injection.record(injection.nodes or sorted({end for link in links for end in link}), links)
+        self.begin(injection)
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Cut every link."""
-        for source, destination in strike.links:
-            strike.cluster.cut(source, destination)
+        for source, destination in injection.links:
+            injection.cluster.cut(source, destination)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Mend every link."""
-        for source, destination in strike.links:
-            strike.cluster.uncut(source, destination)
+        for source, destination in injection.links:
+            injection.cluster.uncut(source, destination)
 
 
 class OthersKind(LinkKind):
@@ -46,11 +46,11 @@ class OthersKind(LinkKind):
 
     needs: ClassVar[tuple[str, ...]] = ("others",)
 
-    def links(self, strike: Strike) -> list[Link]:
+    def links(self, injection: Injection) -> list[Link]:
         """See `LinkKind`."""
-        fault = strike.fault
-        others = nodes_of(strike.cluster, str(fault.others))
-        return around(strike.nodes, others, fault.direction != "out", fault.direction != "in")
+        fault = injection.fault
+        others = nodes_of(injection.cluster, str(fault.others))
+        return around(injection.nodes, others, fault.direction != "out", fault.direction != "in")
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
@@ -65,11 +65,12 @@ class Isolate(LinkKind):
     """
 
     name = "isolate"
+    description = "{nodes} was cut off from everyone"
     may = ("remains",)
 
-    def links(self, strike: Strike) -> list[Link]:
+    def links(self, injection: Injection) -> list[Link]:
         """See `LinkKind`."""
-        return around(strike.nodes, everyone(strike.cluster), True, True)
+        return around(injection.nodes, everyone(injection.cluster), True, True)
 
 
 @kind
@@ -83,10 +84,10 @@ class OneWay(LinkKind):
     name = "one-way"
     needs = ("direction",)
 
-    def links(self, strike: Strike) -> list[Link]:
+    def links(self, injection: Injection) -> list[Link]:
         """See `LinkKind`."""
-        inward = strike.fault.direction == "in"
-        return around(strike.nodes, everyone(strike.cluster), inward, not inward)
+        inward = injection.fault.direction == "in"
+        return around(injection.nodes, everyone(injection.cluster), inward, not inward)
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
@@ -101,6 +102,7 @@ class CutRoles(OthersKind):
     """
 
     name = "cut-roles"
+    description = "{nodes} was cut off from {others}"
     may = ("direction",)
 
 
@@ -112,12 +114,13 @@ class CutLink(LinkKind):
     """
 
     name = "link"
+    description = "{nodes} was cut off from {others}"
     needs = ("other",)
 
-    def links(self, strike: Strike) -> list[Link]:
+    def links(self, injection: Injection) -> list[Link]:
         """See `LinkKind`."""
-        others = strike.resolve(strike.fault.other)
-        return [(source, destination) for destination, source in around(strike.nodes, others, True, True)]
+        others = injection.resolve(injection.fault.other)
+        return [(source, destination) for destination, source in around(injection.nodes, others, True, True)]
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
@@ -135,15 +138,15 @@ class Slow(OthersKind):
     needs = ("others", "latency_us")
     may = ("direction",)
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Slow every link down."""
-        for source, destination in strike.links:
-            strike.cluster.slow_down(source, destination, strike.fault.latency_us or 0)
+        for source, destination in injection.links:
+            injection.cluster.slow_down(source, destination, injection.fault.latency_us or 0)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Make every link as quick as it was."""
-        for source, destination in strike.links:
-            strike.cluster.slow_down(source, destination, -(strike.fault.latency_us or 0))
+        for source, destination in injection.links:
+            injection.cluster.slow_down(source, destination, -(injection.fault.latency_us or 0))
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
@@ -166,10 +169,11 @@ class Halves(EveryoneKind):
     """
 
     name = "halves"
+    description = "the Kafka nodes were split into halves"
 
-    def links(self, strike: Strike) -> list[Link]:
+    def links(self, injection: Injection) -> list[Link]:
         """See `LinkKind`."""
-        return _halves(strike.draws.shuffled(servers(strike.cluster)))
+        return _halves(injection.draws.shuffled(servers(injection.cluster)))
 
 
 @kind
@@ -181,11 +185,12 @@ class MajoritiesRing(EveryoneKind):
     """
 
     name = "majorities-ring"
+    description = "every server saw a majority, and no two the same"
     milder = "halves"
 
-    def links(self, strike: Strike) -> list[Link]:
+    def links(self, injection: Injection) -> list[Link]:
         """With half of the others, rounded up, a node sees a majority."""
-        nodes = strike.draws.shuffled(servers(strike.cluster))
+        nodes = injection.draws.shuffled(servers(injection.cluster))
         count = len(nodes)
         reach = (count // 2 + count % 2) // 2
         seen = {*range(1, reach + 1), *([count // 2] if count % 4 == 2 else [])}
@@ -204,10 +209,12 @@ class Bridge(LinkKind):
     """
 
     name = "bridge"
+    description = "the Kafka nodes were split into halves that only {nodes} talked to"
 
-    def links(self, strike: Strike) -> list[Link]:
+    def links(self, injection: Injection) -> list[Link]:
         """See `LinkKind`."""
-        return _halves(strike.draws.shuffled([other for other in servers(strike.cluster) if other not in strike.nodes]))
+        others = [other for other in servers(injection.cluster) if other not in injection.nodes]
+        return _halves(injection.draws.shuffled(others))
 
 
 def everyone(cluster: Cluster) -> list[int]:

@@ -1,8 +1,8 @@
 """Process faults: a server's or a client's process is stopped, killed or asked to end."""
 
-from fencepost.nemesis.kinds.kind import Kind, Strike, kind
+from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 
-#: What keeps a node stopped, for `Strike.hold`.
+#: What keeps a node stopped, for `Injection.hold`.
 PAUSED, DOWN = "paused", "down"
 
 
@@ -12,23 +12,23 @@ class ProcessKind(Kind):
     plane = "process"
     ignores = ("others",)
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Begin, unless the process is down."""
-        node = strike.target
-        if not strike.cluster.is_running(node):
-            strike.skip(f"node {node} is down already")
+        node = injection.target
+        if not injection.cluster.is_running(node):
+            injection.skip(f"node {node} is down already")
             return
-        why = self.prevented(strike)
+        why = self.prevented(injection)
         if why is not None:
-            strike.skip(why)
+            injection.skip(why)
             return
-        strike.record([node])
-        self.begin(strike)
+        injection.record([node])
+        self.begin(injection)
 
-    def prevented(self, strike: Strike) -> str | None:
+    def prevented(self, injection: Injection) -> str | None:
         """Why it cannot be done to this process, or None."""
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Do it."""
 
 
@@ -40,50 +40,51 @@ class Pause(ProcessKind):
     """
 
     name = "pause"
+    description = "{nodes} was paused (a GC pause)"
     may = ("remains",)
     heal_rank = 1
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Stop it."""
-        freeze(strike)
+        freeze(injection)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """It goes on, unless another fault still stops it."""
-        thaw(strike)
+        thaw(injection)
 
-    def reapply(self, strike: Strike) -> None:
+    def reapply(self, injection: Injection) -> None:
         """A process that was started anew since is stopped, too, and one that is down before its supervisor acts."""
-        strike.cluster.start_node(strike.target)
-        strike.cluster.pause(strike.target)
+        injection.cluster.start_node(injection.target)
+        injection.cluster.pause(injection.target)
 
 
-def freeze(strike: Strike) -> None:
+def freeze(injection: Injection) -> None:
     """The process handles nothing from now on."""
-    strike.hold(PAUSED, strike.target)
-    strike.cluster.pause(strike.target)
+    injection.hold(PAUSED, injection.target)
+    injection.cluster.pause(injection.target)
 
 
-def thaw(strike: Strike) -> None:
+def thaw(injection: Injection) -> None:
     """It goes on, unless another fault still stops it."""
-    if strike.release(PAUSED, strike.target):
-        strike.cluster.resume(strike.target)
+    if injection.release(PAUSED, injection.target):
+        injection.cluster.resume(injection.target)
 
 
 class StopKind(ProcessKind):
     """Ends the process, which is started again at the end."""
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Start it again."""
-        start_again(strike, strike.target)
+        start_again(injection, injection.target)
 
 
-def start_again(strike: Strike, node: int) -> None:
+def start_again(injection: Injection, node: int) -> None:
     """Start a process that this fault ended, unless another fault still keeps it down."""
-    if strike.release(DOWN, node):
-        if strike.cluster.is_running(node):
+    if injection.release(DOWN, node):
+        if injection.cluster.is_running(node):
             # A shutdown that was never granted: the supervisor loses patience.
-            strike.cluster.kill(node)
-        strike.cluster.start_node(node)
+            injection.cluster.kill(node)
+        injection.cluster.start_node(node)
 
 
 @kind
@@ -94,13 +95,14 @@ class Kill(StopKind):
     """
 
     name = "kill"
+    description = "{nodes} was killed"
     may = ("remains",)
     milder = "pause"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Kill it."""
-        strike.hold(DOWN, strike.target)
-        strike.cluster.kill(strike.target)
+        injection.hold(DOWN, injection.target)
+        injection.cluster.kill(injection.target)
 
 
 @kind
@@ -111,13 +113,14 @@ class PowerLoss(StopKind):
     """
 
     name = "power-loss"
+    description = "{nodes} was without power"
     may = ("remains",)
     milder = "kill"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Take the power away."""
-        strike.hold(DOWN, strike.target)
-        strike.cluster.power_off(strike.target)
+        injection.hold(DOWN, injection.target)
+        injection.cluster.power_off(injection.target)
 
 
 @kind
@@ -128,9 +131,10 @@ class Shutdown(StopKind):
     """
 
     name = "shutdown"
+    description = "{nodes} was shut down"
     milder = "pause"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Ask."""
-        strike.hold(DOWN, strike.target)
-        strike.cluster.shut_down(strike.target)
+        injection.hold(DOWN, injection.target)
+        injection.cluster.shut_down(injection.target)

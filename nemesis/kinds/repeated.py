@@ -4,7 +4,7 @@ from typing import Any
 
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.kind import Kind, Strike, kind
+from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 from fencepost.nemesis.kinds.partitions import nodes_of
 from fencepost.nemesis.kinds.process import DOWN, ProcessKind, freeze, start_again, thaw
 from fencepost.nemesis.kinds.traffic import drawn_period, period
@@ -15,38 +15,38 @@ class TurnsKind(ProcessKind):
 
     needs = ("period_us",)
 
-    def hit(self, strike: Strike) -> None:
+    def hit(self, injection: Injection) -> None:
         """Strike the process."""
         raise NotImplementedError
 
-    def let_go(self, strike: Strike) -> None:
+    def let_go(self, injection: Injection) -> None:
         """Let it go on."""
         raise NotImplementedError
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """The first turn."""
-        self._hit(strike)
+        self._hit(injection)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Let it go for good."""
-        self._let_go(strike)
+        self._let_go(injection)
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"period_us": drawn_period(draws, rhythm)}
 
-    def _hit(self, strike: Strike) -> None:
-        period_us = period(strike)
-        if strike.cluster.is_running(strike.target):
-            self.hit(strike)
-            strike.state = 1
-            strike.after(strike.draws.between(period_us // 8, period_us // 2), self._let_go)
-        strike.after(period_us, self._hit)
+    def _hit(self, injection: Injection) -> None:
+        period_us = period(injection)
+        if injection.cluster.is_running(injection.target):
+            self.hit(injection)
+            injection.state = 1
+            injection.after(injection.draws.between(period_us // 8, period_us // 2), self._let_go)
+        injection.after(period_us, self._hit)
 
-    def _let_go(self, strike: Strike) -> None:
-        if strike.state:
-            self.let_go(strike)
-        strike.state = 0
+    def _let_go(self, injection: Injection) -> None:
+        if injection.state:
+            self.let_go(injection)
+        injection.state = 0
 
 
 @kind
@@ -59,15 +59,15 @@ class Stutter(TurnsKind):
     name = "stutter"
     heal_rank = 1
     milder = "pause"
-    told = "{struck} was paused briefly, each {period_us}"
+    description = "{nodes} was paused briefly, each {period_us}"
 
-    def hit(self, strike: Strike) -> None:
+    def hit(self, injection: Injection) -> None:
         """Stop it."""
-        freeze(strike)
+        freeze(injection)
 
-    def let_go(self, strike: Strike) -> None:
+    def let_go(self, injection: Injection) -> None:
         """It goes on."""
-        thaw(strike)
+        thaw(injection)
 
 
 @kind
@@ -80,20 +80,20 @@ class RestartLoop(TurnsKind):
 
     name = "restart-loop"
     milder = "kill"
-    told = "{struck} was killed and started again, each {period_us}"
+    description = "{nodes} was killed and started again, each {period_us}"
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`; no process is up again sooner."""
         return {"period_us": draws.between(rhythm.session_timeout_us // 4, rhythm.session_timeout_us * 2)}
 
-    def hit(self, strike: Strike) -> None:
+    def hit(self, injection: Injection) -> None:
         """Kill it."""
-        strike.hold(DOWN, strike.target)
-        strike.cluster.kill(strike.target)
+        injection.hold(DOWN, injection.target)
+        injection.cluster.kill(injection.target)
 
-    def let_go(self, strike: Strike) -> None:
+    def let_go(self, injection: Injection) -> None:
         """Start it."""
-        start_again(strike, strike.target)
+        start_again(injection, injection.target)
 
 
 @kind
@@ -109,20 +109,20 @@ class RollingRestart(Kind):
     needs = ("others", "period_us")
     ignores = ("target",)
     has_target = False
-    told = "{struck} were restarted one after the other"
+    description = "{nodes} were restarted one after the other"
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Begin with the first."""
-        strike.left = strike.draws.shuffled(nodes_of(strike.cluster, str(strike.fault.others)))
-        if not strike.left:
-            strike.skip("there is no such node")
+        injection.left = injection.draws.shuffled(nodes_of(injection.cluster, str(injection.fault.others)))
+        if not injection.left:
+            injection.skip("there is no such node")
             return
-        strike.record(sorted(strike.left))
-        self._next(strike)
+        injection.record(sorted(injection.left))
+        self._next(injection)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Whoever is away comes back, and nobody else goes."""
-        self._back(strike)
+        self._back(injection)
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`; a turn is long enough to come back, or is not."""
@@ -130,21 +130,21 @@ class RollingRestart(Kind):
         period_us = draws.between(rhythm.fetch_timeout_us, rhythm.session_timeout_us * 3)
         return {"others": others, "period_us": period_us, "duration_us": period_us * draws.between(2, 5)}
 
-    def _next(self, strike: Strike) -> None:
-        if not strike.left:
+    def _next(self, injection: Injection) -> None:
+        if not injection.left:
             return
-        node = strike.left.pop(0)
-        if strike.cluster.is_running(node):
-            strike.node = node
-            strike.hold(DOWN, node)
-            strike.cluster.shut_down(node)
-            strike.after(period(strike) // 2, self._back)
-        strike.after(period(strike), self._next)
+        node = injection.left.pop(0)
+        if injection.cluster.is_running(node):
+            injection.node = node
+            injection.hold(DOWN, node)
+            injection.cluster.shut_down(node)
+            injection.after(period(injection) // 2, self._back)
+        injection.after(period(injection), self._next)
 
-    def _back(self, strike: Strike) -> None:
-        if strike.node is not None:
-            start_again(strike, strike.node)
-        strike.node = None
+    def _back(self, injection: Injection) -> None:
+        if injection.node is not None:
+            start_again(injection, injection.node)
+        injection.node = None
 
 
 @kind
@@ -159,15 +159,15 @@ class SlowNode(ProcessKind):
     needs = ("delay_us",)
     milder = "pause"
     heal_rank = 1
-    told = "each message that {struck} handled took {delay_us} longer"
+    description = "each message that {nodes} handled took {delay_us} longer"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Slow it down."""
-        strike.cluster.slow_node(strike.target, strike.fault.delay_us or 0)
+        injection.cluster.slow_node(injection.target, injection.fault.delay_us or 0)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """It is as quick as it was, and has soon handled what waits."""
-        strike.cluster.slow_node(strike.target, -(strike.fault.delay_us or 0))
+        injection.cluster.slow_node(injection.target, -(injection.fault.delay_us or 0))
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""

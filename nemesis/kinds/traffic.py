@@ -5,11 +5,11 @@ request whose connection broke is sent again over a new one, and may by then hav
 socket until after its double.
 """
 
-from typing import Any, ClassVar
+from typing import Any
 
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.kind import Strike, kind
+from fencepost.nemesis.kinds.kind import Injection, kind
 from fencepost.nemesis.kinds.partitions import OthersKind
 
 
@@ -25,31 +25,31 @@ class Flap(OthersKind):
     needs = ("others", "period_us")
     may = ("direction",)
     milder = "cut-roles"
-    told = "{struck} was cut off from {others} and back, each {period_us}"
+    description = "{nodes} was cut off from {others} and back, each {period_us}"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """The links go, for the first time."""
-        self._cut(strike)
+        self._cut(injection)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """The links are mended for good."""
-        self._mend(strike)
+        self._mend(injection)
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {**super().drawn(draws, rhythm), "period_us": drawn_period(draws, rhythm)}
 
-    def _cut(self, strike: Strike) -> None:
-        super().begin(strike)
-        strike.state = 1
-        period_us = period(strike)
-        strike.after(strike.draws.between(period_us // 4, period_us * 3 // 4), self._mend)
-        strike.after(period_us, self._cut)
+    def _cut(self, injection: Injection) -> None:
+        super().begin(injection)
+        injection.state = 1
+        period_us = period(injection)
+        injection.after(injection.draws.between(period_us // 4, period_us * 3 // 4), self._mend)
+        injection.after(period_us, self._cut)
 
-    def _mend(self, strike: Strike) -> None:
-        if strike.state:
-            super().undo(strike)
-        strike.state = 0
+    def _mend(self, injection: Injection) -> None:
+        if injection.state:
+            super().undo(injection)
+        injection.state = 0
 
 
 @kind
@@ -64,36 +64,36 @@ class LatencySpikes(OthersKind):
     needs = ("others", "latency_us", "period_us")
     may = ("direction",)
     milder = "slow"
-    told = "everything between {struck} and {others} took up to {latency_us} longer now and then"
+    description = "everything between {nodes} and {others} took up to {latency_us} longer now and then"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """The first spike."""
-        self._rise(strike)
+        self._rise(injection)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """The links are quick for good."""
-        self._fall(strike)
+        self._fall(injection)
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {**super().drawn(draws, rhythm), "latency_us": draws.between(1_000, rhythm.session_timeout_us),
                 "period_us": drawn_period(draws, rhythm)}
 
-    def _rise(self, strike: Strike) -> None:
-        period_us = period(strike)
-        strike.state = strike.draws.between(0, strike.fault.latency_us or 0)
-        self._add(strike, strike.state)
-        strike.after(strike.draws.between(1, period_us * 3 // 4), self._fall)
-        strike.after(period_us, self._rise)
+    def _rise(self, injection: Injection) -> None:
+        period_us = period(injection)
+        injection.state = injection.draws.between(0, injection.fault.latency_us or 0)
+        self._add(injection, injection.state)
+        injection.after(injection.draws.between(1, period_us * 3 // 4), self._fall)
+        injection.after(period_us, self._rise)
 
-    def _fall(self, strike: Strike) -> None:
-        self._add(strike, -strike.state)
-        strike.state = 0
+    def _fall(self, injection: Injection) -> None:
+        self._add(injection, -injection.state)
+        injection.state = 0
 
     @staticmethod
-    def _add(strike: Strike, latency_us: int) -> None:
-        for source, destination in strike.links:
-            strike.cluster.slow_down(source, destination, latency_us)
+    def _add(injection: Injection, latency_us: int) -> None:
+        for source, destination in injection.links:
+            injection.cluster.slow_down(source, destination, latency_us)
 
 
 @kind
@@ -107,17 +107,17 @@ class Loss(OthersKind):
     name = "loss"
     needs = ("others", "loss_per_mille")
     may = ("direction",)
-    told = "{loss_per_mille} of what {struck} and {others} sent each other was lost"
+    description = "{loss_per_mille} of what {nodes} and {others} sent each other was lost"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Begin to lose."""
-        for source, destination in strike.links:
-            strike.cluster.lose(source, destination, strike.fault.loss_per_mille or 0)
+        for source, destination in injection.links:
+            injection.cluster.lose(source, destination, injection.fault.loss_per_mille or 0)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Lose nothing any more."""
-        for source, destination in strike.links:
-            strike.cluster.lose(source, destination, -(strike.fault.loss_per_mille or 0))
+        for source, destination in injection.links:
+            injection.cluster.lose(source, destination, -(injection.fault.loss_per_mille or 0))
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
@@ -136,17 +136,17 @@ class Hold(OthersKind):
     name = "hold"
     may = ("direction",)
     milder = "cut-roles"
-    told = "what {struck} and {others} sent each other over the connections they had was not read"
+    description = "what {nodes} and {others} sent each other over the connections they had was not read"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Stop reading."""
-        for source, destination in strike.links:
-            strike.cluster.hold(source, destination)
+        for source, destination in injection.links:
+            injection.cluster.hold(source, destination)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Read it all."""
-        for source, destination in strike.links:
-            strike.cluster.release(source, destination)
+        for source, destination in injection.links:
+            injection.cluster.release(source, destination)
 
 
 @kind
@@ -158,20 +158,19 @@ class Reset(OthersKind):
     """
 
     name = "reset"
-    lasts: ClassVar[bool] = False
-    told = "the connections between {struck} and {others} were reset"
+    description = "the connections between {nodes} and {others} were reset"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Break them; each link has two directions and is told of once."""
-        for one, other in strike.links:
-            if one in strike.nodes:
-                strike.cluster.reset_connections(one, other)
+        for one, other in injection.links:
+            if one in injection.nodes:
+                injection.cluster.reset_connections(one, other)
 
 
-def period(strike: Strike) -> int:
+def period(injection: Injection) -> int:
     """How long a turn takes."""
-    assert strike.fault.period_us is not None
-    return strike.fault.period_us
+    assert injection.fault.period_us is not None
+    return injection.fault.period_us
 
 
 def drawn_period(draws: RandomSource, rhythm: FaultTiming) -> int:

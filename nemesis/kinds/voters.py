@@ -14,7 +14,7 @@ from typing import Any, ClassVar
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.kind import Kind, Strike, kind
+from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 
 #: A cluster that grows has no more.
 MOST_CONTROLLERS = 7
@@ -33,20 +33,20 @@ class VotersKind(Kind):
         return node in cluster.controllers
 
 
-def ask_for(strike: Strike, f: str, node: int, directory: str) -> None:
+def ask_for(injection: Injection, f: str, node: int, directory: str) -> None:
     """Operators ask for it, again and again until the quorum has decided."""
-    strike.cluster.administer(_request(f, node, directory))
+    injection.cluster.administer(_request(f, node, directory))
 
 
 def _request(f: str, node: int, directory: str) -> dict[str, Any]:
     return {"f": f, "key": str(node), "directory": directory, "retry": True}
 
 
-def _take_back(strike: Strike, f: str, node: int, directory: str) -> None:
+def _take_back(injection: Injection, f: str, node: int, directory: str) -> None:
     """Do the contrary of what was asked for, and leave that out if nobody has begun with it."""
     contrary = {"add-controller": "remove-controller", "remove-controller": "add-controller"}[f]
-    strike.cluster.withdraw(_request(f, node, directory))
-    ask_for(strike, contrary, node, strike.cluster.directory_of(node) if f == "remove-controller" else directory)
+    injection.cluster.withdraw(_request(f, node, directory))
+    ask_for(injection, contrary, node, injection.cluster.directory_of(node) if f == "remove-controller" else directory)
 
 
 def _drawn_target(draws: RandomSource) -> dict[str, Any]:
@@ -54,12 +54,12 @@ def _drawn_target(draws: RandomSource) -> dict[str, Any]:
     return {"role": draws.weighted((("active-controller", 2), ("controller", 3)))}
 
 
-def replace_lost_voter(strike: Strike, node: int) -> None:
+def replace_lost_voter(injection: Injection, node: int) -> None:
     """What is left to do for operators who have replaced the disk of a voter: the old one goes, the new one comes."""
-    voters = strike.cluster.voters()
-    if node in voters and voters[node] != strike.cluster.directory_of(node):
-        ask_for(strike, "remove-controller", node, voters[node])
-        ask_for(strike, "add-controller", node, strike.cluster.directory_of(node))
+    voters = injection.cluster.voters()
+    if node in voters and voters[node] != injection.cluster.directory_of(node):
+        ask_for(injection, "remove-controller", node, voters[node])
+        ask_for(injection, "add-controller", node, injection.cluster.directory_of(node))
 
 
 @kind
@@ -74,26 +74,26 @@ class AddController(VotersKind):
     name = "add-controller"
     has_target = False
     ignores = ("target",)
-    told = "operators asked to make {struck} a voter of the quorum"
+    description = "operators asked to make {nodes} a voter of the quorum"
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Start it, if need be, and ask for it."""
-        cluster = strike.cluster
+        cluster = injection.cluster
         voters = cluster.voters()
         if not voters:
-            strike.skip(_STATIC)
+            injection.skip(_STATIC)
             return
         spare = [node for node in cluster.controllers if node not in voters and cluster.is_running(node)]
         if not spare and len(cluster.controllers) >= MOST_CONTROLLERS:
-            strike.skip(f"there are {MOST_CONTROLLERS} controllers already")
+            injection.skip(f"there are {MOST_CONTROLLERS} controllers already")
             return
-        strike.state = spare[0] if spare else cluster.add_controller()
-        strike.record([strike.state])
-        ask_for(strike, self.name, strike.state, cluster.directory_of(strike.state))
+        injection.state = spare[0] if spare else cluster.add_controller()
+        injection.record([injection.state])
+        ask_for(injection, self.name, injection.state, cluster.directory_of(injection.state))
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Ask for the contrary."""
-        _take_back(strike, self.name, strike.state, strike.cluster.directory_of(strike.state))
+        _take_back(injection, self.name, injection.state, injection.cluster.directory_of(injection.state))
 
 
 @kind
@@ -106,24 +106,24 @@ class RemoveController(VotersKind):
 
     name = "remove-controller"
     default_target: ClassVar[Mapping[str, Any]] = {"role": "controller"}
-    told = "operators asked to remove {struck} from the quorum's voters"
+    description = "operators asked to remove {nodes} from the quorum's voters"
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"target": _drawn_target(draws)}
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Ask for it."""
-        voters = strike.cluster.voters()
-        if not voters or strike.target not in voters:
-            strike.skip(f"node {strike.target} is no voter" if voters else _STATIC)
+        voters = injection.cluster.voters()
+        if not voters or injection.target not in voters:
+            injection.skip(f"node {injection.target} is no voter" if voters else _STATIC)
             return
-        strike.record([strike.target])
-        ask_for(strike, self.name, strike.target, voters[strike.target])
+        injection.record([injection.target])
+        ask_for(injection, self.name, injection.target, voters[injection.target])
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """Ask for the contrary."""
-        _take_back(strike, self.name, strike.target, strike.cluster.directory_of(strike.target))
+        _take_back(injection, self.name, injection.target, injection.cluster.directory_of(injection.target))
 
 
 @kind
@@ -137,22 +137,21 @@ class MoveController(VotersKind):
 
     name = "move-controller"
     default_target: ClassVar[Mapping[str, Any]] = {"role": "controller"}
-    lasts = False
-    told = "{struck} was moved to another host, with its disk,"
+    description = "{nodes} was moved to another host, with its disk,"
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"target": _drawn_target(draws)}
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Move it."""
-        cluster, voters = strike.cluster, strike.cluster.voters()
-        if strike.target not in voters:
-            strike.skip(f"node {strike.target} is no voter" if voters else _STATIC)
-        elif not cluster.is_running(strike.target):
-            strike.skip(f"node {strike.target} is down already")
-        elif not strike.fault.asked and not all(map(cluster.is_found, voters)):
-            strike.skip("another voter has moved, and the others do not know it yet")
+        cluster, voters = injection.cluster, injection.cluster.voters()
+        if injection.target not in voters:
+            injection.skip(f"node {injection.target} is no voter" if voters else _STATIC)
+        elif not cluster.is_running(injection.target):
+            injection.skip(f"node {injection.target} is down already")
+        elif not injection.fault.asked and not all(map(cluster.is_found, voters)):
+            injection.skip("another voter has moved, and the others do not know it yet")
         else:
-            strike.record([strike.target])
-            cluster.move_controller(strike.target)
+            injection.record([injection.target])
+            cluster.move_controller(injection.target)

@@ -5,7 +5,7 @@ from typing import Any
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.kind import Kind, Strike, kind
+from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 from fencepost.nemesis.kinds.process import ProcessKind
 
 _SLOW_CONTROLLER = "slow controller"
@@ -19,17 +19,17 @@ class ExpireSession(ProcessKind):
     """
 
     name = "expire-session"
+    description = "the ZooKeeper session of {nodes} was ended"
     modes = ("zk",)
-    lasts = False
 
     def applies_to(self, cluster: Cluster, node: int) -> bool:
         """Only brokers have such a session."""
         return node in cluster.brokers
 
-    def prevented(self, strike: Strike) -> str | None:
+    def prevented(self, injection: Injection) -> str | None:
         """End the session, if there is one."""
-        ended = strike.cluster.expire_session(strike.target)
-        return None if ended else f"node {strike.target} has no session that somebody could end"
+        ended = injection.cluster.expire_session(injection.target)
+        return None if ended else f"node {injection.target} has no session that somebody could end"
 
 
 @kind
@@ -40,6 +40,7 @@ class SlowController(ProcessKind):
     """
 
     name = "slow-controller"
+    description = "the controller of {nodes} took {delay_us} longer for each event"
     needs = ("delay_us",)
     heal_rank = 3
 
@@ -47,19 +48,19 @@ class SlowController(ProcessKind):
         """In ZooKeeper mode each broker has a controller."""
         return node in (cluster.controllers or cluster.brokers)
 
-    def prevented(self, strike: Strike) -> str | None:
+    def prevented(self, injection: Injection) -> str | None:
         """Slow it down, if it is there."""
-        slowed = strike.cluster.slow_controller(strike.target, strike.fault.delay_us or 0)
-        return None if slowed else f"node {strike.target} has no controller with a queue"
+        slowed = injection.cluster.slow_controller(injection.target, injection.fault.delay_us or 0)
+        return None if slowed else f"node {injection.target} has no controller with a queue"
 
-    def begin(self, strike: Strike) -> None:
+    def begin(self, injection: Injection) -> None:
         """Remember whom it slows down."""
-        strike.hold(_SLOW_CONTROLLER, strike.target)
+        injection.hold(_SLOW_CONTROLLER, injection.target)
 
-    def undo(self, strike: Strike) -> None:
+    def undo(self, injection: Injection) -> None:
         """It is quick again, unless another fault slows it down."""
-        if strike.release(_SLOW_CONTROLLER, strike.target):
-            strike.cluster.slow_controller(strike.target, 0)
+        if injection.release(_SLOW_CONTROLLER, injection.target):
+            injection.cluster.slow_controller(injection.target, 0)
 
     def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
@@ -74,16 +75,16 @@ class DeleteController(Kind):
     """
 
     name = "delete-controller"
+    description = "somebody deleted /controller, the office of {nodes},"
     plane = "process"
     modes = ("zk",)
     has_target = False
     ignores = ("target",)
-    lasts = False
 
-    def strike(self, strike: Strike) -> None:
+    def inject(self, injection: Injection) -> None:
         """Delete it; whose office it was is written down."""
-        active = strike.cluster.roles()["active-controller"]
-        if strike.cluster.delete_controller():
-            strike.record(active)
+        active = injection.cluster.roles()["active-controller"]
+        if injection.cluster.delete_controller():
+            injection.record(active)
         else:
-            strike.skip("there is no /controller that somebody could delete")
+            injection.skip("there is no /controller that somebody could delete")

@@ -15,7 +15,7 @@ from typing import Any
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.targets import RandomSource, TargetBindings, resolve_all
-from fencepost.nemesis.kinds import KINDS, Strike
+from fencepost.nemesis.kinds import KINDS, Injection
 from fencepost.nemesis.kinds.kind import servers
 
 
@@ -31,7 +31,7 @@ class Injector:
         self._passed: dict[str, int] = {}
         self._waiting: dict[str, list[int]] = {}
         #: What is still to be undone, by the index of the fault; a fault on a rack can have several parts.
-        self._active: dict[int, list[Strike]] = {}
+        self._active: dict[int, list[Injection]] = {}
         #: Those that had their turn, in order.
         self._struck: dict[int, None] = {}
         #: (what, node) -> how many faults keep the node so.
@@ -62,23 +62,24 @@ class Injector:
         for index in sorted(self._active, key=lambda index: KINDS[self._faults[index].kind].heal_rank):
             if not self._faults[index].remains:
                 self._undo(index)
-        self._cluster.heal_network([node for strike in self._at_work() if strike.links for node in strike.nodes])
+        isolated = [node for injection in self._at_work() if injection.links for node in injection.nodes]
+        self._cluster.heal_network(isolated)
         outside = self.outside()
         for node in (*servers(self._cluster), *self._cluster.client_ids):
             if node not in outside:
                 self._cluster.resume(node)
                 self._cluster.start_node(node)
-        for strike in self._at_work():
-            KINDS[strike.fault.kind].reapply(strike)
+        for injection in self._at_work():
+            KINDS[injection.fault.kind].reapply(injection)
         value: dict[str, Any] = {"quiet_us": quiet_us, **({"outside": outside} if outside else {})}
         self._cluster.recorder.fault(self._cluster.now_us, "heal", None, value)
 
     def outside(self) -> list[int]:
         """The nodes that a fault at work will not let go."""
-        return sorted({node for strike in self._at_work() if strike.fault.remains for node in strike.nodes})
+        return sorted({node for injection in self._at_work() if injection.fault.remains for node in injection.nodes})
 
-    def _at_work(self) -> list[Strike]:
-        return [strike for strikes in self._active.values() for strike in strikes]
+    def _at_work(self) -> list[Injection]:
+        return [injection for strikes in self._active.values() for injection in strikes]
 
     def _must_stay(self, nodes: Sequence[int], asked: bool) -> str | None:
         """Why these nodes cannot be left outside, or None."""
@@ -123,26 +124,26 @@ class Injector:
         if fault.target.get("role") == "rack":
             nodes = [node for node in nodes if kind.applies_to(self._cluster, node)]
         for part in [nodes] if kind.hits_together or not nodes else [[node] for node in nodes]:
-            strike = Strike(self._cluster, index, fault, draws, self._memory, self._holds)
-            strike.nodes, strike.node = part, part[-1] if part else None
-            why = self._why_skipped(strike)
+            injection = Injection(self._cluster, index, fault, draws, self._memory, self._holds)
+            injection.nodes, injection.node = part, part[-1] if part else None
+            why = self._why_skipped(injection)
             if why is not None:
-                strike.skip(why)
+                injection.skip(why)
                 continue
-            kind.strike(strike)
-            if strike.struck and kind.lasts:
-                self._active.setdefault(index, []).append(strike)
+            kind.inject(injection)
+            if injection.struck and kind.lasts:
+                self._active.setdefault(index, []).append(injection)
         if index in self._active and not fault.remains:
             self._cluster.schedule(fault.duration_us, self._undo, index)
 
-    def _why_skipped(self, strike: Strike) -> str | None:
-        fault = strike.fault
-        if KINDS[fault.kind].has_target and not strike.nodes:
+    def _why_skipped(self, injection: Injection) -> str | None:
+        fault = injection.fault
+        if KINDS[fault.kind].has_target and not injection.nodes:
             return "no node fits the target"
-        why = self._cluster.cannot(fault.kind, strike.node)
-        return self._must_stay(strike.nodes, fault.asked) if why is None and fault.remains else why
+        why = self._cluster.cannot(fault.kind, injection.node)
+        return self._must_stay(injection.nodes, fault.asked) if why is None and fault.remains else why
 
     def _undo(self, index: int) -> None:
-        for strike in self._active.pop(index, ()):
-            strike.over = True
-            KINDS[strike.fault.kind].undo(strike)
+        for injection in self._active.pop(index, ()):
+            injection.over = True
+            KINDS[injection.fault.kind].undo(injection)

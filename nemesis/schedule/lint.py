@@ -9,6 +9,7 @@ time.
 from collections.abc import Mapping, Sequence
 
 from fencepost.histories.durations import duration
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.suggestions import did_you_mean, nearest
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
@@ -20,10 +21,6 @@ from fencepost.nemesis.kinds.voters import VotersKind
 from fencepost.nemesis.kinds.zookeeper import SlowController
 from fencepost.nemesis.schedule.validation import Topology, targets_of
 
-#: Kinds after which the process is down for certain, until they end; a shutdown takes its time.
-_DOWN = ("kill", "power-loss", "torn-tail", "log-directory-gone")
-#: Those as well, unless they are skipped to save data.
-_DOWN_IF_ASKED = ("wiped-disk",)
 #: Logs besides those of topics, by mode.
 _METADATA_LOGS = {"kraft": "__cluster_metadata-0", "zk": "zookeeper-log"}
 
@@ -155,7 +152,8 @@ def _is_down(index: int, faults: Sequence[Fault]) -> str | None:
     if fault.at_us is None or not isinstance(KINDS[fault.kind], ProcessKind) or fault.target["role"] != "node":
         return None
     for place, other in enumerate(faults):
-        is_certain = other.kind in _DOWN or (other.asked and other.kind in _DOWN_IF_ASKED)
+        is_certain = has_trait(other.kind, Trait.KILLS_PROCESS) and (
+            other.asked or not has_trait(other.kind, Trait.WIPES_DISK))
         if not is_certain or other.at_us is None or other.target != fault.target or place == index:
             continue
         ends_us = None if other.remains else other.at_us + other.duration_us

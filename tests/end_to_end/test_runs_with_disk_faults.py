@@ -7,8 +7,8 @@ import pytest
 from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import FAULT
-from fencepost.nemesis.core.faults import kinds_of
 from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.schedule.reading import kinds_of
 
 #: What a kind needs besides a target.
 NEEDS: dict[str, dict[str, Any]] = {

@@ -8,6 +8,7 @@ connections that were open when it began, so it counts until a message is known 
 from collections.abc import Iterable, Sequence
 
 from fencepost.histories.event import FAULT, Event
+from fencepost.histories.fault_traits import Trait, has_trait
 
 FOREVER_US = 1 << 62
 #: Fields of faults that leave the links which they touch open.
@@ -110,7 +111,7 @@ class Reach:
         if not links or is_open or until_us <= event.time_us:
             return False
         for link in links:
-            if event.f == "hold":
+            if has_trait(event.f, Trait.HOLDS_MESSAGES):
                 self._holds.setdefault(link, []).append((event.time_us, until_us))
             else:
                 self._cuts[link] = max(until_us, self._cuts.get(link, 0))

@@ -214,7 +214,7 @@ def _print_what(target: Target, cluster: "RealCluster") -> None:
     """What is about to be tried, and which faults it cannot have."""
     from fencepost.harness.real.proxies import LIMITS
     from fencepost.harness.text.printer import Printer
-    from fencepost.nemesis.core.faults import kinds_of
+    from fencepost.nemesis.schedule.reading import kinds_of
 
     reasons: dict[str, list[str]] = {}
     for kind in kinds_of(target.kinds_mode):

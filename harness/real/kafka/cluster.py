@@ -20,9 +20,11 @@ from fencepost.harness.real.site import Site
 from fencepost.harness.real.wall_clock import WallClock, WallRecorder
 from fencepost.harness.simulation.workload import TOPICS
 from fencepost.histories.errors import FencepostError, InputError
+from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.kinds import KINDS
 
 BROKER_PORT, CONTROLLER_PORT = 9092, 9093
 #: Small, and quick to fail over; whoever wants others gives a server.properties.
@@ -70,11 +72,10 @@ class KafkaCluster(ObservedCluster):
 
     CANNOT: ClassVar[dict[str, str]] = {
         **RealCluster.CANNOT,
-        **dict.fromkeys(("expire-session", "delete-controller"), RealCluster.NOT_THERE),
+        **{name: RealCluster.NOT_THERE for name, kind in KINDS.items() if kind.modes == ("zk",)},
         "power-loss": "Kafka may lose what was not synced, and real brokers do not tell what that was",
-        **dict.fromkeys(
-            ("add-broker", "remove-broker", "unregister-broker"), "brokers are neither added nor removed here"),
-        **dict.fromkeys(("add-controller", "remove-controller", "move-controller"), "the voters do not change here"),
+        **dict.fromkeys(kinds_with(Trait.CHANGES_BROKERS), "brokers are neither added nor removed here"),
+        **dict.fromkeys(kinds_with(Trait.CHANGES_VOTERS), "the voters do not change here"),
     }
 
     on_zookeeper = False

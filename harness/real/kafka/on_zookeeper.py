@@ -18,6 +18,7 @@ from fencepost.harness.real.zookeeper.session import QUIET
 from fencepost.harness.real.zookeeper.transaction_log import committed_changes
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.kinds import KINDS
 
 _ANSWER_S = 2.0
 
@@ -28,7 +29,8 @@ class KafkaOnZooKeeper(KafkaCluster):
     CANNOT: ClassVar[dict[str, str]] = {
         **{kind: why for kind, why in KafkaCluster.CANNOT.items() if kind != "delete-controller"},
         "expire-session": "only who has a session's password can end it",
-        **dict.fromkeys(("add-controller", "remove-controller", "unregister-broker"), RealCluster.NOT_THERE)}
+        **{name: RealCluster.NOT_THERE for name, kind in KINDS.items()
+           if kind.plane == "administration" and kind.modes == ("kraft",)}}
     on_zookeeper = True
 
     def __init__(

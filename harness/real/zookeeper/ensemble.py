@@ -12,7 +12,9 @@ from fencepost.harness.real.host import Host, await_all
 from fencepost.harness.real.site import Site
 from fencepost.harness.real.wall_clock import WallClock, WallRecorder
 from fencepost.harness.real.zookeeper.session import Credentials, end_session
+from fencepost.histories.fault_traits import Trait
 from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.kinds import KINDS
 
 CLIENT_PORT = 2181
 TICK_MS = 500
@@ -48,10 +50,8 @@ class Ensemble(RealCluster):
 
     CANNOT: ClassVar[dict[str, str]] = {
         **RealCluster.CANNOT,
-        **dict.fromkeys(("reassign-partition", "elect-leader", "create-topic", "delete-topic", "alter-config",
-                         "add-broker", "remove-broker", "unregister-broker", "delete-controller", "slow-controller",
-                         "controller-exception", "add-controller", "remove-controller"),
-                        RealCluster.NOT_THERE)}
+        **{name: RealCluster.NOT_THERE for name, kind in KINDS.items()
+           if kind.plane == "administration" or Trait.HITS_CONTROLLER in kind.traits}}
 
     def __init__(self, site: Site, clock: WallClock, shape: Shape, class_path: str, own: dict[str, str]) -> None:
         super().__init__(site, clock, WallRecorder(clock))

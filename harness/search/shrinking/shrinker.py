@@ -15,8 +15,8 @@ from fencepost.harness.runs.run import RunResult
 from fencepost.harness.search.shrinking.candidates import Candidate, CandidateRunner, Failure, attempt
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError
-from fencepost.nemesis.core.faults import fault_from_data, without_dangling
 from fencepost.nemesis.core.fields import FaultError
+from fencepost.nemesis.schedule.reading import fault_from_data, without_dangling
 
 #: A rule that is told at once may be broken so much later than in the best run.
 _LATER_US = 2_000_000

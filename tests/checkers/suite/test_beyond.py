@@ -16,9 +16,9 @@ from fencepost.histories.event import FAULT, OBSERVE, Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.faults import fault_from_data
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.selection import draw_schedule, selected_kinds
+from fencepost.nemesis.schedule.reading import fault_from_data
 
 OFFSETS = "__consumer_offsets-1"
 METADATA_LOST = ("__cluster_metadata-0", {"from_offset": 0, "end_offset": 9, "wiped": True})

@@ -13,8 +13,8 @@ from fencepost.checkers.suite.registry import run_checkers
 from fencepost.harness.schedules.schedule_file import asked
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.core.faults import fault_from_data
 from fencepost.nemesis.schedule.injector import Injector
+from fencepost.nemesis.schedule.reading import fault_from_data
 
 _DISKS = [{"kind": "wiped-disk", "at": "2s", "duration": "500ms", "target": f"node {node}"} for node in (1, 2, 3)]
 

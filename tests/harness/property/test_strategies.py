@@ -12,7 +12,7 @@ from fencepost.harness.property.operation_strategies import FUNCTIONS, framed
 from fencepost.harness.property.trial import ClusterUnderTest
 from fencepost.harness.simulation.spec import RunSpec, check_spec
 from fencepost.histories.errors import InputError
-from fencepost.nemesis.core.faults import kinds_of
+from fencepost.nemesis.schedule.reading import kinds_of
 from fencepost.strategies import Fault, Scenario, faults, operations, scenarios, schedules, specs, workloads
 
 FEW = settings(max_examples=25, derandomize=True, deadline=None, suppress_health_check=list(HealthCheck), database=None)

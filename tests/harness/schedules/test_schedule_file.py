@@ -9,7 +9,7 @@ from locations import ROOT
 
 from fencepost.harness.schedules.schedule_file import read_schedule
 from fencepost.histories.errors import InputError
-from fencepost.nemesis.core.faults import schedule_from_data
+from fencepost.nemesis.schedule.reading import schedule_from_data
 
 
 def test_durations_and_targets_in_words_are_those_of_the_spec() -> None:

@@ -17,7 +17,7 @@ from fencepost.harness.search.shrinking import shrink_failures
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError, StoreError
 from fencepost.histories.store import read_json
-from fencepost.nemesis.core.faults import kinds_of
+from fencepost.nemesis.schedule.reading import kinds_of
 
 
 def outcomes(pool: Pool, items: list[int]) -> dict[int, object]:

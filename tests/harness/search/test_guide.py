@@ -18,9 +18,10 @@ from fencepost.histories.recorder import Recorder
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.faults import Fault, schedule_from_data
+from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.mutation import joined, mutated
 from fencepost.nemesis.generators.selection import ALL, CORE, draw_schedule
+from fencepost.nemesis.schedule.reading import schedule_from_data
 
 
 def rhythm(mode: str) -> FaultTiming:

@@ -21,9 +21,9 @@ from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.placement import alternated_over_racks, striped_over_racks
-from fencepost.nemesis.core.faults import schedule_from_data
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.injector import Injector
+from fencepost.nemesis.schedule.reading import schedule_from_data
 
 ZONES = Shape(brokers=6, clients=2, racks=("a", "a", "b", "b", "c", "c"))
 

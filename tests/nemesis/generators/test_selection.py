@@ -10,11 +10,12 @@ from command_line import Command, in_process
 
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.faults import Fault, fault_from_data, kinds_of, schedule_from_data
+from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.core_faults import core_kinds, draw_faults
 from fencepost.nemesis.generators.selection import draw_schedule, selected_kinds
 from fencepost.nemesis.generators.single_sequence import SINGLE_STORIES
+from fencepost.nemesis.schedule.reading import fault_from_data, kinds_of, schedule_from_data
 from fencepost.nemesis.sequences.handovers import troubled_birth
 from fencepost.nemesis.sequences.interrupted_changes import INTERRUPTED_CHANGES
 from fencepost.nemesis.sequences.kraft import draw_stories

@@ -8,9 +8,9 @@ from live_zk_cluster import LiveZkCluster
 
 from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.core.faults import fault_from_data, kinds_of
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.schedule.injector import Injector
+from fencepost.nemesis.schedule.reading import fault_from_data, kinds_of
 from fencepost.nemesis.schedule.validation import Topology, check_schedule
 
 Live = LiveCluster | LiveZkCluster

@@ -11,7 +11,7 @@ from fencepost.harness.runs.run import RunResult, run
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.configuration.shape import Shape
-from fencepost.nemesis.core.faults import fault_from_data
+from fencepost.nemesis.schedule.reading import fault_from_data
 
 BEGIN_US, LENGTH_US, DURATION_US = 1_500_000, 2_500_000, 5_000_000
 LEADER = {"role": "active-controller"}

@@ -8,9 +8,9 @@ from live_cluster import MS, SECOND, LiveCluster
 from fencepost.model.kernel.disk import FULL
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.raft.metadata_log import LOG_FILE
-from fencepost.nemesis.core.faults import fault_from_data
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.schedule.injector import Injector
+from fencepost.nemesis.schedule.reading import fault_from_data
 
 
 def strike(live: LiveCluster, *faults: dict[str, Any]) -> Injector:

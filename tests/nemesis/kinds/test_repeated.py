@@ -6,11 +6,11 @@ import pytest
 from fake_cluster import FakeCluster
 
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.core.faults import fault_from_data
 from fencepost.nemesis.core.fields import FIELDS, FaultError
 from fencepost.nemesis.generators.core_faults import CORE_KINDS, CORE_ZOOKEEPER_KINDS
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.injector import Injector
+from fencepost.nemesis.schedule.reading import fault_from_data
 
 BROKER = {"role": "node", "id": 2}
 CONTROLLERS = (101, 102, 103)

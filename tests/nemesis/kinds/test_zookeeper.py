@@ -7,10 +7,10 @@ from fake_cluster import FakeCluster, FakeZkCluster
 
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.faults import fault_from_data
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.core_faults import CORE_KINDS, core_kinds, draw_faults
 from fencepost.nemesis.schedule.injector import Injector
+from fencepost.nemesis.schedule.reading import fault_from_data
 from fencepost.nemesis.sequences.zookeeper import ZK_STORYLINES
 
 RHYTHM = FaultTiming(

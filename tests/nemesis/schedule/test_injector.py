@@ -9,11 +9,11 @@ from fake_cluster import FakeCluster
 
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.faults import fault_from_data, schedule_from_data, without_dangling
 from fencepost.nemesis.core.fields import FIELDS, FaultError
 from fencepost.nemesis.generators.core_faults import CORE_KINDS, draw_faults
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.injector import Injector
+from fencepost.nemesis.schedule.reading import fault_from_data, schedule_from_data, without_dangling
 from fencepost.nemesis.sequences.kraft import STORYLINES
 
 KAFKA = (1, 2, 3, 101, 102, 103)

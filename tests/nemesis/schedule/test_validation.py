@@ -14,8 +14,8 @@ from fencepost.harness.simulation.timing import phases
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.core.faults import fault_from_data, without_dangling
 from fencepost.nemesis.generators.mutation import mutated
+from fencepost.nemesis.schedule.reading import fault_from_data, without_dangling
 
 _KILL = {"kind": "kill", "at": "3s", "duration": "1s", "target": "broker"}
 _AT_POINT = {"kind": "kill", "duration": "1s", "target": "here", "at_point": {"point": "broker.appended"}}

@@ -1,0 +1,143 @@
+"""The traits of each kind of fault: the facts about it that code outside `nemesis.kinds` depends on.
+
+Checkers, reports and real clusters ask for a trait and keep no lists of kinds. The table is in `histories` because the
+checkers must not import the nemesis. Every kind needs a row in `TRAITS`.
+
+>>> has_trait("flap", Trait.CUTS_LINKS)
+True
+>>> sorted(kinds_with(Trait.DELAYS_FSYNC | Trait.DELAYS_TIMERS))
+['late-timers', 'slow-fsync', 'stalled-disk']
+"""
+
+from enum import Flag, auto
+
+
+class Trait(Flag):
+    """One property of a kind of fault. Combine traits with `|`."""
+
+    NONE = 0
+    #: Happens in one instant, so the fault needs no duration.
+    INSTANT = auto()
+
+    #: No message gets through the affected links, all the time or repeatedly.
+    CUTS_LINKS = auto()
+    #: Partitions the whole cluster and has no target.
+    SPLITS_CLUSTER = auto()
+    #: Adds latency to links.
+    DELAYS_MESSAGES = auto()
+    #: Open connections deliver nothing until the fault ends. New connections work.
+    HOLDS_MESSAGES = auto()
+    #: Drops packets, which TCP retransmits.
+    LOSES_PACKETS = auto()
+    RESETS_CONNECTIONS = auto()
+
+    #: The target is paused until the fault ends.
+    PAUSES_PROCESS = auto()
+    #: The target's process ends at once and stays down until the fault ends.
+    KILLS_PROCESS = auto()
+    #: The target begins a controlled shutdown and stays down until the fault ends.
+    SHUTS_DOWN_PROCESS = auto()
+    #: Stops and starts processes several times.
+    RESTARTS_REPEATEDLY = auto()
+    #: The target keeps working, but more slowly.
+    SLOWS_PROCESS = auto()
+    DELAYS_TIMERS = auto()
+    #: Acts on the Kafka controller, not on the process that hosts it.
+    HITS_CONTROLLER = auto()
+
+    #: Moves the wall clock. Monotonic time is not affected.
+    MOVES_CLOCK = auto()
+
+    DELAYS_FSYNC = auto()
+    FILLS_DISK = auto()
+    #: Destroys all data of the target. Skipped if that is the last copy, unless the fault is `asked` or `beyond`.
+    WIPES_DISK = auto()
+    #: Fails one of a broker's `log.dirs`.
+    FAILS_LOG_DIRECTORY = auto()
+
+    #: Adds a broker to the cluster or removes one.
+    CHANGES_BROKERS = auto()
+    #: Changes the voters of the metadata quorum, so the run needs a dynamic quorum (KIP-853).
+    CHANGES_VOTERS = auto()
+    ROLLS_BACK_MIGRATION = auto()
+
+    #: Cannot be injected into a real server from outside.
+    SIMULATION_ONLY = auto()
+    #: On a real server it needs Fencepost's LD_PRELOAD library.
+    NEEDS_PRELOAD = auto()
+
+
+#: The traits of every kind, by the kind's name.
+TRAITS: dict[str, Trait] = {
+    # Network
+    "isolate": Trait.CUTS_LINKS,
+    "one-way": Trait.CUTS_LINKS,
+    "cut-roles": Trait.CUTS_LINKS,
+    "link": Trait.CUTS_LINKS,
+    "slow": Trait.DELAYS_MESSAGES,
+    "halves": Trait.CUTS_LINKS | Trait.SPLITS_CLUSTER,
+    "majorities-ring": Trait.CUTS_LINKS | Trait.SPLITS_CLUSTER,
+    "bridge": Trait.CUTS_LINKS,
+    "flap": Trait.CUTS_LINKS,
+    "latency-spikes": Trait.DELAYS_MESSAGES,
+    "loss": Trait.LOSES_PACKETS,
+    "hold": Trait.HOLDS_MESSAGES,
+    "reset": Trait.RESETS_CONNECTIONS | Trait.INSTANT,
+    # Processes
+    "pause": Trait.PAUSES_PROCESS,
+    "kill": Trait.KILLS_PROCESS,
+    "power-loss": Trait.KILLS_PROCESS | Trait.NEEDS_PRELOAD,
+    "shutdown": Trait.SHUTS_DOWN_PROCESS,
+    "controller-exception": Trait.HITS_CONTROLLER | Trait.INSTANT | Trait.SIMULATION_ONLY,
+    "late-timers": Trait.DELAYS_TIMERS | Trait.SIMULATION_ONLY,
+    "full-queue": Trait.SIMULATION_ONLY,
+    "stutter": Trait.SLOWS_PROCESS,
+    "restart-loop": Trait.RESTARTS_REPEATEDLY,
+    "rolling-restart": Trait.RESTARTS_REPEATEDLY,
+    "slow-node": Trait.SLOWS_PROCESS | Trait.SIMULATION_ONLY,
+    "expire-session": Trait.INSTANT,
+    "slow-controller": Trait.HITS_CONTROLLER | Trait.SLOWS_PROCESS | Trait.SIMULATION_ONLY,
+    "delete-controller": Trait.HITS_CONTROLLER | Trait.INSTANT,
+    # Clocks
+    "clock-jump": Trait.MOVES_CLOCK | Trait.INSTANT | Trait.NEEDS_PRELOAD,
+    "clock-skew": Trait.MOVES_CLOCK | Trait.NEEDS_PRELOAD,
+    "clock-drift": Trait.MOVES_CLOCK | Trait.NEEDS_PRELOAD,
+    # Disks
+    "slow-fsync": Trait.DELAYS_FSYNC | Trait.NEEDS_PRELOAD,
+    "stalled-disk": Trait.DELAYS_FSYNC | Trait.NEEDS_PRELOAD,
+    "full-disk": Trait.FILLS_DISK,
+    "io-error": Trait.NEEDS_PRELOAD,
+    "log-directory-gone": Trait.KILLS_PROCESS,
+    "torn-tail": Trait.KILLS_PROCESS | Trait.SIMULATION_ONLY,
+    "corrupted-record": Trait.SIMULATION_ONLY,
+    "wiped-disk": Trait.KILLS_PROCESS | Trait.WIPES_DISK,
+    "log-directory-failure": Trait.FAILS_LOG_DIRECTORY,
+    # Administration
+    "reassign-partition": Trait.INSTANT,
+    "elect-leader": Trait.INSTANT,
+    "create-topic": Trait.INSTANT,
+    "delete-topic": Trait.INSTANT,
+    "alter-config": Trait.NONE,
+    "add-broker": Trait.CHANGES_BROKERS,
+    "remove-broker": Trait.CHANGES_BROKERS | Trait.SHUTS_DOWN_PROCESS,
+    "unregister-broker": Trait.CHANGES_BROKERS,
+    "add-controller": Trait.CHANGES_VOTERS,
+    "remove-controller": Trait.CHANGES_VOTERS,
+    "move-controller": Trait.CHANGES_VOTERS | Trait.INSTANT,
+    "delay-migration": Trait.NONE,
+    "forget-broker": Trait.NONE,
+    "rush-broker": Trait.NONE,
+    "finalise-early": Trait.NONE,
+    "roll-back": Trait.ROLLS_BACK_MIGRATION | Trait.INSTANT,
+    "hasty-roll-back": Trait.ROLLS_BACK_MIGRATION | Trait.INSTANT,
+}
+
+
+def has_trait(kind: str, traits: Trait) -> bool:
+    """Return whether the kind has at least one of `traits`. A name that is not a kind, such as `heal`, has none."""
+    return bool(TRAITS.get(kind, Trait.NONE) & traits)
+
+
+def kinds_with(traits: Trait) -> tuple[str, ...]:
+    """Return the names of the kinds that have at least one of `traits`."""
+    return tuple(kind for kind in TRAITS if has_trait(kind, traits))
