@@ -201,12 +201,12 @@ def _answer(
     from fencepost.harness.cluster_files.fitted import real_racks
     from fencepost.harness.cluster_files.placement import weak_partitions
     from fencepost.harness.cluster_files.topics import INTERNAL_TOPICS, MIN_ISR
-    from fencepost.model.configuration.explained import may_decide
+    from fencepost.model.configuration.key_settings import unmodelled_risks
 
     brokers, consumers = configuration.cluster.given, configuration.consumers
     given = {"broker": brokers, "producer": configuration.producers, "consumer": consumers}
     deciding = {name: does for scope, properties in given.items()
-                for name, does in may_decide(properties.items.values(), spec.mode, scope).items()
+                for name, does in unmodelled_risks(properties.items.values(), spec.mode, scope).items()
                 if name in properties.without_effect}
     reset = consumers.items["auto.offset.reset"].value.lower() if "auto.offset.reset" in consumers.items else "latest"
     return RunOptions(

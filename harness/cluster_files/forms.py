@@ -16,7 +16,7 @@ from fencepost.model.configuration.known import (
     is_known_to_brokers,
     known_names,
     known_zookeeper_names,
-    mistyped,
+    likely_intended_name,
     server_fields,
     zookeeper_fields,
 )
@@ -193,7 +193,7 @@ def _of_lines(lines: list[str], text: str, source: str) -> Form | str:
         return form
     if all(_VARIABLE.fullmatch(line) for line in lines) and all("=" in line for line in lines):
         return Form.ENVIRONMENT
-    meant = next(((name, near) for name in names[:20] if (near := mistyped(name[:100], "broker"))), None)
+    meant = next(((name, near) for name in names[:20] if (near := likely_intended_name(name[:100], "broker"))), None)
     return "a text without any Kafka setting" + (f" (did you mean {meant[1]} for {meant[0]}?)" if meant else "")
 
 

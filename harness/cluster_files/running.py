@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from fencepost.harness.cluster_files.description import IDENTITY, RACK, topic_settings
-from fencepost.model.configuration.explained import may_decide
+from fencepost.model.configuration.key_settings import unmodelled_risks
 from fencepost.model.configuration.known import server_fields
 from fencepost.model.configuration.modelled import NEVER, field_text
 from fencepost.model.configuration.properties_file import Property
@@ -27,7 +27,7 @@ def broker_properties(settings: Iterable[Reported]) -> list[Property]:
     """
     listed = [setting for setting in settings if setting.item.value]
     values = {item.name: item.value for item, _ in listed}
-    deciding = {*may_decide([item for item, _ in listed], "zk"), *IDENTITY, RACK, "log.dirs", "metadata.log.dir"}
+    deciding = {*unmodelled_risks([item for item, _ in listed], "zk"), *IDENTITY, RACK, "log.dirs", "metadata.log.dir"}
     if values.get("process.roles"):
         deciding -= {"broker.id"} if "node.id" in values else set()
     else:

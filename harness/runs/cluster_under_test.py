@@ -13,8 +13,8 @@ from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS, DRAWN,
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.text.words import shape_words
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, SHORTENED_BY
-from fencepost.model.configuration.explained import OWN_PRODUCERS, Setting, explained, surprises
-from fencepost.model.configuration.known import KAFKAS_DEFAULT
+from fencepost.model.configuration.key_settings import OWN_PRODUCERS, Setting, interaction_warnings, key_settings
+from fencepost.model.configuration.known import KAFKA_DEFAULT_ORIGIN
 from fencepost.model.configuration.modelled import NEVER
 
 _MODE_WORDS = {"kraft": "KRaft", "zk": "ZooKeeper", "migration": "from ZooKeeper to KRaft"}
@@ -63,7 +63,7 @@ class ClusterUnderTest:
 def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
     """What a spec judges. Raises InputError where its configuration contradicts itself."""
     config = config_of(spec)
-    settings = explained(
+    settings = key_settings(
         config, spec.profile, spec.properties, spec.sources, spec.topic_config, spec.producer_properties)
     drawn = [f"{name}={value}" for name, value in spec.properties.items() if spec.sources.get(name) == DRAWN]
     is_own = spec.profile in (AS_CONFIGURED, SHORTENED) or len(spec.sources) > len(drawn) or bool(spec.topic_config)
@@ -74,13 +74,13 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
     return ClusterUnderTest(
         spec.mode, release_of(spec), nodes, is_own,
         SHORTENED_BY if spec.profile == SHORTENED else 1, tuple(settings),
-        tuple(surprises(config, spec.properties, spec.shape.brokers)), tuple(drawn), spec.draws_cluster,
+        tuple(interaction_warnings(config, spec.properties, spec.shape.brokers)), tuple(drawn), spec.draws_cluster,
         spec.shape.rack_members())
 
 
 def _by_source(settings: Iterable[Setting]) -> list[str]:
     groups: dict[str, list[str]] = {}
-    places = {KAFKAS_DEFAULT: 1, OWN_PRODUCERS: 2}
+    places = {KAFKA_DEFAULT_ORIGIN: 1, OWN_PRODUCERS: 2}
     for setting in sorted(settings, key=lambda setting: places.get(setting.source, 0)):
         source = PurePath(setting.source.partition(" line ")[0]).name
         value = "never" if setting.value in ("", str(NEVER)) else setting.value

@@ -36,7 +36,7 @@ class ReplicaFetcher:
 
     def add(self, partition: Partition, last_leader_id: int) -> None:
         """Fetch this partition, with the next fetch; until now that leader was followed, -1 for none."""
-        self.stir()
+        self.wake()
         self._partitions[partition.name] = partition
         self._delayed.pop(partition.name, None)
         if not self._running:
@@ -45,15 +45,15 @@ class ReplicaFetcher:
 
     def remove(self, partition: Partition) -> None:
         """Do not fetch this partition any more."""
-        self.stir()
+        self.wake()
         self._partitions.pop(partition.name, None)
         self._sent.pop(partition.name, None)
 
-    def stir(self) -> None:
+    def wake(self) -> None:
         """The next fetch will be another one."""
-        self._node.network.stir(self._node, self._leader_id, "fetch")
+        self._node.network.wake(self._node, self._leader_id, "fetch")
 
-    def _on_rested(self, answered_us: int) -> None:
+    def _on_idle_end(self, answered_us: int) -> None:
         """Nothing here depends on when the last answer came."""
 
     def _fetch(self) -> None:
@@ -64,10 +64,10 @@ class ReplicaFetcher:
         if ready:
             wait_us = self._config.replica_fetch_wait_max_us
             request = FollowerFetchRequest(self._node.node_id, self._manager.broker_epoch, wait_us, tuple(ready))
-            on_rested = self._on_rested if len(ready) == len(self._partitions) else None
+            on_idle_end = self._on_idle_end if len(ready) == len(self._partitions) else None
             self._node.request(
                 self._leader_id, "fetch", request, self._config.replica_socket_timeout_us, self._on_response,
-                on_rested=on_rested)
+                on_idle_end=on_idle_end)
         elif any(not partition.fetching_stopped for partition in self._partitions.values()):
             self._node.schedule(self._config.replica_fetch_backoff_us, self._fetch)
         else:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from fencepost.model.broker.partition import Partition
 from fencepost.model.kernel.connection import Reply
-from fencepost.model.kernel.long_poll import RestingPoll
+from fencepost.model.kernel.long_poll import IdlePoll
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.protocol.data import FetchRequest, FetchResponse, FollowerFetchRequest, FollowerFetchResponse
@@ -30,13 +30,13 @@ class ParkedFetch:
     """A fetch without news, waiting for some. `changes` is what `FollowerFetches.changes` was when nothing at all was
     to be told, or -1 if the answer will carry something even if nothing happens. It waits for its timer, or rests."""
 
-    __slots__ = ("_names", "changes", "reply", "request", "resting", "timer")
+    __slots__ = ("_names", "changes", "idle_poll", "reply", "request", "timer")
 
     def __init__(self, request: FollowerFetchRequest, reply: Reply, changes: int) -> None:
         self.request = request
         self.reply = reply
         self.timer: Timer | None = None
-        self.resting: RestingPoll | None = None
+        self.idle_poll: IdlePoll | None = None
         self.changes = changes
         self._names: frozenset[str] | None = None
 
@@ -64,7 +64,7 @@ class FollowerFetches:
 
     def handle(self, request: FollowerFetchRequest, reply: Reply) -> None:
         """Answer with what is new, or wait for it up to the request's time."""
-        if reply.is_given_up:
+        if reply.is_abandoned:
             self._take_late(request, reply)
             return
         parked = self._parked.pop(request.replica_id, None)
@@ -76,15 +76,15 @@ class FollowerFetches:
             return
         parked = self._parked[request.replica_id] = ParkedFetch(request, reply, -1 if answers else self.changes)
         if not answers and self._is_in_sync(request):
-            parked.resting = reply.rest(request.max_wait_us, self._on_stirred, parked)
-        if parked.resting is None:
+            parked.idle_poll = reply.go_idle(request.max_wait_us, self._on_wake, parked)
+        if parked.idle_poll is None:
             parked.timer = self._node.schedule(request.max_wait_us, self._expire, request.replica_id)
 
     def _take_late(self, request: FollowerFetchRequest, reply: Reply) -> None:
         """What the follower has fetched since is not forgotten: that fetch goes on waiting."""
         parked = self._parked.get(request.replica_id)
-        if parked is not None and parked.resting is not None:
-            parked.resting.stir()
+        if parked is not None and parked.idle_poll is not None:
+            parked.idle_poll.wake()
         self._look_for_news(request, reply, True)
 
     def _is_in_sync(self, request: FollowerFetchRequest) -> bool:
@@ -92,18 +92,18 @@ class FollowerFetches:
         partitions = self._manager.partitions
         return all(request.replica_id in partitions[part.name].isr for part in request.partitions)
 
-    def _on_stirred(self, arrived_us: int, left_us: int, parked: ParkedFetch) -> None:
+    def _on_wake(self, arrived_us: int, left_us: int, parked: ParkedFetch) -> None:
         """A fetch that rested waits by its timer again."""
-        parked.resting = None
+        parked.idle_poll = None
         self._note_rounds(parked, arrived_us)
         parked.timer = self._node.schedule(left_us, self._expire, parked.request.replica_id)
 
     def _wake_up(self, parked: ParkedFetch) -> None:
         """The fetch waits no more."""
         cancel(parked.timer)
-        if parked.resting is not None:
-            resting, parked.resting = parked.resting, None
-            self._note_rounds(parked, resting.end())
+        if parked.idle_poll is not None:
+            idle_poll, parked.idle_poll = parked.idle_poll, None
+            self._note_rounds(parked, idle_poll.end())
 
     def _note_rounds(self, parked: ParkedFetch, arrived_us: int) -> None:
         """The follower has fetched all the time, the last time then."""
@@ -116,8 +116,8 @@ class FollowerFetches:
         """A role was taken or lost, or a high watermark moved: followers may have to be told in their next round."""
         self.changes += 1
         for parked in self._parked.values():
-            if parked.resting is not None:
-                parked.resting.stir()
+            if parked.idle_poll is not None:
+                parked.idle_poll.wake()
 
     def _look_for_news(self, request: FollowerFetchRequest, reply: Reply, count: bool) -> tuple[Answers, bool]:
         """What a follower is to be told now, and whether it is worth an answer before the fetch's time is over."""

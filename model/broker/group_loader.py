@@ -77,7 +77,7 @@ class GroupLoader:
 
     def _on_background_thread(self, work: Callable[..., None], *args: Any) -> None:
         physics = self._node.simulation.physics
-        delay_us = physics.drawn_us(physics.queue_latency_us, self._stream)
+        delay_us = physics.sample_us(physics.queue_latency_us, self._stream)
         if self._stream.chance(1, BUSY_ONE_IN):
             delay_us += self._stream.below(BUSY_US)
         self._node.schedule(delay_us, work, *args)
@@ -143,7 +143,7 @@ class GroupLoader:
     def _load_later(self, home: GroupPartition) -> None:
         """The next step, after a read of the disk."""
         physics = self._node.simulation.physics
-        self._node.schedule(physics.drawn_us(physics.fsync_latency_us, self._stream), self._load, home)
+        self._node.schedule(physics.sample_us(physics.fsync_latency_us, self._stream), self._load, home)
 
     def _load(self, home: GroupPartition) -> None:
         if self._homes.get(home.index) is not home:

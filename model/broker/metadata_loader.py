@@ -13,7 +13,7 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.records import NO_LEADER_CHANGE, NoOpRecord, PartitionChangeRecord, PartitionRecord
 from fencepost.model.metadata.snapshot_schedule import SnapshotSchedule
-from fencepost.model.protocol.raft import CONTROL_RECORDS, Batch, SnapshotId
+from fencepost.model.protocol.raft import CONTROL_RECORDS, RaftBatch, SnapshotId
 from fencepost.model.raft.replica import RaftReplica
 
 
@@ -49,7 +49,7 @@ class MetadataLoader:
 
     # --- on the Raft thread ---------------------------------------------------------------------------------------
 
-    def handle_commit(self, batches: tuple[Batch, ...]) -> None:
+    def handle_commit(self, batches: tuple[RaftBatch, ...]) -> None:
         """See `RaftListener`."""
         self._enqueue(self._apply_all, batches)
 
@@ -67,7 +67,7 @@ class MetadataLoader:
 
     def _wake(self) -> None:
         physics = self._node.simulation.physics
-        self._node.schedule(physics.drawn_us(physics.queue_latency_us, self._stream), self._run)
+        self._node.schedule(physics.sample_us(physics.queue_latency_us, self._stream), self._run)
 
     # --- on the loader's thread -----------------------------------------------------------------------------------
 
@@ -108,7 +108,7 @@ class MetadataLoader:
         if self._publishing:
             self._publish()
 
-    def _apply_all(self, batches: tuple[Batch, ...]) -> None:
+    def _apply_all(self, batches: tuple[RaftBatch, ...]) -> None:
         for batch in batches:
             self._apply(batch)
             if not (self._raft.is_voter or self._raft.may_join) and self.is_snapshot_due(batch):
@@ -116,12 +116,12 @@ class MetadataLoader:
                 snapshot_id = SnapshotId(batch.end_offset, batch.epoch)
                 self._raft.freeze_snapshot(snapshot_id, self.image.entries(), self.image.digest)
 
-    def is_snapshot_due(self, batch: Batch) -> bool:
+    def is_snapshot_due(self, batch: RaftBatch) -> bool:
         """Whether to write a snapshot that ends with this batch: not before the broker has published what it knows
         (KAFKA-13968)."""
         return self._snapshots.is_due_after(batch) and self._publishing
 
-    def _apply(self, batch: Batch) -> None:
+    def _apply(self, batch: RaftBatch) -> None:
         image = self.image
         offset = batch.base_offset
         real = False

@@ -129,7 +129,7 @@ class ReplicaManager:
         """The broker is registered: what it asks from now on names this epoch."""
         self.broker_epoch = broker_epoch
         for fetcher in self._fetchers.values():
-            fetcher.stir()
+            fetcher.wake()
 
     # --- metadata -------------------------------------------------------------------------------------------------
 

@@ -79,7 +79,7 @@ class TakesOldHeartbeats(LateRequests):
 class CarriesOutWhatWasGivenUp(QuorumController):
     """A forwarded request counts whenever it arrives."""
 
-    def is_given_up(self, reply: Reply) -> bool:
+    def is_abandoned(self, reply: Reply) -> bool:
         """Never looked at, as in 4.0."""
         return False
 

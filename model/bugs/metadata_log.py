@@ -4,7 +4,7 @@ committed, and what a snapshot holds."""
 from fencepost.model.broker.metadata_loader import MetadataLoader
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.quorum_controller import QuorumController
-from fencepost.model.protocol.raft import Batch, SnapshotId
+from fencepost.model.protocol.raft import RaftBatch, SnapshotId
 from fencepost.model.raft.core import LEADER
 from fencepost.model.raft.replica import RaftReplica
 
@@ -20,7 +20,7 @@ class ClaimsBeforeItHasReplayed(RaftReplica):
 class ClaimsWhatItHadBefore(RaftReplica):
     """A restarted leader, which resigns, is announced as the leader that it was."""
 
-    def may_be_told(self, state: str) -> bool:
+    def may_notify_listeners(self, state: str) -> bool:
         """Of everybody but a new leader."""
         return state != LEADER
 
@@ -56,7 +56,7 @@ class RemembersWhatItTookBack(QuorumController):
 class SnapshotsWhileItStarts(MetadataLoader):
     """Nothing is published yet, so that each batch seems to bring another metadata.version, which takes a snapshot."""
 
-    def is_snapshot_due(self, batch: Batch) -> bool:
+    def is_snapshot_due(self, batch: RaftBatch) -> bool:
         """After each batch until then."""
         return super().is_snapshot_due(batch) or (not self._publishing and self._snapshots.is_committed(batch))
 
@@ -71,7 +71,7 @@ class StaysTheQuorumsLeader(QuorumController):
 class NamesSnapshotsByTheirLastOffset(QuorumController):
     """A snapshot's name is one lower than the log takes it for."""
 
-    def snapshot_end(self, batch: Batch) -> int:
+    def snapshot_end(self, batch: RaftBatch) -> int:
         """Inclusive."""
         return batch.end_offset - 1
 

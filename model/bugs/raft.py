@@ -27,7 +27,7 @@ class ResumesItsLeadership(RaftReplica):
 class FetchesPastItsSyncedEnd(RaftReplica):
     """A voter acknowledges, by its next fetch, what it has not synced."""
 
-    def must_sync_before_fetching_on(self) -> bool:
+    def must_sync_before_next_fetch(self) -> bool:
         """Never: the page cache writes it back some time."""
         return False
 

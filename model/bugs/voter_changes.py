@@ -2,7 +2,7 @@
 
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.quorum_controller import QuorumController
-from fencepost.model.protocol.raft import CONTROL_RECORDS, Batch
+from fencepost.model.protocol.raft import CONTROL_RECORDS, RaftBatch
 from fencepost.model.raft.replica import RaftReplica
 
 
@@ -17,7 +17,7 @@ class CountsItselfAsObserver(RaftReplica):
 class HearsItselfAsObserver(RaftReplica):
     """A leader that has removed itself from the voters takes itself for a part of the majority that follows it."""
 
-    def fetches_wanted(self) -> int:
+    def required_fetchers(self) -> int:
         """One voter less than a majority."""
         return len(self.voters) // 2
 
@@ -33,7 +33,7 @@ class TakesTheOnlyVoterForItself(RaftReplica):
 class StandsNoMore(RaftReplica):
     """Whoever has the record of its own removal in its log leaves elections to the others."""
 
-    def may_stand(self) -> bool:
+    def may_be_candidate(self) -> bool:
         """Only as a voter."""
         return self.is_voter
 
@@ -49,7 +49,7 @@ class ResignsIfSomebodyWaits(RaftReplica):
 class FollowsWithoutSync(RaftReplica):
     """A controller that is no voter leaves what it fetches to the page cache, as brokers do."""
 
-    def must_sync_before_fetching_on(self) -> bool:
+    def must_sync_before_next_fetch(self) -> bool:
         """Only once it knows that it is a voter."""
         return self.is_voter
 
@@ -78,7 +78,7 @@ class KeepsNoStateAfterControlBatches(QuorumController):
     """A committed control batch moves on the offset to which a deposed controller goes back, and nobody keeps the state
     of then."""
 
-    def is_state_kept_after(self, batch: Batch) -> bool:
+    def is_state_kept_after(self, batch: RaftBatch) -> bool:
         """After the controller's own batches only."""
         return not isinstance(batch.records[0], CONTROL_RECORDS)
 

@@ -14,7 +14,7 @@ from fencepost.model.zk_broker.control_requests import ControlRequests
 class ObeysWhatWasGivenUp(ControlRequests):
     """Requests are obeyed whenever they arrive."""
 
-    def is_given_up(self, reply: Reply) -> bool:
+    def is_abandoned(self, reply: Reply) -> bool:
         """Never looked at, as in 3.9."""
         return False
 

@@ -22,7 +22,7 @@ from fencepost.model.client.metadata import Metadata
 from fencepost.model.client.operation import Operation
 from fencepost.model.client.producer import Producer
 from fencepost.model.configuration.modelled import ClientConfig
-from fencepost.model.kernel.long_poll import OnRested
+from fencepost.model.kernel.long_poll import OnIdleEnd
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer, cancel
@@ -227,7 +227,7 @@ class ClientNode(Node):
 
     def request(
         self, destination: int, channel: str, request: Any, timeout_us: int, callback: Callable[..., None],
-        *context: Any, on_rested: OnRested | None = None,
+        *context: Any, on_idle_end: OnIdleEnd | None = None,
     ) -> None:
         """See `Node`."""
         if channel == "join":  # waits for a whole rebalance, over a connection that nothing else is asked over
@@ -236,7 +236,7 @@ class ClientNode(Node):
         self.connections.note_request(destination)
         super().request(
             destination, channel, request, timeout_us, self._on_answer, destination, callback, context,
-            on_rested=on_rested)
+            on_idle_end=on_idle_end)
 
     def _on_answer(
         self, response: Any, broker: int, callback: Callable[..., None], context: tuple[Any, ...]

@@ -108,7 +108,7 @@ class KafkaNode(Node):
         """See `BrokerServer`: the rest of the process ends, too."""
         if how == UNREGISTERED:
             self.shut_down()
-            self.start_again_in(self.config.broker_session_timeout_us // RESTART_DIVISOR)
+            self.restart_in(self.config.broker_session_timeout_us // RESTART_DIVISOR)
             return
         end = self.shut_down if how == IN_ORDER else self.kill
         if self.is_controller:

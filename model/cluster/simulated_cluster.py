@@ -93,7 +93,7 @@ class SimulatedCluster(DiskFaults):
 
     def on_point(self, hook: Callable[[str, int], None] | None) -> None:
         """Call `hook(point, node id)` whenever a named point of the model is passed."""
-        self.simulation.points = hook
+        self.simulation.failpoint_hook = hook
 
     # --- faults ---------------------------------------------------------------------------------------------------
 

@@ -52,7 +52,7 @@ class ZkKafkaNode(Node):
         wanted = self.broker is None or self.broker.lifecycle.is_ending
         super().shut_down()
         if not wanted:
-            self.start_again_in(self.config.zookeeper_session_timeout_us // RESTART_DIVISOR)
+            self.restart_in(self.config.zookeeper_session_timeout_us // RESTART_DIVISOR)
 
     def begin_controlled_shutdown(self) -> None:
         """What SIGTERM does."""

@@ -19,7 +19,7 @@ from fencepost.model.configuration.known import (
     dropped_names,
     is_known_to_brokers,
     known_names,
-    mistyped,
+    likely_intended_name,
     modelled_fields,
     old_consumer_fields,
     server_fields,
@@ -127,7 +127,7 @@ def _typed(properties: Iterable[Property], scope: str) -> GivenProperties:
     return given
 
 
-def sorted_file(properties: Iterable[Property], scope: str, release: str) -> GivenProperties:
+def classify_file(properties: Iterable[Property], scope: str, release: str) -> GivenProperties:
     """The properties of a whole file, as that release of Kafka reads them; what is wrong with them stands in `wrong`.
 
     scope: "broker", "producer" or "consumer".
@@ -203,7 +203,7 @@ def _take_from_file(given: GivenProperties, item: Property, scope: str, release:
         given.not_modelled.append(item.name)
     else:
         given.plugins.append(item.name)
-        meant = mistyped(item.name, scope)
+        meant = likely_intended_name(item.name, scope)
         if meant is not None:
             given.remarks.append(f"{item.origin}: {item.name}: Kafka ignores this name; did you mean {meant}?")
         elif scope == "broker" and item.name in known_names("topic"):

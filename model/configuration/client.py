@@ -2,8 +2,8 @@
 
 from collections.abc import Iterable
 
-from fencepost.model.configuration.checked import GivenProperties, sorted_file
-from fencepost.model.configuration.known import KAFKAS_DEFAULT, definitions
+from fencepost.model.configuration.checked import GivenProperties, classify_file
+from fencepost.model.configuration.known import KAFKA_DEFAULT_ORIGIN, definitions
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.settings import Settings
 from fencepost.model.configuration.startup import Refusals, refusals
@@ -20,14 +20,14 @@ def read_client_file(properties: Iterable[Property], scope: str, release: str) -
 
     Raises PropertyError, a line for each thing for which that release's client would refuse to start.
     """
-    given = sorted_file(properties, scope, release)
+    given = classify_file(properties, scope, release)
     check = _producer if scope == "producer" else _consumer
     given.wrong += refusals(given, Settings(given, release, scope), (check,))
     if given.wrong:
         raise PropertyError(*given.wrong)
     if scope == "producer" and "acks" not in given.modelled:
         # Said although it is Kafka's default: who configures producers without it wants no others.
-        default = Property("acks", definitions(scope, release)["acks"].default, KAFKAS_DEFAULT)
+        default = Property("acks", definitions(scope, release)["acks"].default, KAFKA_DEFAULT_ORIGIN)
         given.items["acks"], given.modelled["acks"] = default, default.value
     return given
 

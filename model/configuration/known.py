@@ -24,7 +24,7 @@ from fencepost.model.configuration.properties_file import Property
 RELEASES = ("3.9", "4.0", "4.1")
 RELEASE_OF_MODE = {"zk": "3.9", "kraft": "4.0", "migration": "3.9"}
 #: Where a value comes from that the user left out.
-KAFKAS_DEFAULT = "Kafka's defaults"
+KAFKA_DEFAULT_ORIGIN = "Kafka's defaults"
 
 #: Whether the quorum's voters can change (kraft.version 1, KIP-853), as `kafka-storage format` decides it.
 DYNAMIC_QUORUM = "fencepost.quorum.dynamic"
@@ -152,7 +152,7 @@ def _without_listener(name: str) -> str:
     return name
 
 
-def mistyped(name: str, scope: str) -> str | None:
+def likely_intended_name(name: str, scope: str) -> str | None:
     """The known name that was meant by one that is nearly it; None for names of plug-ins."""
     known = known_names(scope) | server_fields().keys() if scope == "broker" else known_names(scope)
     near = get_close_matches(name.lower(), sorted(known), n=1, cutoff=_MISTYPED)

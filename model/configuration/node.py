@@ -4,7 +4,7 @@ import contextlib
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from fencepost.model.configuration.checked import GivenProperties, sorted_file
+from fencepost.model.configuration.checked import GivenProperties, classify_file
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE, RELEASES
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.settings import Settings, Unreadable
@@ -63,7 +63,7 @@ def read_server_file(properties: Iterable[Property], mode: str) -> tuple[GivenPr
 
 def read_as(properties: Iterable[Property], mode: str, release: str) -> tuple[GivenProperties, NodeShape]:
     """Read a file as one release reads it. Raises PropertyError as `read_server_file`."""
-    given = sorted_file(properties, "broker", release)
+    given = classify_file(properties, "broker", release)
     voters = _voters(given)
     given.wrong += startup_refusals(given, release)
     if given.wrong:

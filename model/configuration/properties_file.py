@@ -12,7 +12,7 @@ from pathlib import Path
 from fencepost.histories.errors import InputError
 from fencepost.histories.text import decoded
 
-MOST_BYTES = 64 * 2**20
+MAX_FILE_BYTES = 64 * 2**20
 _BLANKS = " \t\f"
 _ESCAPES = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
 
@@ -46,11 +46,11 @@ def read_text(path: Path) -> str:
     """The text of a file. Raises PropertyError when it cannot be read, or has more than MOST_BYTES."""
     try:
         with path.open("rb") as file:
-            content = file.read(MOST_BYTES + 1)
+            content = file.read(MAX_FILE_BYTES + 1)
     except OSError as error:
         raise PropertyError(f"{path}: cannot be read: {error.strerror or error}") from None
-    if len(content) > MOST_BYTES:
-        raise PropertyError(f"{path}: a file of more than {MOST_BYTES // 2**20} MiB is not read as a configuration")
+    if len(content) > MAX_FILE_BYTES:
+        raise PropertyError(f"{path}: a file of more than {MAX_FILE_BYTES // 2**20} MiB is not read as a configuration")
     try:
         return decoded(content)
     except UnicodeDecodeError:

@@ -24,7 +24,7 @@ class LateRequests:
     def is_overtaken(self, request: AlterPartitionRequest, reply: Reply) -> bool:
         """The leader has given the request up, and its repetition may have come first: Kafka does not look."""
         partition = (request.topic_id, request.partition)
-        if reply.is_given_up:
+        if reply.is_abandoned:
             return self._claims > 1 or self._last.get(partition) == request.partition_epoch
         self._last[partition] = request.partition_epoch
         return False
@@ -32,4 +32,4 @@ class LateRequests:
     def is_from_before_shutdown(self, registration: BrokerRegistration | None, reply: Reply) -> bool:
         """The broker has given the heartbeat up, and has shut down since: Kafka unfences it, and lets it lead."""
         has_shut_down = registration is not None and registration.fenced and registration.in_controlled_shutdown
-        return has_shut_down and reply.is_given_up
+        return has_shut_down and reply.is_abandoned

@@ -8,7 +8,7 @@ from collections import deque
 from typing import Any, NamedTuple
 
 from fencepost.model.metadata.image import MetadataImage, Undo
-from fencepost.model.protocol.raft import Batch, SnapshotId
+from fencepost.model.protocol.raft import RaftBatch, SnapshotId
 
 
 class PendingBatch(NamedTuple):
@@ -48,13 +48,13 @@ class OptimisticState:
         self.image.epoch = epoch
         self._pending.append(PendingBatch(base_offset, base_offset + len(records), undo, self.image.digest))
 
-    def commit_applied(self, batch: Batch) -> None:
+    def commit_applied(self, batch: RaftBatch) -> None:
         """A batch that the active controller has applied already is committed."""
         while self._pending and self._pending[0].end_offset <= batch.end_offset:
             self.committed_digest = self._pending.popleft().digest
         self._advance(batch.end_offset, batch.epoch)
 
-    def replay(self, batch: Batch) -> None:
+    def replay(self, batch: RaftBatch) -> None:
         """Apply a committed batch on a standby. Raises KeyError if a record does not fit the image."""
         for offset, record in enumerate(batch.records, batch.base_offset):
             self.image.apply(record, offset)

@@ -52,7 +52,7 @@ from fencepost.model.protocol.controller import (
     BrokerRegistrationResponse,
     EnvelopeRequest,
 )
-from fencepost.model.protocol.raft import CONTROL_RECORDS, Batch, LeaderChange, SnapshotId, Voter
+from fencepost.model.protocol.raft import CONTROL_RECORDS, LeaderChange, RaftBatch, SnapshotId, Voter
 from fencepost.model.raft.core import LEADER
 from fencepost.model.raft.leader import NotLeaderError
 from fencepost.model.raft.listener import RaftListener
@@ -208,7 +208,7 @@ class QuorumController:
 
     def handle_envelope(self, request: EnvelopeRequest, reply: Reply) -> None:
         """An administration request that a broker authorised and forwards."""
-        if self.is_given_up(reply):
+        if self.is_abandoned(reply):
             return
         if request.request.operation in _OF_THE_QUORUM:
             self._ask_quorum(request.request, reply)
@@ -231,9 +231,9 @@ class QuorumController:
         change = self._raft.add_voter if request.operation == "add-controller" else self._raft.remove_voter
         change(voter, _answer_change, reply)
 
-    def is_given_up(self, reply: Reply) -> bool:
+    def is_abandoned(self, reply: Reply) -> bool:
         """The broker has closed the connection, and may have sent the request again since: Kafka does not look."""
-        return reply.is_given_up
+        return reply.is_abandoned
 
     def _register_broker(self, request: BrokerRegistrationRequest) -> Result:
         return self.cluster.register_broker(request, self.next_write_offset, self._node.now_us)
@@ -248,7 +248,7 @@ class QuorumController:
 
     # --- on the Raft thread -----------------------------------------------------------------------------------------
 
-    def handle_commit(self, batches: tuple[Batch, ...]) -> None:
+    def handle_commit(self, batches: tuple[RaftBatch, ...]) -> None:
         """See `RaftListener`."""
         self.queue.append(self._on_commit, batches)
 
@@ -412,7 +412,7 @@ class QuorumController:
         """The quorum's leader and the active controller are one node, so both offices end together (KAFKA-13104)."""
         self._raft.resign(epoch)
 
-    def is_state_kept_after(self, batch: Batch) -> bool:
+    def is_state_kept_after(self, batch: RaftBatch) -> bool:
         """Whether the controller can go back to its state after this committed batch: after a control batch, which
         changes nothing of it, that is the one before (KAFKA-17608)."""
         return True
@@ -423,7 +423,7 @@ class QuorumController:
 
     # --- what is committed ------------------------------------------------------------------------------------------
 
-    def _on_commit(self, batches: tuple[Batch, ...]) -> None:
+    def _on_commit(self, batches: tuple[RaftBatch, ...]) -> None:
         for batch in batches:
             if isinstance(batch.records[0], LeaderChange):
                 self._leader_change = (batch.epoch, batch.base_offset)
@@ -439,7 +439,7 @@ class QuorumController:
         if self.is_active:
             self._answer_deferred()
 
-    def _replay(self, batch: Batch) -> bool:
+    def _replay(self, batch: RaftBatch) -> bool:
         """Apply a batch on a standby; False if a record does not fit the image."""
         try:
             self._state.replay(batch)
@@ -447,7 +447,7 @@ class QuorumController:
             return False
         return True
 
-    def _observe_applied(self, batch: Batch) -> None:
+    def _observe_applied(self, batch: RaftBatch) -> None:
         records = [
             [offset, *described(record)] for offset, record in enumerate(batch.records, batch.base_offset)
             if not isinstance(record, (NoOpRecord, *CONTROL_RECORDS))
@@ -467,12 +467,12 @@ class QuorumController:
 
     # --- snapshots ------------------------------------------------------------------------------------------------
 
-    def _create_snapshot(self, batch: Batch) -> None:
+    def _create_snapshot(self, batch: RaftBatch) -> None:
         self._snapshots.note_written()
         snapshot_id = SnapshotId(self.snapshot_end(batch), batch.epoch)
         self._raft.freeze_snapshot(snapshot_id, self._state.committed_entries(), self._state.committed_digest)
 
-    def snapshot_end(self, batch: Batch) -> int:
+    def snapshot_end(self, batch: RaftBatch) -> int:
         """The end offset in the name of a snapshot that holds everything up to this batch: exclusive (KAFKA-14618)."""
         return batch.end_offset
 

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from fencepost.model.kernel.links import Links
-from fencepost.model.kernel.long_poll import OnRested, OnStirred, RestingPoll
+from fencepost.model.kernel.long_poll import IdlePoll, OnIdleEnd, OnWake
 from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.kernel.transport import TO_CLIENT, TO_SERVER, Item, Transport
 
@@ -40,7 +40,7 @@ class Reply:
         return self.connection.client.node_id
 
     @property
-    def is_given_up(self) -> bool:
+    def is_abandoned(self) -> bool:
         """Whether the requester has closed the connection: that came with the request, or behind it."""
         return not self.connection.alive
 
@@ -50,13 +50,13 @@ class Reply:
         if connection.alive and self.correlation >= 0:
             connection.transmit(TO_CLIENT, (self.correlation, response))
 
-    def rest(self, wait_us: int, on_stirred: OnStirred, *context: Any) -> RestingPoll | None:
+    def go_idle(self, wait_us: int, on_wake: OnWake, *context: Any) -> IdlePoll | None:
         """Let the request wait for news at no cost, if every round of the poll would be like this one.
 
         wait_us: for how long the server lets a request wait. on_stirred: called with the time at which the last request
         arrived, how long that may still wait, and the context, when somebody else than the server ends the rest.
         """
-        return self.connection.rest(self.correlation, wait_us, on_stirred, context)
+        return self.connection.go_idle(self.correlation, wait_us, on_wake, context)
 
     def push(self, message: Any) -> None:
         """Send a message of the server's own over the stream that the request came by, in order with all others."""
@@ -77,7 +77,7 @@ class Connection(Transport):
     It carries requests and their answers, or, once opened by `Network.open`, a stream of messages both ways.
     """
 
-    __slots__ = ("correlation", "on_rested", "pending", "resting", "stream", "stuck")
+    __slots__ = ("correlation", "idle_poll", "on_idle_end", "pending", "stream", "stuck")
 
     def __init__(self, links: Links, client: "Node", server: "Node") -> None:
         super().__init__(links, client, server)
@@ -85,8 +85,8 @@ class Connection(Transport):
         #: correlation -> (callback, context, time-out timer)
         self.pending: dict[int, tuple[Callable[..., None], tuple[Any, ...], Timer]] = {}
         #: Of a client that answers no news with the same request: told when its poll has rested.
-        self.on_rested: OnRested | None = None
-        self.resting: RestingPoll | None = None
+        self.on_idle_end: OnIdleEnd | None = None
+        self.idle_poll: IdlePoll | None = None
         #: (told of each message, told once of the end) of a stream that the client has not closed
         self.stream: tuple[Callable[[Any], None], Callable[[], None]] | None = None
         #: What waits in the receiver's socket because nobody reads it, by direction; None where it is read.
@@ -130,31 +130,31 @@ class Connection(Transport):
         else:
             server.deliver(item[1], reply)
 
-    def rest(
-        self, correlation: int, wait_us: int, on_stirred: OnStirred, context: tuple[Any, ...]
-    ) -> RestingPoll | None:
-        """See `Reply.rest`."""
+    def go_idle(
+        self, correlation: int, wait_us: int, on_wake: OnWake, context: tuple[Any, ...]
+    ) -> IdlePoll | None:
+        """See `Reply.go_idle`."""
         client, server = self.client, self.server
         if (
-            self.on_rested is None or correlation != self.correlation or correlation not in self.pending
+            self.on_idle_end is None or correlation != self.correlation or correlation not in self.pending
             or not self.alive or client.paused or client.waiting is not None or server.waiting is not None
             or self.stuck != [None, None] or any(self._held) or not self.links.are_calm(client.node_id, server.node_id)
         ):
             return None
-        self.resting = RestingPoll(self, correlation, self.on_rested, wait_us, on_stirred, context)
-        self.links.resting[self.resting] = None
-        return self.resting
+        self.idle_poll = IdlePoll(self, correlation, self.on_idle_end, wait_us, on_wake, context)
+        self.links.idle_polls[self.idle_poll] = None
+        return self.idle_poll
 
     def leave(self) -> None:
         """See `Transport`."""
-        if self.resting is not None:
-            self.resting.stir()
+        if self.idle_poll is not None:
+            self.idle_poll.wake()
         super().leave()
 
     def sever(self) -> None:
         """See `Transport`."""
-        if self.resting is not None:
-            self.resting.stir()
+        if self.idle_poll is not None:
+            self.idle_poll.wake()
         super().sever()
 
     # --- the client's end -----------------------------------------------------------------------------------------

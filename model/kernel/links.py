@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from fencepost.model.kernel.randomness import Stream
 
 if TYPE_CHECKING:
-    from fencepost.model.kernel.long_poll import RestingPoll
+    from fencepost.model.kernel.long_poll import IdlePoll
     from fencepost.model.kernel.simulation import Simulation
     from fencepost.model.kernel.transport import Transport
 
@@ -39,7 +39,7 @@ class Links:
 
     __slots__ = (
         "_jitter_bits", "_retransmissions_us", "_simulation", "_streams", "_waiting", "cuts", "extra_latency_us",
-        "latency_us", "loss", "physics", "resting", "scheduler",
+        "idle_polls", "latency_us", "loss", "physics", "scheduler",
     )
 
     def __init__(self, simulation: "Simulation") -> None:
@@ -58,13 +58,13 @@ class Links:
         #: What waits for a cut to end, and in which of its directions, in the order in which it began to.
         self._waiting: dict[Link, dict[Transport, int]] = {}
         #: The long polls that rest, in the order in which they began to.
-        self.resting: dict[RestingPoll, None] = {}
+        self.idle_polls: dict[IdlePoll, None] = {}
 
-    def stir(self) -> None:
+    def wake(self) -> None:
         """Have every long poll go on as usual, for something is about to change."""
-        for poll in list(self.resting):
-            if poll in self.resting:
-                poll.stir()
+        for poll in list(self.idle_polls):
+            if poll in self.idle_polls:
+                poll.wake()
 
     def are_calm(self, one: int, other: int) -> bool:
         """Whether nothing is wrong with the links between two nodes."""
@@ -73,7 +73,7 @@ class Links:
 
     def cut(self, source: int, destination: int) -> None:
         """Let nothing pass from source to destination."""
-        self.stir()
+        self.wake()
         link = (source, destination)
         self.cuts[link] = self.cuts.get(link, 0) + 1
 
@@ -102,7 +102,7 @@ class Links:
 
     def slow_down(self, source: int, destination: int, latency_us: int) -> None:
         """Add to what a directed link takes; a negative number takes that back."""
-        self.stir()
+        self.wake()
         link = (source, destination)
         extra_us = self.extra_latency_us.pop(link, 0) + latency_us
         if extra_us > 0:
@@ -110,7 +110,7 @@ class Links:
 
     def lose(self, source: int, destination: int, per_mille: int) -> None:
         """Let so many more in 1,000 packets of a directed link be lost; a negative number takes that back."""
-        self.stir()
+        self.wake()
         link = (source, destination)
         loss = self.loss.pop(link, 0) + per_mille
         if loss > 0:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.model.kernel.connection import END, MESSAGE, Connection
 from fencepost.model.kernel.links import Link, Links
-from fencepost.model.kernel.long_poll import OnRested
+from fencepost.model.kernel.long_poll import OnIdleEnd
 from fencepost.model.kernel.transport import TO_CLIENT, TO_SERVER
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ class Network:
 
     def request(
         self, client: "Node", destination: int, channel: str, request: Any, timeout_us: int,
-        callback: Callable[..., None] | None, context: tuple[Any, ...], on_rested: OnRested | None,
+        callback: Callable[..., None] | None, context: tuple[Any, ...], on_idle_end: OnIdleEnd | None,
     ) -> None:
         """Send a request over the client's connection to `destination` for `channel`, made when there is none."""
         key = (client.node_id, destination, channel)
@@ -52,7 +52,7 @@ class Network:
         correlation = connection.correlation = connection.correlation + 1
         timer = client.schedule(timeout_us, connection.time_out, correlation)
         connection.pending[correlation] = (callback, context, timer)
-        connection.on_rested = on_rested
+        connection.on_idle_end = on_idle_end
         connection.transmit(TO_SERVER, (correlation, request))
 
     def open(
@@ -72,16 +72,16 @@ class Network:
         connection.stream = (on_message, on_end)
         return connection
 
-    def stir(self, client: "Node", destination: int, channel: str) -> None:
+    def wake(self, client: "Node", destination: int, channel: str) -> None:
         """The client would ask for something else now: its long poll rests no more."""
         connection = self._connections.get((client.node_id, destination, channel))
-        if connection is not None and connection.resting is not None:
-            connection.resting.stir()
+        if connection is not None and connection.idle_poll is not None:
+            connection.idle_poll.wake()
 
-    def rests(self, client: "Node", destination: int, channel: str) -> bool:
+    def is_idle(self, client: "Node", destination: int, channel: str) -> bool:
         """Whether the client has a long poll there that rests: it had an answer within the last round."""
         connection = self._connections.get((client.node_id, destination, channel))
-        return connection is not None and connection.resting is not None
+        return connection is not None and connection.idle_poll is not None
 
     def disconnect(self, client: "Node", destination: int, channel: str) -> None:
         """The client closes its connection for `channel`; callbacks of open requests get None at once."""
@@ -97,7 +97,7 @@ class Network:
 
         New connections are read. Holds of one link add up.
         """
-        self.links.stir()
+        self.links.wake()
         link = (source, destination)
         self._holds[link] = self._holds.get(link, 0) + 1
         stuck = self._stuck.setdefault(link, [])

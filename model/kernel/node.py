@@ -23,7 +23,7 @@ from typing import Any
 
 from fencepost.model.kernel.connection import Connection, Reply
 from fencepost.model.kernel.disk import BROKEN, Disk
-from fencepost.model.kernel.long_poll import OnRested
+from fencepost.model.kernel.long_poll import OnIdleEnd
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.scheduler import ARGS, CALLBACK, Timer
 from fencepost.model.kernel.simulation import Simulation
@@ -66,7 +66,7 @@ class Node:
         self.disk.on_failure = self._on_disk_failure
         network.add(self)
 
-    def take_place_of(self, former: "Node") -> None:
+    def take_over_host(self, former: "Node") -> None:
         """Be what runs on the host of `former`, which has ended, from now on: other software on the same disk, under
         the same clock and the same faults."""
         assert self.node_id == former.node_id
@@ -115,7 +115,7 @@ class Node:
         """The process ends on its own; for peers this looks like `kill`."""
         self._stop("shutdown")
 
-    def start_again_in(self, delay_us: int) -> None:
+    def restart_in(self, delay_us: int) -> None:
         """The process has just ended by itself, and its supervisor starts it again; harmless if somebody else starts it
         or takes its power first."""
         self.scheduler.schedule(delay_us, self._start_again, self.incarnation)
@@ -153,7 +153,7 @@ class Node:
     def pause(self) -> None:
         """Stop handling anything; harmless when paused or not running."""
         if self.running and not self.paused:
-            self.network.links.stir()
+            self.network.links.wake()
             self.paused = True
             self.observe("node-paused")
 
@@ -175,7 +175,7 @@ class Node:
 
     def slow_down(self, delay_us: int) -> None:
         """Take so much longer for each message; a negative number takes that back."""
-        self.network.links.stir()
+        self.network.links.wake()
         self.message_us = max(0, self.message_us + delay_us)
         if self.message_us and self.waiting is None:
             self.waiting = deque()
@@ -200,13 +200,13 @@ class Node:
 
     def move_clock(self, by_us: int) -> None:
         """Put the wall clock forward or (a negative number) back."""
-        self.network.links.stir()
+        self.network.links.wake()
         self.wall_offset_us += by_us
 
     def _stop(self, how: str) -> None:
         if not self.running:
             return
-        self.network.links.stir()
+        self.network.links.wake()
         self.on_stop(how)
         self.running = False
         self.paused = False
@@ -232,7 +232,7 @@ class Node:
             self.kill()
             self._observe_lost(self.disk.lose_failed(file, failure))
             if self.disk.failure is None:
-                self.start_again_in(HALT_US)  # the disk was mended while the process was about to end
+                self.restart_in(HALT_US)  # the disk was mended while the process was about to end
 
     def _observe_lost(self, losses: list[tuple[str, dict[str, Any]]]) -> None:
         for file, lost in losses:
@@ -249,7 +249,7 @@ class Node:
 
     def request(
         self, destination: int, channel: str, request: Any, timeout_us: int, callback: Callable[..., None],
-        *context: Any, on_rested: OnRested | None = None,
+        *context: Any, on_idle_end: OnIdleEnd | None = None,
     ) -> None:
         """Send a request; `callback(response, *context)` follows once: with None on a disconnect or time-out.
 
@@ -258,7 +258,7 @@ class Node:
 
         Requests of one (destination, channel) share an ordered connection, as each of Kafka's network clients has one.
         """
-        self.network.request(self, destination, channel, request, timeout_us, callback, context, on_rested)
+        self.network.request(self, destination, channel, request, timeout_us, callback, context, on_idle_end)
 
     def send(self, destination: int, channel: str, request: Any) -> None:
         """Send a request that has no response (acks=0)."""
@@ -299,9 +299,9 @@ class Node:
 
         The fault strikes between this event and the next, so a crash at a point never tears a handler in two.
         """
-        points = self.simulation.points
-        if points is not None:
-            points(name, self.node_id)
+        failpoint_hook = self.simulation.failpoint_hook
+        if failpoint_hook is not None:
+            failpoint_hook(name, self.node_id)
 
 
 def _is_message(entry: Timer) -> bool:

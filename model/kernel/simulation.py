@@ -32,22 +32,22 @@ class Physics:
     queue_latency_us: int = 20
     jitter: bool = True
 
-    def drawn_us(self, latency_us: int, stream: Stream) -> int:
+    def sample_us(self, latency_us: int, stream: Stream) -> int:
         """One latency of at least that much."""
         return latency_us + stream.below(latency_us + 1) if self.jitter else latency_us
 
 
 class Simulation:
-    """One run's shared world. `points` is set by the nemesis when a fault waits for a named point of the model."""
+    """The state that all nodes of one run share."""
 
-    __slots__ = ("_disks", "_shared", "physics", "points", "recorder", "scheduler", "streams")
+    __slots__ = ("_disks", "_shared", "failpoint_hook", "physics", "recorder", "scheduler", "streams")
 
     def __init__(self, seed: int, physics: Physics, recorder: Recorder) -> None:
         self.physics = physics
         self.recorder = recorder
         self.scheduler = Scheduler()
         self.streams = Streams(seed)
-        self.points: Callable[[str, int], None] | None = None
+        self.failpoint_hook: Callable[[str, int], None] | None = None
         self._disks: dict[int, Disk] = {}
         self._shared: dict[type, Any] = {}
 

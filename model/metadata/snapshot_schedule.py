@@ -4,7 +4,7 @@ from typing import Protocol
 
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD, KafkaConfig
 from fencepost.model.kernel.node import Node
-from fencepost.model.protocol.raft import Batch
+from fencepost.model.protocol.raft import RaftBatch
 
 
 class Committed(Protocol):
@@ -28,13 +28,13 @@ class SnapshotSchedule:
         self._records = 0
         self._last_us = node.now_us
 
-    def is_due_after(self, batch: Batch) -> bool:
+    def is_due_after(self, batch: RaftBatch) -> bool:
         """Whether enough records or time have passed since the last snapshot, with this batch, which was applied."""
         self._records += len(batch.records)
         waited_us = self._node.now_us - self._last_us
         return (self._records >= self._most_records or waited_us >= self._interval_us) and self.is_committed(batch)
 
-    def is_committed(self, batch: Batch) -> bool:
+    def is_committed(self, batch: RaftBatch) -> bool:
         """Whether Raft still knows that the batch is committed."""
         high_watermark = self._raft.high_watermark
         return high_watermark is not None and batch.end_offset <= high_watermark

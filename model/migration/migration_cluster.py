@@ -76,7 +76,7 @@ class MigrationCluster(ZkCluster):
         self.nodes.pop(broker_id, None)
         self.quorum.pop(broker_id, None)
         self.servers[broker_id] = node = self._make(broker_id, mode)
-        node.take_place_of(former)
+        node.take_over_host(former)
 
     def make_broker(self, node_id: int) -> Node:
         """See `SimulatedCluster`: as those are by now that the operator has dealt with."""

@@ -14,7 +14,7 @@ from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.records import RegisterBrokerRecord
 from fencepost.model.protocol.controller import BrokerRegistrationRequest
-from fencepost.model.protocol.raft import Batch, SnapshotId
+from fencepost.model.protocol.raft import RaftBatch, SnapshotId
 from fencepost.model.raft.replica import RaftReplica
 
 
@@ -89,7 +89,7 @@ class QuorumRegistration:
 
     # --- the quorum's listener ----------------------------------------------------------------------------------------
 
-    def handle_commit(self, batches: tuple[Batch, ...]) -> None:
+    def handle_commit(self, batches: tuple[RaftBatch, ...]) -> None:
         """See `RaftListener`."""
         for batch in batches:
             self._offset = batch.end_offset - 1

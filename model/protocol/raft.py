@@ -1,6 +1,6 @@
 """Messages of the Raft quorum on __cluster_metadata (KIP-595, KIP-630, KIP-853, KIP-996).
 
-An `entry` of the metadata log is a `Batch`: Kafka replicates batches and so does the model, and an offset is a
+An `entry` of the metadata log is a `RaftBatch`: Kafka replicates batches and so does the model, and an offset is a
 record's. A `directory_id` is that of the sender's log directory, as long as the quorum can change (kraft.version 1);
 without one, the node id alone says who somebody is.
 """
@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 
-class Batch(NamedTuple):
+class RaftBatch(NamedTuple):
     """Records that were appended together, in one epoch.
 
     base_offset: the first record's offset; records follow one another, so `end_offset` is exclusive.
@@ -150,7 +150,7 @@ class RaftFetchResponse:
     leader_id: int | None
     leader_epoch: int
     high_watermark: int | None = None
-    batches: tuple[Batch, ...] = ()
+    batches: tuple[RaftBatch, ...] = ()
     diverging: tuple[int, int] | None = None
     snapshot_id: SnapshotId | None = None
 

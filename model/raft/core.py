@@ -17,7 +17,7 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.raft import Voter, VoterSet
 from fencepost.model.raft.listener import RaftListener
-from fencepost.model.raft.listeners import ListenerProgress
+from fencepost.model.raft.listener_progress import ListenerProgress
 from fencepost.model.raft.metadata_log import MetadataLog
 from fencepost.model.raft.thread import Deadline, RaftThread
 from fencepost.model.raft.voters import BOOTSTRAP_OFFSET, Membership
@@ -168,7 +168,7 @@ class ReplicaCore:
         """Whether the voters' record has an old address of this voter."""
         return self.membership is not None and self.is_voter and self.own not in self.voter_set
 
-    def may_stand(self) -> bool:
+    def may_be_candidate(self) -> bool:
         """Whether this replica may be elected: if it is a voter, or was one until a record that may not be committed
         yet. Without it the others may have no majority, for their logs lack the record (Raft, 4.2.2)."""
         return self.is_voter or self._is_removal_open()
@@ -238,12 +238,12 @@ class ReplicaCore:
         self._observe_state()
         if was_leader:
             self._leave_leadership()
-        if self.may_be_told(role.state):
+        if self.may_notify_listeners(role.state):
             for progress in self._listeners:
                 progress.tell_leader(role.leader_id, role.epoch)
         then(*args)
 
-    def may_be_told(self, state: str) -> bool:
+    def may_notify_listeners(self, state: str) -> bool:
         """Whether listeners learn of the leader as the state is entered: not of this replica, which may be behind yet
         (see `may_claim`), or has led before a restart and cannot append any more (KAFKA-17333)."""
         return state not in (LEADER, RESIGNED)
@@ -255,7 +255,7 @@ class ReplicaCore:
         self._enter_durably(Role(UNATTACHED, epoch, None, voted_id), self._became_unattached, time_left_us, then, args)
 
     def _became_unattached(self, time_left_us: int | None, then: Then, args: tuple[Any, ...]) -> None:
-        if self.may_stand():
+        if self.may_be_candidate():
             self._timer.reset(self._random_election_timeout_us() if time_left_us is None else time_left_us)
         then(*args)
 
@@ -265,7 +265,7 @@ class ReplicaCore:
         self._enter_durably(Role(FOLLOWER, epoch, leader_id, voted_id), self._became_follower, then, args)
 
     def _became_follower(self, then: Then, args: tuple[Any, ...]) -> None:
-        if self.may_stand():
+        if self.may_be_candidate():
             self._timer.reset(self.config.controller_quorum_fetch_timeout_us)
         then(*args)
 

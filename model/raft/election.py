@@ -88,7 +88,7 @@ class ElectionRole(ReplicaCore):
             self._back_off()
         elif self.state == FOLLOWER and self._is_fetch_resting():
             self._timer.reset(self.config.controller_quorum_fetch_timeout_us)
-        elif self.state != LEADER and self.may_stand():
+        elif self.state != LEADER and self.may_be_candidate():
             self._start_election()
 
     def _start_election(self) -> None:
@@ -319,7 +319,7 @@ class ElectionRole(ReplicaCore):
 
     def _end_quorum_epoch(self, request: EndQuorumEpochRequest, reply: Reply) -> None:
         """The leader goes: the preferred successor stands for election at once, the others a little later."""
-        if self.state == FOLLOWER and self.leader_id == request.leader_id and self.may_stand():
+        if self.state == FOLLOWER and self.leader_id == request.leader_id and self.may_be_candidate():
             self._timer.reset(self._successor_backoff_us(request.preferred_successors))
         reply.send(QuorumEpochResponse(None, self.leader_id, self.epoch))
 

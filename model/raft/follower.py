@@ -14,10 +14,10 @@ from typing import Any
 from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.raft import (
-    Batch,
     FetchSnapshotRequest,
     FetchSnapshotResponse,
     QuorumEpochResponse,
+    RaftBatch,
     RaftFetchRequest,
     RaftFetchResponse,
     SnapshotId,
@@ -44,7 +44,7 @@ class FollowerRole(ReplicaCore):
 
     def _restart_fetching(self) -> None:
         for server in self.servers if self.membership is None else dict.fromkeys((*self.servers, *self.other_voters)):
-            self.node.network.stir(self.node, server, CHANNEL)
+            self.node.network.wake(self.node, server, CHANNEL)
         self._fetch_number += 1
         self._update_due_us = self._next_update_us()
         self._fetch_failures = 0
@@ -61,7 +61,7 @@ class FollowerRole(ReplicaCore):
         if destination is None:
             return
         self._fetching = IN_FLIGHT
-        config, on_rested = self.config, None
+        config, on_idle_end = self.config, None
         request: RaftFetchRequest | FetchSnapshotRequest
         callback: Callable[..., None]
         if self._download is not None:
@@ -78,20 +78,20 @@ class FollowerRole(ReplicaCore):
                 self.own.directory_id,
             )
             if self._has_fetched and destination == self.leader_id and not self.has_moved:
-                on_rested = self._on_rested
+                on_idle_end = self._on_idle_end
         self.node.request(
             destination, CHANNEL, request, config.controller_quorum_request_timeout_us, callback, self._fetch_number,
-            destination, on_rested=on_rested,
+            destination, on_idle_end=on_idle_end,
         )
 
-    def _on_rested(self, answered_us: int) -> None:
+    def _on_idle_end(self, answered_us: int) -> None:
         """The leader had answered until then, without news."""
-        if self.may_stand() and self.state == FOLLOWER:
+        if self.may_be_candidate() and self.state == FOLLOWER:
             self._timer.reset(
                 max(0, answered_us + self.config.controller_quorum_fetch_timeout_us - self.node.now_us))
 
     def _is_fetch_resting(self) -> bool:
-        return self.leader_id is not None and self.node.network.rests(self.node, self.leader_id, CHANNEL)
+        return self.leader_id is not None and self.node.network.is_idle(self.node, self.leader_id, CHANNEL)
 
     def _fetch_destination(self) -> int | None:
         if self.state == FOLLOWER and not self._leader_unreachable:
@@ -174,12 +174,12 @@ class FollowerRole(ReplicaCore):
         self._observe_append(base_offset, entries)
         self._follow_voters()
         self.node.at_point("raft.appended")
-        if self.must_sync_before_fetching_on():
+        if self.must_sync_before_next_fetch():
             self.thread.sync(self.log.file, self._finish_fetch, response.high_watermark)
         else:
             self._finish_fetch(response.high_watermark)
 
-    def _append(self, batch: Batch) -> bool:
+    def _append(self, batch: RaftBatch) -> bool:
         try:
             self.log.append(self.node.now_us, batch)
         except ValueError as error:
@@ -187,7 +187,7 @@ class FollowerRole(ReplicaCore):
             return False
         return True
 
-    def must_sync_before_fetching_on(self) -> bool:
+    def must_sync_before_next_fetch(self) -> bool:
         """Whether what was fetched must be durable before the next fetch acknowledges it (KAFKA-10533): also at a
         controller that is no voter, for the leader may count it as one before it knows (KAFKA-17332)."""
         return self.is_voter or self.may_join
@@ -197,7 +197,7 @@ class FollowerRole(ReplicaCore):
         self._has_fetched = True
         if self.must_tell_address():
             self._tell_address()
-        if self.may_stand():
+        if self.may_be_candidate():
             self._timer.reset(self.config.controller_quorum_fetch_timeout_us)
         if leader_high_watermark is None:
             return

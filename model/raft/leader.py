@@ -9,16 +9,16 @@ has fetched for 1.5 fetch time-outs resigns (CheckQuorum, KAFKA-15489).
 from typing import Any
 
 from fencepost.model.kernel.connection import Connection, Reply
-from fencepost.model.kernel.long_poll import RestingPoll
+from fencepost.model.kernel.long_poll import IdlePoll
 from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.raft import (
-    Batch,
     BeginQuorumEpochRequest,
     FetchSnapshotRequest,
     FetchSnapshotResponse,
     KRaftVersionRecord,
     LeaderChange,
+    RaftBatch,
     RaftFetchRequest,
     RaftFetchResponse,
     SnapshotId,
@@ -39,14 +39,14 @@ class NotLeaderError(Exception):
 class ParkedFetch:
     """A fetch that waits for the log to grow, by its timer or at rest. `high_watermark` is as it was on arrival."""
 
-    __slots__ = ("high_watermark", "reply", "request", "resting", "timer")
+    __slots__ = ("high_watermark", "idle_poll", "reply", "request", "timer")
 
     def __init__(self, request: RaftFetchRequest, reply: Reply, high_watermark: int | None) -> None:
         self.request = request
         self.reply = reply
         self.high_watermark = high_watermark
         self.timer: Timer | None = None
-        self.resting: RestingPoll | None = None
+        self.idle_poll: IdlePoll | None = None
 
 
 class Follower:
@@ -88,7 +88,7 @@ class LeaderState:
         self.followers: dict[tuple[int, str], Follower] = {}
         self.fetched: dict[int, bool] = {}
         self.observed_us: dict[int, int] = {}
-        self.pending: list[Batch] = []
+        self.pending: list[RaftBatch] = []
         self.told: dict[int, tuple[Connection, int | None]] = {}
 
     def majority_end_offset(self) -> int:
@@ -205,7 +205,7 @@ class LeaderRole(ElectionRole):
         """Whether a leader needs anybody's fetches: not if it is the only voter (KAFKA-16144)."""
         return bool(self.other_voters)
 
-    def fetches_wanted(self) -> int:
+    def required_fetchers(self) -> int:
         """From how many voters a leader has to hear: a majority, itself included only if it is one (KAFKA-16531)."""
         return len(self.voters) // 2 + (0 if self.is_voter else 1)
 
@@ -216,7 +216,7 @@ class LeaderRole(ElectionRole):
             return
         leader.fetched[voter] = True
         now_us = self.node.now_us
-        if len(leader.fetched) >= self.fetches_wanted():
+        if len(leader.fetched) >= self.required_fetchers():
             self._reset_check_quorum(0 if at_us is None else now_us - at_us)
         last_us = leader.observed_us.get(voter)
         if last_us is None or now_us - last_us >= self.config.controller_quorum_fetch_timeout_us // 2:
@@ -226,7 +226,7 @@ class LeaderRole(ElectionRole):
     def _note_resting_voters(self) -> None:
         """Whose fetch rests has fetched just now."""
         for fetch in self._parked:
-            if fetch.resting is not None:
+            if fetch.idle_poll is not None:
                 self._note_fetching_voter(fetch.request.replica_id, fetch.request.directory_id)
 
     def must_resign_without_quorum(self) -> bool:
@@ -315,8 +315,8 @@ class LeaderRole(ElectionRole):
         if leader.high_watermark is None or end_offset > leader.high_watermark:
             leader.high_watermark = end_offset
             for fetch in self._parked:
-                if fetch.resting is not None:
-                    fetch.resting.stir()
+                if fetch.idle_poll is not None:
+                    fetch.idle_poll.wake()
             self._set_high_watermark(end_offset)
             self._tell_of_own_leadership()
             self.node.at_point("raft.high-watermark")
@@ -347,9 +347,9 @@ class LeaderRole(ElectionRole):
         if diverging is not None or snapshot_id is not None:
             self._answer_fetch(reply, (), self._leader.high_watermark, diverging, snapshot_id)
             return
-        if reply.is_given_up:
+        if reply.is_abandoned:
             # It comes late, and says less than what the follower has fetched since: that must be said again.
-            self.thread.node.network.links.stir()
+            self.thread.node.network.links.wake()
         self._note_valid_fetch(request)
         batches = self._read(request)
         if batches or request.max_wait_us == 0:
@@ -358,13 +358,13 @@ class LeaderRole(ElectionRole):
             fetch = ParkedFetch(request, reply, self._leader.high_watermark)
             self._parked[fetch] = None
             if self._leader.told.get(request.replica_id) == (reply.connection, self._leader.high_watermark):
-                fetch.resting = reply.rest(request.max_wait_us, self._on_stirred, fetch)
-            if fetch.resting is None:
+                fetch.idle_poll = reply.go_idle(request.max_wait_us, self._on_wake, fetch)
+            if fetch.idle_poll is None:
                 fetch.timer = self.thread.schedule(request.max_wait_us, self._time_out_parked, fetch)
 
-    def _on_stirred(self, arrived_us: int, left_us: int, fetch: ParkedFetch) -> None:
+    def _on_wake(self, arrived_us: int, left_us: int, fetch: ParkedFetch) -> None:
         """A fetch that rested waits by its timer again."""
-        fetch.resting = None
+        fetch.idle_poll = None
         if self.state == LEADER:
             self._note_fetching_voter(fetch.request.replica_id, fetch.request.directory_id, arrived_us)
         fetch.timer = self.thread.schedule(left_us, self._time_out_parked, fetch)
@@ -372,9 +372,9 @@ class LeaderRole(ElectionRole):
     def _wake_up(self, fetch: ParkedFetch) -> None:
         """The fetch waits no more."""
         cancel(fetch.timer)
-        if fetch.resting is not None:
-            resting, fetch.resting = fetch.resting, None
-            arrived_us = resting.end()
+        if fetch.idle_poll is not None:
+            idle_poll, fetch.idle_poll = fetch.idle_poll, None
+            arrived_us = idle_poll.end()
             if self.state == LEADER:
                 self._note_fetching_voter(fetch.request.replica_id, fetch.request.directory_id, arrived_us)
 
@@ -404,7 +404,7 @@ class LeaderRole(ElectionRole):
             self._leader.end_offsets[replica_id] = request.fetch_offset
             self._advance_high_watermark()
 
-    def _read(self, request: RaftFetchRequest) -> tuple[Batch, ...]:
+    def _read(self, request: RaftFetchRequest) -> tuple[RaftBatch, ...]:
         return self.log.read(request.fetch_offset, self.log.end_offset, self.config.raft_max_fetch_records)
 
     def _complete_parked(self) -> None:
@@ -420,7 +420,7 @@ class LeaderRole(ElectionRole):
             self._answer_fetch(fetch.reply, (), fetch.high_watermark)
 
     def _answer_fetch(
-        self, reply: Reply, batches: tuple[Batch, ...], high_watermark: int | None,
+        self, reply: Reply, batches: tuple[RaftBatch, ...], high_watermark: int | None,
         diverging: EpochEnd | None = None, snapshot_id: SnapshotId | None = None,
     ) -> None:
         self._leader.told[reply.peer] = reply.connection, high_watermark

@@ -2,13 +2,13 @@
 
 from typing import Any, Protocol
 
-from fencepost.model.protocol.raft import Batch, SnapshotId
+from fencepost.model.protocol.raft import RaftBatch, SnapshotId
 
 
 class RaftListener(Protocol):
     """Called on the Raft thread, in offset order; implementations queue the work on their own thread."""
 
-    def handle_commit(self, batches: tuple[Batch, ...]) -> None:
+    def handle_commit(self, batches: tuple[RaftBatch, ...]) -> None:
         """These batches lie below the high watermark now; control batches (LeaderChange) are among them."""
 
     def handle_load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:

@@ -13,7 +13,7 @@ from bisect import bisect_right
 from typing import Any
 
 from fencepost.model.kernel.disk import Disk, LogFile
-from fencepost.model.protocol.raft import Batch, SnapshotId
+from fencepost.model.protocol.raft import RaftBatch, SnapshotId
 from fencepost.model.raft.snapshots import SnapshotStore
 from fencepost.model.raft.voters import VoterHistory
 
@@ -23,10 +23,10 @@ LOG_FILE = "__cluster_metadata-0"
 EpochEnd = tuple[int, int]
 
 
-def make_batch(base_offset: int, epoch: int, records: tuple[Any, ...]) -> Batch:
+def make_batch(base_offset: int, epoch: int, records: tuple[Any, ...]) -> RaftBatch:
     """A batch with its digest (records are plain data, so that their repr is stable)."""
     digest = hashlib.blake2b(f"{epoch}{records!r}".encode(), digest_size=8).hexdigest()
-    return Batch(base_offset, epoch, records, digest)
+    return RaftBatch(base_offset, epoch, records, digest)
 
 
 class MetadataLog:
@@ -41,7 +41,7 @@ class MetadataLog:
     __slots__ = ("_epochs", "_starts", "file", "snapshots", "torn_from", "voters")
 
     def __init__(self, disk: Disk) -> None:
-        self.file: LogFile[Batch] = disk.log(LOG_FILE)
+        self.file: LogFile[RaftBatch] = disk.log(LOG_FILE)
         self.snapshots = SnapshotStore(disk)
         self.voters = VoterHistory()
         self._epochs: list[int] = []
@@ -79,10 +79,10 @@ class MetadataLog:
 
     # --- reading --------------------------------------------------------------------------------------------------
 
-    def read(self, from_offset: int, end_offset: int, max_records: int) -> tuple[Batch, ...]:
+    def read(self, from_offset: int, end_offset: int, max_records: int) -> tuple[RaftBatch, ...]:
         """Whole batches in [from_offset, end_offset): at least one, if there is any, and about `max_records`."""
         entries, start_offset = self.file.entries, self.file.start_offset
-        batches: list[Batch] = []
+        batches: list[RaftBatch] = []
         limit = min(end_offset, from_offset + max_records)
         while from_offset < limit:
             batch = entries[from_offset - start_offset]
@@ -126,7 +126,7 @@ class MetadataLog:
 
     # --- writing --------------------------------------------------------------------------------------------------
 
-    def append(self, now_us: int, batch: Batch) -> None:
+    def append(self, now_us: int, batch: RaftBatch) -> None:
         """Write a batch to the page cache. Raises ValueError unless it follows the last one."""
         if batch.base_offset != self.end_offset or batch.epoch < self.last_epoch:
             raise ValueError(f"batch {batch.base_offset} of epoch {batch.epoch} at the log end {self.end_offset}")

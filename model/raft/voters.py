@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from fencepost.model.kernel.disk import Disk
-from fencepost.model.protocol.raft import Batch, Voter, VoterSet, VotersRecord
+from fencepost.model.protocol.raft import RaftBatch, Voter, VoterSet, VotersRecord
 
 _META_PROPERTIES = "meta.properties"
 #: The offset of voters that are not in the log yet: the bootstrap checkpoint's.
@@ -77,7 +77,7 @@ class VoterHistory:
         """Those before the last ones, as far as the log still knows."""
         return self._entries[-2].voters if len(self._entries) > 1 else ()
 
-    def note(self, batch: Batch) -> None:
+    def note(self, batch: RaftBatch) -> None:
         """A batch was written. Raises ValueError for voters without a majority in common with those before."""
         record = batch.records[-1]
         if not isinstance(record, VotersRecord):

@@ -91,7 +91,7 @@ class ControlRequests:
         self._enqueue(self._stop_replica, request, reply)
 
     def _enqueue(self, handler: Callable[..., None], request: Any, reply: Reply) -> None:
-        if self.is_given_up(reply):
+        if self.is_abandoned(reply):
             return
         self._queue.append((handler, request, reply))
         if len(self._queue) == 1:
@@ -105,9 +105,9 @@ class ControlRequests:
 
     # --- guards -------------------------------------------------------------------------------------------------------
 
-    def is_given_up(self, reply: Reply) -> bool:
+    def is_abandoned(self, reply: Reply) -> bool:
         """The controller has closed the connection, and may have sent newer requests since: Kafka does not look."""
-        return reply.is_given_up
+        return reply.is_abandoned
 
     def first_controller_epoch(self, written: int) -> int:
         """Whom a process obeys that has just started: nobody older than the last controller that ZooKeeper knows of.

@@ -15,7 +15,7 @@ from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Physics
 from fencepost.model.protocol import data, errors
-from fencepost.model.protocol.raft import Batch
+from fencepost.model.protocol.raft import RaftBatch
 
 NODE, CLIENT = 1, 2000
 MS, SECOND, HOUR = 1_000, 1_000_000, 3_600_000_000
@@ -58,7 +58,7 @@ class SmallCluster:
         return self
 
     @property
-    def batches(self) -> list[Batch]:
+    def batches(self) -> list[RaftBatch]:
         """See `MetadataLog`."""
         raft = self._cluster.nodes[NODE].raft
         assert raft is not None

@@ -25,7 +25,7 @@ from steps import (
 
 from fencepost.model.metadata import records
 from fencepost.model.protocol import controller as protocol
-from fencepost.model.protocol.raft import Batch
+from fencepost.model.protocol.raft import RaftBatch
 
 #: record -> its name here
 _NAMES = {
@@ -45,7 +45,7 @@ class MetadataLog(Protocol):
     """What a controller has written."""
 
     @property
-    def batches(self) -> list[Batch]:
+    def batches(self) -> list[RaftBatch]:
         """All batches so far."""
 
     @property
@@ -175,7 +175,7 @@ class ModelController:
         return response.error, ()
 
 
-def _numbered(batches: list[Batch]) -> Iterator[tuple[int, Any]]:
+def _numbered(batches: list[RaftBatch]) -> Iterator[tuple[int, Any]]:
     """(offset, record)"""
     for batch in batches:
         yield from enumerate(batch.records, batch.end_offset - len(batch.records))

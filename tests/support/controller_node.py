@@ -23,7 +23,7 @@ from fencepost.model.protocol.controller import (
     BrokerRegistrationResponse,
     EnvelopeRequest,
 )
-from fencepost.model.protocol.raft import Batch, LeaderChange, SnapshotId
+from fencepost.model.protocol.raft import LeaderChange, RaftBatch, SnapshotId
 from fencepost.model.raft.leader import NotLeaderError
 from fencepost.model.raft.listener import RaftListener
 
@@ -42,7 +42,7 @@ class FakeRaft:
         self.state = "follower"
         self.epoch = 0
         self.leader_id: int | None = None
-        self.batches: list[Batch] = []
+        self.batches: list[RaftBatch] = []
         self.committed = 0
         self.resigned: list[int] = []
         self.snapshots: list[tuple[SnapshotId, tuple[Any, ...], str]] = []
@@ -73,7 +73,7 @@ class FakeRaft:
 
     def _add(self, epoch: int, records: tuple[Any, ...]) -> int:
         base_offset = self.next_offset
-        self.batches.append(Batch(base_offset, epoch, records, ""))
+        self.batches.append(RaftBatch(base_offset, epoch, records, ""))
         return base_offset
 
     # --- the test's hands -------------------------------------------------------------------------------------------
@@ -111,7 +111,7 @@ class CapturedReply(Reply):
 
     __slots__ = ("responses",)
 
-    is_given_up = False
+    is_abandoned = False
 
     def __init__(self) -> None:
         self.responses: list[Any] = []

@@ -11,7 +11,7 @@ from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Physics, Simulation
-from fencepost.model.protocol.raft import CONTROL_RECORDS, Batch, SnapshotId, Voter
+from fencepost.model.protocol.raft import CONTROL_RECORDS, RaftBatch, SnapshotId, Voter
 from fencepost.model.raft.replica import NotLeaderError, RaftReplica
 from fencepost.model.raft.voters import Membership, format_directory, formatted
 
@@ -40,7 +40,7 @@ class StateMachine:
         self.leader_changes: list[tuple[int | None, int]] = []
         self.log: list[str] = []
 
-    def handle_commit(self, batches: tuple[Batch, ...]) -> None:
+    def handle_commit(self, batches: tuple[RaftBatch, ...]) -> None:
         for batch in batches:
             assert batch.base_offset == self.next_offset
             for record in batch.records:
@@ -208,10 +208,10 @@ class RaftCluster:
 
         def points(name: str, at_node: int) -> None:
             if name == point and node_id in (None, at_node):
-                self.simulation.points = None
+                self.simulation.failpoint_hook = None
                 self.simulation.scheduler.schedule(0, fault, *args)
 
-        self.simulation.points = points
+        self.simulation.failpoint_hook = points
 
     def events(self, f: str) -> list[Event]:
         return [event for event in self.recorder.events if event.f == f]

@@ -121,7 +121,7 @@ class CapturedReply(Reply):
     """Keeps the response instead of sending it."""
 
     __slots__ = ("responses",)
-    is_given_up = False
+    is_abandoned = False
 
     def __init__(self) -> None:
         self.responses: list[Any] = []

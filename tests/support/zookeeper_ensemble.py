@@ -17,8 +17,8 @@ from fencepost.model.kernel.simulation import Physics, Simulation
 from fencepost.model.protocol.zookeeper import Identity, WatchEvent, ZkResult
 from fencepost.model.zookeeper.client import ClientTimeouts, ZooKeeperClient
 from fencepost.model.zookeeper.data_tree import Snapshot
+from fencepost.model.zookeeper.preload import write_to_disk
 from fencepost.model.zookeeper.server import ZooKeeperServer
-from fencepost.model.zookeeper.synthesis import plant
 
 MS = 1_000
 SECOND = 1_000_000
@@ -82,7 +82,7 @@ class Ensemble:
         self.hosts: list[ClientHost] = []
         for node in self.servers.values():
             if snapshot is not None:
-                plant(node.disk, snapshot)
+                write_to_disk(node.disk, snapshot)
             node.start()
 
     @property
@@ -157,10 +157,10 @@ class Ensemble:
 
         def points(name: str, at_node: int) -> None:
             if name == point and node_id in (None, at_node):
-                self.simulation.points = None
+                self.simulation.failpoint_hook = None
                 self.simulation.scheduler.schedule(0, fault, *args)
 
-        self.simulation.points = points
+        self.simulation.failpoint_hook = points
 
     def events(self, f: str) -> list[Event]:
         return [event for event in self.recorder.events if event.f == f]

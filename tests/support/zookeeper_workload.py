@@ -136,7 +136,7 @@ class Faults:
                     network.links.cut(peer, node_id)
 
     def heal(self) -> None:
-        self.ensemble.simulation.points = None
+        self.ensemble.simulation.failpoint_hook = None
         self.ensemble.network.heal()
         for node in self.ensemble.servers.values():
             node.resume()

@@ -19,7 +19,7 @@ from fencepost.harness.terminal import output
 from fencepost.harness.text.plain import say
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import count, joined
-from fencepost.model.configuration.explained import OWN_PRODUCERS
+from fencepost.model.configuration.key_settings import OWN_PRODUCERS
 
 
 @dataclass(frozen=True, slots=True)

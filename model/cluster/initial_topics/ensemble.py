@@ -12,7 +12,7 @@ from fencepost.model.cluster.initial_topics.topics import LEADER_EPOCH, InitialT
 from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zookeeper.data_tree import Snapshot
-from fencepost.model.zookeeper.synthesis import plant, synthesise
+from fencepost.model.zookeeper.preload import synthesise, write_to_disk
 
 #: Who was controller before; no broker has this id.
 _FORMER_CONTROLLER = 0
@@ -23,7 +23,7 @@ def plant_in_ensemble(cluster: ZkCluster, topics: tuple[InitialTopic, ...]) -> N
     """Put the topics on the disks of a cluster that has not started: servers' and brokers'."""
     snapshot = _snapshot(topics, cluster.config.zookeeper_session_timeout_us)
     for server in cluster.ensemble.values():
-        plant(server.disk, snapshot)
+        write_to_disk(server.disk, snapshot)
     for broker_id, node in cluster.nodes.items():
         plant_logs(node.disk, broker_id, topics)
 

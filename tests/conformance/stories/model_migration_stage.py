@@ -17,7 +17,7 @@ from fencepost.model.migration.migration_cluster import MigrationCluster
 from fencepost.model.migration.steps import HYBRID
 from fencepost.model.protocol.controller import EnvelopeRequest
 from fencepost.model.protocol.data import InitProducerIdRequest
-from fencepost.model.protocol.raft import Batch
+from fencepost.model.protocol.raft import RaftBatch
 
 SHAPE = Shape(controllers=1, brokers=2, zookeepers=1)
 #: Without an authorizer nobody keeps ACLs.
@@ -99,7 +99,7 @@ class _World:
         return self.batches[-1].end_offset if self.batches else 0
 
     @property
-    def batches(self) -> list[Batch]:
+    def batches(self) -> list[RaftBatch]:
         """What is committed."""
         stage = self._stage
         raft = stage.cluster.migration_controllers[stage.controller].raft if hasattr(stage, "cluster") else None

@@ -147,5 +147,5 @@ def test_large_files_are_refused(write, monkeypatch):
     monkeypatch.setattr(yaml_tree, "MOST_CHARACTERS", 100)
     with pytest.raises(PropertyError, match="more than 100 characters"):
         read(write(COMPOSE))
-    monkeypatch.setattr(properties_file, "MOST_BYTES", 100)
+    monkeypatch.setattr(properties_file, "MAX_FILE_BYTES", 100)
     assert "is not read as a configuration" in refusal("--cluster-file", write(TOPICS))

@@ -15,11 +15,11 @@ class _Reply:
 
     connection = None
 
-    def __init__(self, is_given_up: bool = False) -> None:
-        self.is_given_up = is_given_up
+    def __init__(self, is_abandoned: bool = False) -> None:
+        self.is_abandoned = is_abandoned
         self.answers: list[Any] = []
 
-    def rest(self, wait_us: int, on_stirred: Callable[..., None], *context: Any) -> None:
+    def go_idle(self, wait_us: int, on_wake: Callable[..., None], *context: Any) -> None:
         """Every round is simulated here."""
 
     def send(self, response: Any) -> None:
@@ -45,7 +45,7 @@ def _answered_after(second: _Reply) -> _Reply:
 
 
 def test_the_fetch_that_waits_is_answered_though_an_older_one_arrives() -> None:
-    assert len(_answered_after(_Reply(is_given_up=True)).answers) == 1
+    assert len(_answered_after(_Reply(is_abandoned=True)).answers) == 1
 
 
 def test_the_next_fetch_takes_the_place_of_the_one_that_waits() -> None:

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fencepost.model.configuration.checked import read_server_properties, read_topic_properties, sorted_file
+from fencepost.model.configuration.checked import classify_file, read_server_properties, read_topic_properties
 from fencepost.model.configuration.effective import effective_config, property_text
 from fencepost.model.configuration.known import RELEASES, definitions, is_known_to_brokers, shown
 from fencepost.model.configuration.node import read_server_file
@@ -116,7 +116,7 @@ def test_a_real_file_is_read_as_it_is():
 def test_every_name_that_kafka_knows_is_accepted_with_its_default(release):
     for name, definition in definitions("broker", release).items():
         if definition.default:
-            given_properties = sorted_file([Property(name, definition.default, "f")], "broker", release)
+            given_properties = classify_file([Property(name, definition.default, "f")], "broker", release)
             assert not given_properties.wrong
             assert not given_properties.plugins
 

@@ -11,7 +11,7 @@ from fencepost.harness.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec, config_of, spec_from_data
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, effective_config
-from fencepost.model.configuration.explained import may_decide
+from fencepost.model.configuration.key_settings import unmodelled_risks
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.shape import Shape
 
@@ -144,7 +144,7 @@ def test_what_settings_do_together_is_pointed_out(properties: dict[str, str], br
     ("group.max.size", "60", True), ("group.max.size", "2147483647", False),
     ("log.dirs", "/a,/b", False), ("broker.rack", "a", False), ("num.io.threads", "8", False)])
 def test_what_is_not_modelled_and_might_matter(name: str, value: str, matters: bool) -> None:
-    assert list(may_decide([Property(name, value, "f")], "kraft")) == [name] * matters
+    assert list(unmodelled_risks([Property(name, value, "f")], "kraft")) == [name] * matters
 
 
 def test_the_command_says_what_it_judges_before_anything_else(command: Command) -> None:

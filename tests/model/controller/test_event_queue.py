@@ -14,7 +14,7 @@ from fencepost.model.protocol.controller import (
     BrokerRegistrationRequest,
     EnvelopeRequest,
 )
-from fencepost.model.protocol.raft import Batch, SnapshotId
+from fencepost.model.protocol.raft import RaftBatch, SnapshotId
 
 
 def create(topic: str) -> EnvelopeRequest:
@@ -236,7 +236,7 @@ def test_an_active_controller_that_is_given_a_snapshot_ends() -> None:
 def test_a_standby_that_is_given_a_record_without_its_topic_ends() -> None:
     world = ControllerWorld(active=False)
     record = PartitionChangeRecord("orders@0", 0, leader=1)
-    world.controller.handle_commit((Batch(7, 3, (record,), ""),))
+    world.controller.handle_commit((RaftBatch(7, 3, (record,), ""),))
     world.pass_time()
     assert not world.node.running
     assert "offset 7" in world.observed("controller-fatal")[0].value["reason"]

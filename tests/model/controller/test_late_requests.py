@@ -6,7 +6,7 @@ from fencepost.model.controller.late_requests import LateRequests
 from fencepost.model.protocol.controller import AlterPartitionRequest
 
 REQUEST = AlterPartitionRequest(1, 5, "orders@1", 0, 2, 3, ((1, 5), (2, 6)))
-AWAITED, GIVEN_UP = SimpleNamespace(is_given_up=False), SimpleNamespace(is_given_up=True)
+AWAITED, GIVEN_UP = SimpleNamespace(is_abandoned=False), SimpleNamespace(is_abandoned=True)
 
 
 def test_one_that_comes_after_its_repetition():

@@ -7,7 +7,7 @@ import pytest
 
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.connection import Reply
-from fencepost.model.kernel.long_poll import RestingPoll
+from fencepost.model.kernel.long_poll import IdlePoll
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Physics, Simulation
@@ -31,7 +31,7 @@ class Poller(Node):
         self.poll()
 
     def poll(self) -> None:
-        self.request(2, "poll", Poll(), TIMEOUT_US, self._on_answer, on_rested=self.answered_us.append)
+        self.request(2, "poll", Poll(), TIMEOUT_US, self._on_answer, on_idle_end=self.answered_us.append)
 
     def _on_answer(self, response: Any) -> None:
         self.answers.append((response, self.now_us))
@@ -44,25 +44,25 @@ class Polled(Node):
 
     def on_start(self) -> None:
         self.handlers[Poll] = self._handle
-        self.resting: RestingPoll | None = None
+        self.idle_poll: IdlePoll | None = None
         self.stirred: list[tuple[int, int]] = []
 
     def _handle(self, request: Poll, reply: Reply) -> None:
         self.reply = reply
-        self.resting = reply.rest(WAIT_US, self._on_stirred)
-        if self.resting is None:
+        self.idle_poll = reply.go_idle(WAIT_US, self._on_wake)
+        if self.idle_poll is None:
             self.schedule(WAIT_US, reply.send, "nothing")
 
-    def _on_stirred(self, arrived_us: int, left_us: int) -> None:
-        self.resting = None
+    def _on_wake(self, arrived_us: int, left_us: int) -> None:
+        self.idle_poll = None
         self.stirred.append((arrived_us, left_us))
         self.schedule(left_us, self.reply.send, "nothing")
 
     def tell(self) -> int:
         """There is news; returns when the last request arrived."""
-        assert self.resting is not None
-        arrived_us = self.resting.end()
-        self.resting = None
+        assert self.idle_poll is not None
+        arrived_us = self.idle_poll.end()
+        self.idle_poll = None
         self.reply.send("news")
         return arrived_us
 
@@ -110,7 +110,7 @@ STRIKES: dict[str, Callable[[Network, Poller, Polled], None]] = {
     "a dead client": lambda network, poller, polled: poller.kill(),
     "a client without power": lambda network, poller, polled: poller.power_off(),
     "a clock that jumps": lambda network, poller, polled: polled.move_clock(1_000_000),
-    "another request to come": lambda network, poller, polled: network.stir(poller, 2, "poll"),
+    "another request to come": lambda network, poller, polled: network.wake(poller, 2, "poll"),
 }
 
 
@@ -123,7 +123,7 @@ def test_whatever_may_change_the_next_round_ends_the_rest_first(
     simulation.scheduler.run_until(now_us)
     strike(network, poller, polled)
     assert polled.stirred == [(now_us - 20_000, WAIT_US - 20_000)]
-    assert not network.links.resting
+    assert not network.links.idle_polls
 
 
 def test_a_cut_is_noticed_by_the_client_when_its_request_has_had_no_answer_in_time() -> None:
@@ -139,8 +139,8 @@ def test_no_poll_rests_while_a_link_or_a_process_is_struck() -> None:
     simulation, network, poller, polled = pair()
     network.links.slow_down(1, 2, 5_000)
     simulation.scheduler.run_until(1_000_000)
-    assert polled.resting is None
+    assert polled.idle_poll is None
     assert {answer for answer, _ in poller.answers} == {"nothing"}
     network.links.heal()
     simulation.scheduler.run_until(2_000_000)
-    assert polled.resting is not None
+    assert polled.idle_poll is not None

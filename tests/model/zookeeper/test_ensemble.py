@@ -8,9 +8,9 @@ from zookeeper_workload import VersionedRegister, run_with_faults
 from fencepost.checkers.linearizability import linearizable
 from fencepost.model.bugs.zookeeper import BUGS
 from fencepost.model.protocol.zookeeper import CheckOp, CreateOp, SetDataOp
+from fencepost.model.zookeeper.preload import synthesise
 from fencepost.model.zookeeper.service import ClientService
 from fencepost.model.zookeeper.sessions import SessionTracker
-from fencepost.model.zookeeper.synthesis import synthesise
 
 
 class LetsAnybodyIn(ClientService):

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, EffectiveConfig
 from fencepost.model.configuration.known import (
-    KAFKAS_DEFAULT,
+    KAFKA_DEFAULT_ORIGIN,
     LOG_DIRECTORIES,
     RELEASE_OF_MODE,
     TOPIC_PROPERTIES,
@@ -49,7 +49,7 @@ class Setting(NamedTuple):
     source: str
 
 
-def explained(
+def key_settings(
     config: EffectiveConfig, profile: str, given: Mapping[str, str], sources: Mapping[str, str],
     topic_config: Mapping[str, str], producers: Mapping[str, str],
 ) -> list[Setting]:
@@ -67,7 +67,7 @@ def explained(
             settings.append(Setting(name, given[name], sources.get(name, "given")))
         elif profile in (AS_CONFIGURED, SHORTENED):
             item = modelled_fields()[name]
-            settings.append(Setting(name, field_text(item, item.default), KAFKAS_DEFAULT))
+            settings.append(Setting(name, field_text(item, item.default), KAFKA_DEFAULT_ORIGIN))
         else:
             settings.append(Setting(name, config.properties[name], f"the {profile} profile"))
     if LOG_DIRECTORIES in given:
@@ -79,11 +79,11 @@ def _acks(config: EffectiveConfig, producers: Mapping[str, str], sources: Mappin
     if "acks" in producers:
         return Setting("acks", producers["acks"], sources.get("acks", "given"))
     if producers:
-        return Setting("acks", config.producer.acks, KAFKAS_DEFAULT)
+        return Setting("acks", config.producer.acks, KAFKA_DEFAULT_ORIGIN)
     return Setting("acks", "all, at times 1 or 0", OWN_PRODUCERS)
 
 
-def surprises(config: EffectiveConfig, given: Mapping[str, str], brokers: int) -> list[str]:
+def interaction_warnings(config: EffectiveConfig, given: Mapping[str, str], brokers: int) -> list[str]:
     """What settings do together that nobody expects who reads them one by one. given: the user's broker properties."""
     kafka, client = config.kafka, config.client
     found = []
@@ -104,7 +104,7 @@ def surprises(config: EffectiveConfig, given: Mapping[str, str], brokers: int) -
     return found
 
 
-def may_decide(properties: Iterable[Property], mode: str, scope: str = "broker") -> dict[str, str]:
+def unmodelled_risks(properties: Iterable[Property], mode: str, scope: str = "broker") -> dict[str, str]:
     """Which of a file's properties might change the verdict if they were modelled -> what they do.
 
     scope: broker, producer or consumer.

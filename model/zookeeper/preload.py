@@ -56,7 +56,7 @@ def _apply(tree: DataTree, session_id: int, body: Body) -> None:
     tree.apply(Transaction(max(tree.last_zxid, zxid_of(1, 0)) + 1, session_id, 0, body, ""))
 
 
-def plant(disk: Disk, snapshot: Snapshot) -> None:
+def write_to_disk(disk: Disk, snapshot: Snapshot) -> None:
     """Put a snapshot, durable, on the empty disk of a server that has not started yet; all must get the same."""
     epoch = epoch_of(snapshot.zxid)
     for name, content in (
