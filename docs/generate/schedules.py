@@ -38,7 +38,7 @@ def render() -> str:
         "points.",
         *tables,
         "## Beyond what is promised", body(beyond.__doc__),
-        table(("what happens",), [(_told(story),) for story in dict.fromkeys(beyond.STORIES)]),
+        table(("what happens",), [(_told(story),) for story in dict.fromkeys(beyond.BEYOND_SEQUENCES)]),
         body(judged_beyond.__doc__),
         "The rules of `ALWAYS` are " + names_in_code(tuple(name for names in judged_beyond.ALWAYS.values(
             ) for name in names))

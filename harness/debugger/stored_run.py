@@ -83,7 +83,7 @@ class StoredRun:
         execution.cluster.simulation.scheduler.tracer = self.trace
         execution.recorder.subscribe(self.trace.feed)
         stop_as_stored(execution, results)
-        execution.watched(watch)
+        execution.with_progress(watch)
         self.checkpoints.offer(execution)
         try:
             while not execution.is_over:

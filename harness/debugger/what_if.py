@@ -59,7 +59,7 @@ def _copy(run: StoredRun, time_us: int) -> Execution:
 
 
 def _gone_on(run: StoredRun, time_us: int, copy: Execution, header: dict[str, Any], watch: ProgressListener) -> Outcome:
-    copy.watched(watch).run_to_end()
+    copy.with_progress(watch).run_to_end()
     events = copy.recorder.events
     found = [violation for result in check_events(header, events, watch) for violation in result.violations]
     return Outcome(

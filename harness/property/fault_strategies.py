@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 
 from fencepost.harness.property.defaults import BEGIN_US, DURATION, SHAPE, TOPICS, partition_names
 from fencepost.harness.property.draws import HypothesisDraws
-from fencepost.harness.simulation.execution import rhythm_of
+from fencepost.harness.simulation.execution import fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import phases
 from fencepost.histories.durations import read_duration
@@ -26,11 +26,11 @@ from fencepost.nemesis.core.failpoints import PARTITION_POINTS, QUORUM_POINTS, Z
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.fields import FIELDS
-from fencepost.nemesis.generators.core_faults import in_order
+from fencepost.nemesis.generators.core_faults import sorted_by_time
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.reading import kinds_of, unknown_kind, without_dangling
-from fencepost.nemesis.sequences.kraft import STORYLINES
-from fencepost.nemesis.sequences.zookeeper import ZK_STORYLINES
+from fencepost.nemesis.sequences.kraft import KRAFT_SEQUENCES
+from fencepost.nemesis.sequences.zookeeper import ZK_SEQUENCES
 
 #: Times are drawn on these grids.
 _AT_US, _DURATION_US = 10_000, 50_000
@@ -147,7 +147,7 @@ def stories(
     """A few faults that follow each other as the nemesis' storylines tell it."""
     duration_us = read_duration(duration)
     partition = draw(st.sampled_from([*partition_names(tuple(topics)), _OFFSETS_PARTITION]))
-    story = draw(st.sampled_from(ZK_STORYLINES if mode == "zk" else STORYLINES))
+    story = draw(st.sampled_from(ZK_SEQUENCES if mode == "zk" else KRAFT_SEQUENCES))
     at_us = draw(_grid(BEGIN_US, max(BEGIN_US, duration_us // 2), _AT_US))
     told = story(HypothesisDraws(draw), _rhythm(mode, duration_us), partition, at_us)
     return numbered(without_dangling(fault for fault in told if draw(st.integers(0, _KEPT))))
@@ -164,7 +164,7 @@ def schedules(
     """
     single = faults(mode, duration, topics, kinds).map(_alone)
     parts = draw(st.lists(single if kinds else single | stories(mode, duration, topics), max_size=max_size))
-    return numbered(in_order(without_dangling(fault for part in parts for fault in part)))
+    return numbered(sorted_by_time(without_dangling(fault for part in parts for fault in part)))
 
 
 def numbered(schedule: Sequence[Fault]) -> GeneratedFaults:
@@ -183,4 +183,4 @@ def _grid(low: int, high: int, step: int) -> st.SearchStrategy[int]:
 def _rhythm(mode: str, duration_us: int) -> FaultTiming:
     spec = RunSpec(seed=0, mode=mode, shape=SHAPE, duration_us=duration_us)
     config = config_of(spec)
-    return rhythm_of(spec, config, phases(mode, duration_us, config))
+    return fault_timing_of(spec, config, phases(mode, duration_us, config))

@@ -21,7 +21,7 @@ from fencepost.harness.property.untraced import untraced
 from fencepost.harness.property.written_faults import Faults, check_written, read_faults
 from fencepost.harness.property.written_operations import check_fields
 from fencepost.harness.runs.run import RunResult, report, run
-from fencepost.harness.simulation.spec import RunSpec, with_its_quorum
+from fencepost.harness.simulation.spec import RunSpec, with_required_quorum
 from fencepost.harness.text.words import count
 from fencepost.histories.errors import StoreError
 from fencepost.histories.event import Event
@@ -163,7 +163,7 @@ class ClusterUnderTest:
             self.spec, seed=self.spec.seed if seed is None else seed, shape=shape or self.spec.shape,
             properties=self.spec.properties if properties is None else read_properties(properties, _test_name()))
         if faults is not None:
-            spec = with_its_quorum(replace(spec, faults=read_faults(faults, spec.mode, _test_name())))
+            spec = with_required_quorum(replace(spec, faults=read_faults(faults, spec.mode, _test_name())))
         spec = replace(spec, workload=None if workload is None else list(workload))
         check_written(spec, _test_name())
         if spec.workload is not None:

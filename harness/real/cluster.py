@@ -322,7 +322,7 @@ class RealCluster:
         else:
             self._hinder(node_id, error=errno.EIO)
 
-    def mend_disk(self, node_id: int) -> None:
+    def repair_disk(self, node_id: int) -> None:
         """See `Cluster`."""
         host = self.host(node_id)
         host.disk.mend()
@@ -344,5 +344,5 @@ class RealCluster:
         raise AssertionError("`cannot` refuses this fault")
 
     power_off_in_write = slow_node = slow_controller = fail_controller = stall_threads = _refused
-    logs_on = corrupt_record = mend_last_copies = _refused
+    logs_on = corrupt_record = repair_last_copies = _refused
     log_directories = fail_log_directory = repair_log_directory = _refused

@@ -9,7 +9,7 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
-from fencepost.nemesis.generators.core_faults import in_order
+from fencepost.nemesis.generators.core_faults import sorted_by_time
 from fencepost.nemesis.generators.selection import ExtraFaultGenerator, selected_kinds
 from fencepost.nemesis.sequences.beyond import BEYOND
 
@@ -38,10 +38,10 @@ def kinds_for(cluster: RealCluster, selection: str, mode: str) -> tuple[str, ...
 def draw_schedule(seed: int, rhythm: FaultTiming, kinds: Sequence[str]) -> list[Fault]:
     """Episodes of these kinds from the rhythm's beginning to its end, each fault with the number of its own stream."""
     draws = Stream(seed, "schedule")
-    drawing = ExtraFaultGenerator(draws, rhythm.in_order(), kinds)
+    drawing = ExtraFaultGenerator(draws, rhythm.normalized(), kinds)
     for begin_us in range(rhythm.begin_us, rhythm.end_us, _EPISODE_US):
         drawing.episode(draws.between(begin_us, min(begin_us + _EPISODE_US, rhythm.end_us) - 1))
-    return in_order([replace(_timed(fault), draws=place) for place, fault in enumerate(drawing.faults)
+    return sorted_by_time([replace(_timed(fault), draws=place) for place, fault in enumerate(drawing.faults)
                      if fault.begin_us < rhythm.end_us])
 
 

@@ -17,7 +17,7 @@ from fencepost.harness.report.picture import picture
 from fencepost.harness.report.rule_words import rule_words
 from fencepost.harness.report.steps import steps_to_violations
 from fencepost.harness.runs.replay import stored_results
-from fencepost.harness.simulation.generated_cluster import DRAWN
+from fencepost.harness.simulation.generated_cluster import GENERATED
 from fencepost.harness.text.words import count, joined
 from fencepost.histories.durations import duration, seconds
 from fencepost.histories.errors import FencepostError, HistoryError, InputError, StoreError
@@ -200,7 +200,7 @@ def _cluster_words(judged: Any) -> list[str]:
         return []
     settings = [str(words) for words in judged["drawn"] if "=" in str(words)]
     return [f"Kafka {judged.get('release')}, {judged.get('nodes')}",
-            *([f"{DRAWN}: {', '.join(settings)}"] if settings else [])]
+            *([f"{GENERATED}: {', '.join(settings)}"] if settings else [])]
 
 
 def _shown(directory: Path) -> str:

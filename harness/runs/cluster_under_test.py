@@ -9,7 +9,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import PurePath
 from typing import Any
 
-from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS, DRAWN, REPLICAS_WORDS, release_of
+from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS, GENERATED, REPLICAS_WORDS, release_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.text.words import shape_words
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, SHORTENED_BY
@@ -55,7 +55,7 @@ class ClusterUnderTest:
             least = values["min.insync.replicas"]
             replicas = REPLICAS_WORDS if self.varies else f"{values['default.replication.factor']} replicas"
             return [f"{cluster}, {replicas}, min.insync.replicas={least}",
-                    *([f"{DRAWN}: {', '.join(self.drawn)}"] if self.drawn else []), *racks]
+                    *([f"{GENERATED}: {', '.join(self.drawn)}"] if self.drawn else []), *racks]
         shortened = f"; all times divided by {self.times_divided_by}" if self.times_divided_by > 1 else ""
         return [f"{cluster}, {self.nodes}{shortened}", *racks, *_by_source(self.settings)]
 
@@ -65,7 +65,7 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
     config = config_of(spec)
     settings = key_settings(
         config, spec.profile, spec.properties, spec.sources, spec.topic_config, spec.producer_properties)
-    drawn = [f"{name}={value}" for name, value in spec.properties.items() if spec.sources.get(name) == DRAWN]
+    drawn = [f"{name}={value}" for name, value in spec.properties.items() if spec.sources.get(name) == GENERATED]
     is_own = spec.profile in (AS_CONFIGURED, SHORTENED) or len(spec.sources) > len(drawn) or bool(spec.topic_config)
     if drawn or spec.draws_cluster:
         drawn.insert(0, f"{BROKERS_WORDS}, and some time-outs and features" if spec.draws_cluster else

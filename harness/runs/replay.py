@@ -139,7 +139,7 @@ def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS) -> Replay
     events: list[Event] = []
     spec = refused = difference = stored = replayed = None
     try:
-        execution = Execution(spec_from_data(*spec_data)).watched(watch)
+        execution = Execution(spec_from_data(*spec_data)).with_progress(watch)
         spec, events = execution.spec, _run(execution, results)
     except Exception as error:
         if model == SAME:
@@ -183,10 +183,10 @@ def moment(run_directory: Path, at: str, time_us: int | None, watch: ProgressLis
         time_us = int(violations[0]["time_us"])
         why = f"at the first violation: {violations[0]['rule']}: {violations[0]['message']}"
     if model_of(results) == SAME:
-        return _replayed_moment(Execution(spec_from_data(*spec_data)).watched(watch, time_us), time_us, why)
+        return _replayed_moment(Execution(spec_from_data(*spec_data)).with_progress(watch, time_us), time_us, why)
     history = read_history(run_file(run_directory, HISTORY))
     with contextlib.suppress(Exception):  # what another model's run cannot be is no matter here
-        execution = Execution(spec_from_data(*spec_data)).watched(watch, time_us)
+        execution = Execution(spec_from_data(*spec_data)).with_progress(watch, time_us)
         replayed = _replayed_moment(execution, time_us, why)
         pairs = zip(history.events, execution.recorder.events, strict=False)
         if all(one == other or event_line(one) == event_line(other) for one, other in pairs):

@@ -147,7 +147,7 @@ def injects_no_fault(spec: "RunSpec") -> bool:
 
 
 def _run(spec: "RunSpec", until_failure: bool, until_rules: "Collection[str]", watch: ProgressListener) -> RunResult:
-    execution = Execution(spec).watched(watch)
+    execution = Execution(spec).with_progress(watch)
     stopper = OnlineChecker(execution, until_rules) if until_failure or until_rules else None
     crash = _drive(execution)
     results = check_events(execution.header, execution.recorder.events, watch) if stopper is None else stopper.results()

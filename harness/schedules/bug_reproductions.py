@@ -32,7 +32,7 @@ class BugReproduction:
     run: RunSpec
 
     @property
-    def sound_run(self) -> RunSpec:
+    def run_without_bug(self) -> RunSpec:
         """The same run of a cluster without the bug, but with the settings that this needs to be seen."""
         (bug_id,) = self.run.bugs
         bug = all_bugs()[bug_id]

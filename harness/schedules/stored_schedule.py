@@ -8,8 +8,8 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.harness.simulation.execution import complete
-from fencepost.harness.simulation.generated_cluster import with_drawn_cluster
-from fencepost.harness.simulation.spec import RunSpec, config_of, spec_from_data, with_its_quorum
+from fencepost.harness.simulation.generated_cluster import with_generated_cluster
+from fencepost.harness.simulation.spec import RunSpec, config_of, spec_from_data, with_required_quorum
 from fencepost.harness.simulation.timing import phases
 
 
@@ -34,7 +34,7 @@ def with_stored_run(
     changes: dict[str, Any] = {
         "seed": given.seed if has_seed else stored.seed, "bugs": given.bugs or (stored.bugs if same_mode else ()),
         "excuses": given.excuses and stored.excuses, "duration_us": duration_us}
-    if not same_mode or (has_cluster and _cluster(with_its_quorum(given)) != _cluster(stored)):
+    if not same_mode or (has_cluster and _cluster(with_required_quorum(given)) != _cluster(stored)):
         return replace(given, **changes), [
             f"{source}: the options describe another cluster, so this is another run with the stored faults"]
     if duration_us != stored.duration_us:
@@ -48,7 +48,7 @@ def with_generated_faults(generating: RunSpec, faults: list[dict[str, Any]], sou
 
     generating: the spec by the same options without a schedule.
     """
-    spec = with_its_quorum(with_drawn_cluster(generating))
+    spec = with_required_quorum(with_generated_cluster(generating))
     config = config_of(spec)
     spec = complete(spec, config, phases(spec.mode, spec.duration_us, config, spec.shape))
     is_own = any(fault in (spec.faults or ()) for fault in faults)

@@ -14,13 +14,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from fencepost.harness.simulation.execution import rhythm_of
+from fencepost.harness.simulation.execution import fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import phases
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.mutation import joined, mutated
-from fencepost.nemesis.generators.selection import draw_schedule
+from fencepost.nemesis.generators.selection import generate_schedule
 from fencepost.nemesis.schedule.reading import fault_from_data
 
 #: So many runs later at the earliest a run's states are looked at; no more workers than that have work.
@@ -45,7 +45,7 @@ class Guide:
     def __init__(self, spec: RunSpec) -> None:
         config = config_of(spec)
         times = phases(spec.mode, spec.duration_us, config)
-        self._rhythm = rhythm_of(spec, config, times)
+        self._rhythm = fault_timing_of(spec, config, times)
         self._selection = spec.draw_from
         self._kept: list[_Kept] = []
         self._reached: dict[str, int] = {}
@@ -70,7 +70,7 @@ class Guide:
         return [fault.to_data() for fault in joined(*parts)]
 
     def _drawn(self, seed: int, which: str) -> list[Fault]:
-        return draw_schedule(lambda name: Stream(seed, f"{which}{name}"), self._rhythm, self._selection, seed)
+        return generate_schedule(lambda name: Stream(seed, f"{which}{name}"), self._rhythm, self._selection, seed)
 
     def _worth(self, kept: _Kept) -> int:
         return sum(60 // count for count in (self._reached[state] for state in kept.states) if count <= _RARE)

@@ -12,7 +12,7 @@ _SETTINGS = (
 _CHANGES = 12
 
 
-def draw_client_settings(draws: RandomSource, clients: int, times: Phases) -> Operations:
+def generate_client_settings(draws: RandomSource, clients: int, times: Phases) -> Operations:
     """Each is set before the faults begin; then some change or go, up to the heal. No value is used twice."""
     first = [(times.faults_us // 2, *setting, True) for setting in _SETTINGS]
     later = [(draws.between(times.faults_us, times.heal_us), *draws.choice(_SETTINGS), draws.chance(3, 4))

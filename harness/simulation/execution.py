@@ -7,16 +7,16 @@ from dataclasses import replace
 from typing import Any, Self
 
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.client_settings import draw_client_settings
-from fencepost.harness.simulation.generated_cluster import with_drawn_cluster
+from fencepost.harness.simulation.client_settings import generate_client_settings
+from fencepost.harness.simulation.generated_cluster import with_generated_cluster
 from fencepost.harness.simulation.recovered import has_recovered
-from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec, asked_in_header, config_of, with_its_quorum
+from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec, asked_in_header, config_of, with_required_quorum
 from fencepost.harness.simulation.timing import Phases, phases, physics, recovery_us
 from fencepost.harness.simulation.workload import (
     PARTITIONS,
     TOPICS,
-    draw_workload,
-    hastened,
+    brought_forward,
+    generate_workload,
     keeping_placement,
     sent_as_configured,
     services_us,
@@ -33,7 +33,7 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.placement import Placement
 from fencepost.model.migration.migration_cluster import MigrationCluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.generators.selection import ALL, draw_schedule
+from fencepost.nemesis.generators.selection import ALL, generate_schedule
 from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
 from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data
@@ -50,15 +50,16 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
     if faults is None:
         has_several = spec.draw_from == ALL and config.kafka.log_directories > 1
         kinds = f"{ALL},{LogDirectoryFailure.name}" if has_several else spec.draw_from
-        drawn = draw_schedule(lambda name: Stream(spec.seed, name), rhythm_of(spec, config, times), kinds, spec.seed)
-        faults = [fault.to_data() for fault in drawn]
+        timing = fault_timing_of(spec, config, times)
+        generated = generate_schedule(lambda name: Stream(spec.seed, name), timing, kinds, spec.seed)
+        faults = [fault.to_data() for fault in generated]
     workload = spec.workload
     if workload is None:
-        workload = draw_workload(
+        workload = generate_workload(
             Stream(spec.seed, "workload"), spec.shape, config.kafka, config.client, times, spec.topic_config,
             spec.draws_cluster)
         if spec.mode == "migration":
-            workload += draw_client_settings(Stream(spec.seed, "client settings"), spec.shape.clients, times)
+            workload += generate_client_settings(Stream(spec.seed, "client settings"), spec.shape.clients, times)
             workload.sort(key=lambda operation: operation["at_us"])
         workload = keeping_placement(workload, spec.shape, spec.assignments)
         if spec.producer_properties:
@@ -66,7 +67,7 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
     return replace(spec, faults=faults, workload=workload, draws_cluster=False)
 
 
-def rhythm_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> FaultTiming:
+def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> FaultTiming:
     """The time-outs that a schedule for this spec plays against. In a migration, which has both, every other seed is
     about ZooKeeper."""
     kafka = config.kafka
@@ -115,7 +116,7 @@ class Execution:
     """A run that can be driven. `spec` is the complete one; `header` is what checkers are told."""
 
     def __init__(self, spec: RunSpec) -> None:
-        spec = with_its_quorum(with_drawn_cluster(spec))
+        spec = with_required_quorum(with_generated_cluster(spec))
         config = config_of(spec)
         self.phases = phases(spec.mode, spec.duration_us, config, spec.shape)
         #: When the final reads begin, and when it is next looked whether they may come sooner: never before a client
@@ -172,7 +173,7 @@ class Execution:
         self._look_us = now_us + _LOOK_US
         if not has_recovered(cluster.describe(), self.injector.outside()):
             return
-        to_come = hastened(
+        to_come = brought_forward(
             [without_load(client.to_come, self._stale_us) for client in clients], now_us, self._pause_us)
         final_us = max((operation["at_us"] for operations in to_come for operation in operations), default=now_us)
         if final_us >= self._final_us:
@@ -182,7 +183,7 @@ class Execution:
         for client, operations in zip(clients, to_come, strict=True):
             client.reload(operations)
 
-    def watched(self, watch: ProgressListener, until_us: int | None = None) -> Self:
+    def with_progress(self, watch: ProgressListener, until_us: int | None = None) -> Self:
         """Tell how far it is from now on, in virtual time on the way to `until_us`, or to the end."""
         if watch is NO_PROGRESS:
             return self

@@ -15,7 +15,7 @@ from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
 
 #: The source of a drawn setting.
-DRAWN = "drawn from the seed"
+GENERATED = "drawn from the seed"
 
 #: What Kafka 4.1 does otherwise than 4.0 by default, of all that is modelled (KIP-966).
 _OF_4_1 = "eligible.leader.replicas.enable"
@@ -54,10 +54,10 @@ def release_of(spec: RunSpec) -> str:
         return "4.1"
     if spec.draws_cluster and spec.mode == "kraft":
         return "4.0 or 4.1"
-    return "4.1" if spec.sources.get(_OF_4_1) == DRAWN else RELEASE_OF_MODE[spec.mode]
+    return "4.1" if spec.sources.get(_OF_4_1) == GENERATED else RELEASE_OF_MODE[spec.mode]
 
 
-def with_drawn_cluster(spec: RunSpec) -> RunSpec:
+def with_generated_cluster(spec: RunSpec) -> RunSpec:
     """The spec with the cluster of its seed, if it leaves that to be drawn."""
     if not spec.draws_cluster or spec.faults is not None or spec.workload is not None:
         return spec
@@ -77,4 +77,4 @@ def with_drawn_cluster(spec: RunSpec) -> RunSpec:
     if int(drawn.get("default.replication.factor", 0)) > brokers:
         del drawn["default.replication.factor"]
     shape = Shape(brokers=brokers, clients=spec.shape.clients, combined=combined and spec.mode == "kraft")
-    return replace(spec, shape=shape, properties=drawn, sources=dict.fromkeys(drawn, DRAWN))
+    return replace(spec, shape=shape, properties=drawn, sources=dict.fromkeys(drawn, GENERATED))

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 _NO_BROKER, _TOO_MANY = 99_999, 9_999
 
 
-def draw_invalid_requests(
+def generate_invalid_requests(
     draws: "RandomSource", topics: Sequence[str], brokers: Sequence[int], clients: int, begin_us: int, end_us: int
 ) -> list[dict[str, Any]]:
     """One seed's; most often none."""

@@ -51,7 +51,7 @@ ON_ZOOKEEPER = ("zk", "migration")
 MAX_CONTROLLERS, MAX_BROKERS, MAX_CLIENTS = 7, 100, 1000
 #: For how long faults strike where nobody says so. Drawn ones come in the same numbers in any time, so it is short.
 #: What somebody has written may come late, and Kafka's own time-outs and a migration's steps take long.
-DRAWN_DURATION_US, DEFAULT_DURATION_US = 15_000_000, 30_000_000
+GENERATED_DURATION_US, DEFAULT_DURATION_US = 15_000_000, 30_000_000
 _SHORT_TIMES = ("campaign", SHORTENED)
 
 
@@ -103,7 +103,7 @@ class RunSpec:
         if not self.duration_us:
             is_short = (self.faults is None and self.workload is None and self.mode != "migration"
                         and self.profile in _SHORT_TIMES)
-            object.__setattr__(self, "duration_us", DRAWN_DURATION_US if is_short else DEFAULT_DURATION_US)
+            object.__setattr__(self, "duration_us", GENERATED_DURATION_US if is_short else DEFAULT_DURATION_US)
 
     def to_data(self) -> dict[str, Any]:
         """The spec as `spec.json` holds it."""
@@ -220,7 +220,7 @@ def config_of(spec: RunSpec) -> EffectiveConfig:
         spec.zookeeper_properties, spec.producer_properties, spec.consumer_properties)
 
 
-def with_its_quorum(spec: RunSpec) -> RunSpec:
+def with_required_quorum(spec: RunSpec) -> RunSpec:
     """The spec with a quorum whose voters can change, if its schedule is to change them or to lose their majority,
     and nobody said whether they can."""
     if spec.mode != "kraft" or DYNAMIC_QUORUM in spec.properties:

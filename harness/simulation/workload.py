@@ -23,14 +23,14 @@ After the heal the load goes on at half the rate without what moves replicas or 
 back. Late in the quiet phase the load is over, and every service is asked for once: a consumer of each group leaves,
 joins again, reads and commits, a topic and an ACL are created, a setting is changed, and a producer that retries writes
 to each partition. The final reads close the run. Once the cluster has recovered, the services come at once
-(`hastened`): `quiet` says which of the two an operation is.
+(`brought_forward`): `quiet` says which of the two an operation is.
 """
 
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from typing import Any, Protocol
 
-from fencepost.harness.simulation.invalid_requests import draw_invalid_requests
+from fencepost.harness.simulation.invalid_requests import generate_invalid_requests
 from fencepost.harness.simulation.timing import Phases
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
 from fencepost.model.configuration.shape import Shape
@@ -91,7 +91,7 @@ class RandomSource(Protocol):
         """`count` different items."""
 
 
-def draw_workload(
+def generate_workload(
     draws: RandomSource, shape: Shape, config: KafkaConfig, client: ClientConfig, times: Phases,
     topic_config: Mapping[str, str], varies: bool = False,
 ) -> Operations:
@@ -108,7 +108,7 @@ def draw_workload(
         drawn = drawing.quiet_operation(at_us) if quiet else drawing.operations(at_us)
         operations += drawn
         at_us += sum(draws.between(1, 2 * mean_us) for _ in drawn) * (2 if quiet else 1)
-    operations += draw_invalid_requests(
+    operations += generate_invalid_requests(
         draws, TOPICS, shape.broker_ids(), shape.clients, times.faults_us, times.heal_us)
     operations += late_services(
         shape.clients, client, times, config.replica_fetch_wait_max_us) + late_writes(TOPICS, shape.clients, times)
@@ -218,7 +218,7 @@ def final_reads(topics: Sequence[str], extra_topics: Sequence[str], clients: int
             for place, read in enumerate(reads)]
 
 
-def hastened(to_come: Sequence[Operations], now_us: int, pause_us: int) -> list[Operations]:
+def brought_forward(to_come: Sequence[Operations], now_us: int, pause_us: int) -> list[Operations]:
     """The same with the services one after the other from now on, for the cluster has recovered.
 
     to_come: by client, in the order of their times. pause_us: at most so long passes without a service that is due.

@@ -47,7 +47,7 @@ class DiskFaults:
         """Let no write of the node succeed: its disk is `full` or `broken`."""
         self.node(node_id).disk.failure = failure
 
-    def mend_disk(self, node_id: int) -> None:
+    def repair_disk(self, node_id: int) -> None:
         """Let writes succeed again."""
         self.node(node_id).disk.failure = None
 
@@ -110,7 +110,7 @@ class DiskFaults:
         file = self.node(node_id).disk.log(log)
         file.damage(file.start_offset + number % len(file.entries))
 
-    def mend_last_copies(self, node_id: int) -> None:
+    def repair_last_copies(self, node_id: int) -> None:
         """Bits flip back in each log whose recovery would now cost what is committed: others may have lost it, or never
         have had what came after the damage."""
         for log in self.logs_on(node_id):

@@ -1,7 +1,7 @@
 """Words that people use for faults, roles and points, and what these are called here: for "did you mean"."""
 
 #: Another word -> the kinds of fault that it may mean.
-KIND_WORDS: dict[str, tuple[str, ...]] = {
+KIND_ALIASES: dict[str, tuple[str, ...]] = {
     "crash": ("kill",), "crash-loop": ("restart-loop",), "sigkill": ("kill",), "kill-9": ("kill",), "oom": ("kill",),
     "oom-kill": ("kill",), "process-crash": ("kill",), "node-crash": ("kill",), "crashloop": ("restart-loop",),
     "gc": ("pause",), "gc-pause": ("pause",), "freeze": ("pause",), "hang": ("pause",), "suspend": ("pause",),
@@ -42,7 +42,7 @@ KIND_WORDS: dict[str, tuple[str, ...]] = {
 }
 
 #: Another word -> the roles of a target that it may mean.
-ROLE_WORDS: dict[str, tuple[str, ...]] = {
+ROLE_ALIASES: dict[str, tuple[str, ...]] = {
     "active": ("active-controller",), "controller-leader": ("active-controller",),
     "raft-leader": ("active-controller",), "quorum-leader": ("active-controller",),
     "kraft-leader": ("active-controller",),

@@ -144,7 +144,7 @@ class Cluster(Protocol):
     def fail_disk(self, node_id: int, failure: str) -> None:
         """Let no write of the node succeed, for its disk is `full` or `broken`; the process ends at the next one."""
 
-    def mend_disk(self, node_id: int) -> None:
+    def repair_disk(self, node_id: int) -> None:
         """Let writes succeed again; a process that has ended is not started."""
 
     def lose_log_directory(self, node_id: int) -> None:
@@ -171,7 +171,7 @@ class Cluster(Protocol):
     def corrupt_record(self, node_id: int, log: str, number: int) -> None:
         """Flip a bit in one record of the log, which record is told by a random number."""
 
-    def mend_last_copies(self, node_id: int) -> None:
+    def repair_last_copies(self, node_id: int) -> None:
         """Undo the damage to records whose loss would now cost what is committed."""
 
     def wipe_disk(self, node_id: int) -> None:

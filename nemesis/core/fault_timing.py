@@ -26,7 +26,7 @@ class FaultTiming:
     is_migration: bool = False
     request_timeout_us: int = 3_000_000
 
-    def in_order(self) -> "FaultTiming":
+    def normalized(self) -> "FaultTiming":
         """The same with scales that times can be drawn between, whatever the configuration is: a fetch time-out of at
         most half a session, a replica lag of at least a session. In Kafka's own configuration they are that."""
         session_us = max(self.session_timeout_us, 2 * _SHORTEST_US)

@@ -33,7 +33,7 @@ from typing import Any, Protocol
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.suggestions import did_you_mean
-from fencepost.nemesis.core.aliases import ROLE_WORDS
+from fencepost.nemesis.core.aliases import ROLE_ALIASES
 from fencepost.nemesis.core.cluster import Cluster
 
 ROLES = (
@@ -54,7 +54,7 @@ def check_target(data: Any) -> str | None:
     role = data.get("role")
     if role not in ROLES:
         return f"unknown role {role!r:.60}; " + did_you_mean(
-            role, ROLES, listed_by="fencepost faults targets", other_words=ROLE_WORDS)
+            role, ROLES, listed_by="fencepost faults targets", other_words=ROLE_ALIASES)
     needed = ROLE_NEEDS.get(role)
     for name in data:
         if name not in ("role", "but", needed):

@@ -18,8 +18,8 @@ from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.sequences.choices import Choices
-from fencepost.nemesis.sequences.kraft import STORYLINES
-from fencepost.nemesis.sequences.zookeeper import ZK_STORYLINES
+from fencepost.nemesis.sequences.kraft import KRAFT_SEQUENCES
+from fencepost.nemesis.sequences.zookeeper import ZK_SEQUENCES
 
 #: The kinds that core schedules are drawn from, in the order in which each is switched on or off: it must stay.
 CORE_KINDS = (
@@ -37,7 +37,7 @@ def core_kinds(mode: str) -> tuple[str, ...]:
 
 
 class CoreGenerator(Choices):
-    """Draws one schedule; use `draw_faults`."""
+    """Draws one schedule; use `generate_core_faults`."""
 
     def __init__(self, draws: RandomSource, rhythm: FaultTiming) -> None:
         super().__init__(draws, rhythm)
@@ -48,7 +48,7 @@ class CoreGenerator(Choices):
         self._clients = draws.chance(1, 2)
         self._quorum_share = draws.choice((1, 3, 5))
         self._focus = draws.choice(rhythm.partitions)
-        storylines = ZK_STORYLINES if self._zookeeper else STORYLINES
+        storylines = ZK_SEQUENCES if self._zookeeper else KRAFT_SEQUENCES
         told = [storyline for storyline in storylines if draws.chance(1, 2)]
         self._storylines = told or [draws.choice(storylines)]
         #: Of 6 episodes, how many are storylines.
@@ -110,14 +110,14 @@ class CoreGenerator(Choices):
             self.faults.append(Fault("isolate", duration_us, at_us, None, {"role": "client"}))
 
 
-def draw_faults(draws: RandomSource, rhythm: FaultTiming) -> list[Fault]:
+def generate_core_faults(draws: RandomSource, rhythm: FaultTiming) -> list[Fault]:
     """A schedule for one run: a pure function of the stream's state and the rhythm."""
-    drawing = CoreGenerator(draws, rhythm.in_order())
+    drawing = CoreGenerator(draws, rhythm.normalized())
     for _ in range(draws.weighted(((1, 1), (2, 2), (4, 3), (7, 3), (11, 1)))):
         drawing.episode(draws.between(rhythm.begin_us, rhythm.end_us))
-    return in_order(drawing.faults)
+    return sorted_by_time(drawing.faults)
 
 
-def in_order(faults: Sequence[Fault]) -> list[Fault]:
+def sorted_by_time(faults: Sequence[Fault]) -> list[Fault]:
     """By the times from which they may strike."""
     return sorted(faults, key=lambda fault: fault.begin_us)

@@ -11,8 +11,8 @@ from dataclasses import replace
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.generators.core_faults import in_order
-from fencepost.nemesis.generators.selection import draw_episode
+from fencepost.nemesis.generators.core_faults import sorted_by_time
+from fencepost.nemesis.generators.selection import generate_episode
 from fencepost.nemesis.schedule.reading import without_dangling
 
 #: A schedule that grew beyond so many faults only loses some: more would hide each other.
@@ -27,7 +27,7 @@ class Mutation:
     ) -> None:
         self.faults = list(faults)
         self._other = other
-        self._rhythm = rhythm.in_order()
+        self._rhythm = rhythm.normalized()
         self._draws = draws
         self._selection = selection
 
@@ -43,7 +43,7 @@ class Mutation:
         self._draws.weighted(changes)()
 
     def _one_episode_more(self) -> None:
-        self.faults += draw_episode(self._draws, self._rhythm, self._selection, self._moment_us())
+        self.faults += generate_episode(self._draws, self._rhythm, self._selection, self._moment_us())
 
     def _some_fewer(self) -> None:
         for _ in range(self._draws.between(1, 1 + len(self.faults) // 4)):
@@ -100,7 +100,7 @@ def joined(*schedules: Sequence[Fault]) -> list[Fault]:
     """All of their faults: the more strike, the more of them meet what others have left half done. Of two with one name
     the later one loses it."""
     together = [fault for schedule in schedules for fault in schedule]
-    return without_dangling(replace(fault, draws=None) for fault in in_order(together))
+    return without_dangling(replace(fault, draws=None) for fault in sorted_by_time(together))
 
 
 def mutated(

@@ -28,21 +28,21 @@ from fencepost.nemesis.generators.core_faults import (
     CORE_ZOOKEEPER_KINDS,
     CoreGenerator,
     core_kinds,
-    draw_faults,
-    in_order,
+    generate_core_faults,
+    sorted_by_time,
 )
-from fencepost.nemesis.generators.single_sequence import draw_single_story
+from fencepost.nemesis.generators.single_sequence import generate_single_sequence
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.reading import kinds_of, unknown_kind
-from fencepost.nemesis.sequences.beyond import BEYOND, BEYOND_KINDS, draw_beyond
+from fencepost.nemesis.sequences.beyond import BEYOND, BEYOND_KINDS, generate_beyond
 from fencepost.nemesis.sequences.choices import Choices
 from fencepost.nemesis.sequences.handovers import troubled_birth
 from fencepost.nemesis.sequences.interrupted_changes import INTERRUPTED_CHANGES
-from fencepost.nemesis.sequences.kraft import draw_stories
-from fencepost.nemesis.sequences.migration import draw_migration_faults
+from fencepost.nemesis.sequences.kraft import generate_sequences
+from fencepost.nemesis.sequences.migration import generate_migration_faults
 from fencepost.nemesis.sequences.stale_senders import STALE_SENDERS
-from fencepost.nemesis.sequences.stale_state import OLD_KNOWLEDGE, ZK_OLD_KNOWLEDGE
-from fencepost.nemesis.sequences.zombies import draw_zombies
+from fencepost.nemesis.sequences.stale_state import STALE_STATE, ZK_STALE_STATE
+from fencepost.nemesis.sequences.zombies import generate_zombies
 
 CORE, ALL = "core", "all"
 #: Kinds that can outlast the heal.
@@ -88,21 +88,21 @@ def _with_more(selection: str) -> tuple[str, str]:
     return (first.strip(), named) if first.strip() in (CORE, ALL) else (selection, "")
 
 
-def draw_schedule(streams: Callable[[str], RandomSource], rhythm: FaultTiming, selection: str = ALL,
+def generate_schedule(streams: Callable[[str], RandomSource], rhythm: FaultTiming, selection: str = ALL,
     seed: int = 0) -> list[Fault]:
     """A run's schedule, each fault with the number of its own stream; `streams` gives the stream of a name."""
     selection, is_beyond = _without_beyond(selection)
     selection, named = _with_more(selection)
     if selection == ALL and not rhythm.is_migration and seed % 4 == 3:
-        faults = draw_single_story(streams("single story"), rhythm.in_order(), seed // 4)
+        faults = generate_single_sequence(streams("single story"), rhythm.normalized(), seed // 4)
     else:
         faults = _draw(streams, rhythm, selection) if selection else []
     if is_beyond:
-        faults += draw_beyond(streams("beyond"), rhythm.in_order())
+        faults += generate_beyond(streams("beyond"), rhythm.normalized())
     if named:
         kinds = selected_kinds(named, _mode(rhythm, named))
-        faults += _draw_more(streams("named faults"), rhythm.in_order(), kinds)
-    return in_order([replace(fault, draws=place) for place, fault in enumerate(faults)])
+        faults += _draw_more(streams("named faults"), rhythm.normalized(), kinds)
+    return sorted_by_time([replace(fault, draws=place) for place, fault in enumerate(faults)])
 
 
 def _mode(rhythm: FaultTiming, selection: str) -> str:
@@ -117,7 +117,7 @@ def _draw(streams: Callable[[str], RandomSource], rhythm: FaultTiming, selection
     kinds = selected_kinds(selection, mode)
     drawn: list[Fault] = []
     if selection in (CORE, ALL):
-        drawn = draw_faults(streams("schedule"), rhythm)
+        drawn = generate_core_faults(streams("schedule"), rhythm)
     more: list[Fault] = []
     if selection != CORE:
         draws = streams("more faults")
@@ -126,31 +126,31 @@ def _draw(streams: Callable[[str], RandomSource], rhythm: FaultTiming, selection
             beyond = [kind for kind in kinds if kind not in (*core_kinds(mode), *CORE_ZOOKEEPER_KINDS)]
             kinds = tuple(kind for kind in beyond if draws.chance(1, 2)) or (draws.choice(beyond),)
         if selection != ALL or draws.chance(1, 2):
-            more = _draw_more(draws, rhythm.in_order(), kinds)
+            more = _draw_more(draws, rhythm.normalized(), kinds)
     if selection == ALL:
         if not rhythm.is_migration:
             more += _draw_remaining(streams("remaining faults"), rhythm)
-        more += draw_stories(streams("stale senders"), rhythm.in_order(), STALE_SENDERS, 3)
-        more += draw_stories(streams("interrupted changes"), rhythm.in_order(), INTERRUPTED_CHANGES, 2)
-        knowledge = ZK_OLD_KNOWLEDGE if mode == "zk" else OLD_KNOWLEDGE
-        more += draw_stories(streams("old knowledge"), rhythm.in_order(), knowledge, 3, 3)
+        more += generate_sequences(streams("stale senders"), rhythm.normalized(), STALE_SENDERS, 3)
+        more += generate_sequences(streams("interrupted changes"), rhythm.normalized(), INTERRUPTED_CHANGES, 2)
+        knowledge = ZK_STALE_STATE if mode == "zk" else STALE_STATE
+        more += generate_sequences(streams("old knowledge"), rhythm.normalized(), knowledge, 3, 3)
         if mode == "kraft":
-            more += draw_stories(streams("birth"), rhythm.in_order(), (troubled_birth,), 1, 16)
+            more += generate_sequences(streams("birth"), rhythm.normalized(), (troubled_birth,), 1, 16)
         if mode == "zk" and not rhythm.is_migration:
-            more += draw_zombies(streams("zombies"), rhythm.in_order())
+            more += generate_zombies(streams("zombies"), rhythm.normalized())
         if rhythm.is_migration:
-            more += draw_migration_faults(streams("migration faults"), rhythm.in_order())
+            more += generate_migration_faults(streams("migration faults"), rhythm.normalized())
     return [*drawn, *more]
 
 
-def draw_episode(draws: RandomSource, rhythm: FaultTiming, selection: str, at_us: int) -> list[Fault]:
+def generate_episode(draws: RandomSource, rhythm: FaultTiming, selection: str, at_us: int) -> list[Fault]:
     """One more episode, to begin at `at_us` or at a point passed from then on."""
     mode = _mode(rhythm, selection)
     drawing: CoreGenerator | ExtraFaultGenerator
     if selection == CORE or (selection == ALL and draws.chance(1, 2)):
-        drawing = CoreGenerator(draws, rhythm.in_order())
+        drawing = CoreGenerator(draws, rhythm.normalized())
     else:
-        drawing = ExtraFaultGenerator(draws, rhythm.in_order(), selected_kinds(selection, mode))
+        drawing = ExtraFaultGenerator(draws, rhythm.normalized(), selected_kinds(selection, mode))
     drawing.episode(at_us)
     return drawing.faults
 
@@ -159,7 +159,7 @@ def _draw_more(draws: RandomSource, rhythm: FaultTiming, kinds: Sequence[str]) -
     drawing = ExtraFaultGenerator(draws, rhythm, kinds)
     for _ in range(draws.weighted(((1, 2), (2, 3), (4, 3), (7, 2)))):
         drawing.episode(draws.between(rhythm.begin_us, rhythm.end_us))
-    return in_order(drawing.faults)
+    return sorted_by_time(drawing.faults)
 
 
 def _draw_remaining(draws: RandomSource, rhythm: FaultTiming) -> list[Fault]:
@@ -203,7 +203,7 @@ class ExtraFaultGenerator(Choices):
             target = {"role": "here"}
         elif kind.has_target and kind.plane in ("network", "process") and draws.chance(1, 10):
             target = {"role": "client"}
-        fields = kind.drawn(draws, self._rhythm)
+        fields = kind.random_fields(draws, self._rhythm)
         target = fields.pop("target", target)
         duration_us = fields.pop("duration_us", None)
         if duration_us is None:

@@ -16,7 +16,7 @@ from fencepost.nemesis.sequences import zookeeper as zk_storylines
 from fencepost.nemesis.sequences.kraft import FaultSequence
 
 #: By who keeps the metadata. The narrower a story's window is, the more turns it has.
-SINGLE_STORIES: dict[str, tuple[tuple[FaultSequence, int], ...]] = {
+SINGLE_SEQUENCES: dict[str, tuple[tuple[FaultSequence, int], ...]] = {
     "controllers": (
         (hand_overs.there_and_back, 2), (hand_overs.brief_reign, 3), (hand_overs.deposed_by_order, 1),
         (hand_overs.lonely_commit, 3), (interrupted_changes.sleeping_controller, 3),
@@ -32,9 +32,9 @@ SINGLE_STORIES: dict[str, tuple[tuple[FaultSequence, int], ...]] = {
 }
 
 
-def draw_single_story(draws: RandomSource, rhythm: FaultTiming, turn: int) -> list[Fault]:
+def generate_single_sequence(draws: RandomSource, rhythm: FaultTiming, turn: int) -> list[Fault]:
     """The story whose turn it is, drawn anew each time that the last telling is over, up to the heal."""
-    turns = [story for story, weight in SINGLE_STORIES[rhythm.quorum] for _ in range(weight)]
+    turns = [story for story, weight in SINGLE_SEQUENCES[rhythm.quorum] for _ in range(weight)]
     story = turns[turn % len(turns)]
     faults: list[Fault] = []
     at_us = draws.between(rhythm.begin_us, (rhythm.begin_us * 7 + rhythm.end_us) // 8)

@@ -58,7 +58,7 @@ class ReassignPartition(AdministrationKind):
     may = ("replicas",)
     description = "operators asked for {replicas} of {partition}"
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"partition": draws.choice(rhythm.partitions)}
 
@@ -86,7 +86,7 @@ class ElectLeader(AdministrationKind):
     needs = ("partition", "election")
     description = "operators asked for an election ({election}) of the leader of {partition}"
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"partition": draws.choice(rhythm.partitions),
                 "election": draws.weighted((("preferred", 2), ("unclean", 1)))}
@@ -107,7 +107,7 @@ class CreateTopic(AdministrationKind):
     needs = ("topic",)
     description = "operators asked for the topic {topic}"
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"topic": draws.choice(OPERATORS_TOPICS)}
 
@@ -129,7 +129,7 @@ class DeleteTopic(AdministrationKind):
     needs = ("topic",)
     description = "operators asked for the deletion of the topic {topic}"
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"topic": draws.choice(OPERATORS_TOPICS)}
 
@@ -155,7 +155,7 @@ class AlterConfig(AdministrationKind):
     needs = ("topic", "setting")
     description = "operators set {setting} for the topic {topic}"
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """More replicas than may be there, or something that decides nothing."""
         names = sorted({partition.rpartition("-")[0] for partition in rhythm.partitions})
         setting = draws.choice(("min.insync.replicas=3", f"retention.ms={draws.between(1, 1_000) * 1_000_000}"))
@@ -188,7 +188,7 @@ class AddBroker(Kind):
     ignores = ("target",)
     description = "{nodes} was added to the cluster, to get a replica of {partition},"
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"partition": draws.choice(rhythm.partitions)}
 

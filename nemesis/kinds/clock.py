@@ -35,7 +35,7 @@ class ClockKind(Kind):
         """Do it."""
         raise NotImplementedError
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`: forward or back, on the scale of a time-out."""
         scale_us = draws.choice((rhythm.fetch_timeout_us // 2, rhythm.session_timeout_us, rhythm.replica_lag_us))
         return {"offset_us": draws.choice((1, -1)) * draws.between(max(1, scale_us // 4), scale_us)}
@@ -98,7 +98,7 @@ class ClockDrift(ClockKind):
         """Put it right."""
         injection.cluster.move_clock(injection.target, -injection.state)
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`: from what oscillators do to what only a virtual machine does."""
         return {"rate_ppm": draws.choice((1, -1)) * draws.choice((200, 10_000, 200_000, 800_000))}
 

@@ -38,7 +38,7 @@ class SlowFsync(DiskKind):
     description = "every fsync of {nodes} took {delay_us} longer"
     needs = ("delay_us",)
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """From what nobody notices to what takes longer than the quorum waits."""
         longest_us = draws.choice((10_000, rhythm.fetch_timeout_us, rhythm.session_timeout_us))
         return {"delay_us": draws.between(1_000, longest_us)}
@@ -94,7 +94,7 @@ def mend(injection: Injection) -> bool:
     """Whether writes succeed again: not if another fault still keeps them from it."""
     is_mended = injection.release(FAILING, injection.target)
     if is_mended:
-        injection.cluster.mend_disk(injection.target)
+        injection.cluster.repair_disk(injection.target)
     return is_mended
 
 
@@ -203,7 +203,7 @@ class CorruptedRecord(DiskKind):
         """Have it found, if others still hold what would be cut off."""
         if injection.cluster.is_running(injection.target):
             if not injection.fault.destroys:
-                injection.cluster.mend_last_copies(injection.target)
+                injection.cluster.repair_last_copies(injection.target)
             injection.cluster.kill(injection.target)
             injection.cluster.start_node(injection.target)
 

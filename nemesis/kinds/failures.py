@@ -55,7 +55,7 @@ class LateTimers(ProcessKind):
         """Those that are set from now on are in time."""
         injection.cluster.stall_threads(injection.target, timer_lag_us=-(injection.fault.delay_us or 0))
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"delay_us": draws.between(rhythm.fetch_timeout_us // 10, rhythm.session_timeout_us)}
 

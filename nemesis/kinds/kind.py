@@ -164,7 +164,7 @@ class Kind:
         """Whether a fault of this kind has a duration."""
         return Trait.INSTANT not in self.traits
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """The fields that it needs besides a target, for a schedule that is drawn; `duration_us` among them where a
         length that has nothing to do with it will not do, and a `target` where others than the usual are meant."""
         return {}

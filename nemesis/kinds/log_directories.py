@@ -36,7 +36,7 @@ class LogDirectoryFailure(Kind):
     heal_rank = 1
     description = "a log directory of {nodes} failed"
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """The directory of a partition's leader or follower, with its data or without."""
         partition = draws.choice(rhythm.partitions)
         return {"target": {"role": draws.choice(("leader", "follower")), "partition": partition},

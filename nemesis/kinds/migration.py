@@ -38,7 +38,7 @@ class DelayMigration(Kind):
         if injection.release(_HELD, 0):
             injection.cluster.hold_migration(None, False)
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"duration_us": draws.between(1, rhythm.end_us)}
 
@@ -75,7 +75,7 @@ class ForgetBroker(Kind):
         if injection.release(_HELD, injection.target):
             injection.cluster.hold_migration(injection.target, False)
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"duration_us": draws.between(1, rhythm.end_us)}
 

@@ -52,7 +52,7 @@ class OthersKind(LinkKind):
         others = nodes_of(injection.cluster, str(fault.others))
         return around(injection.nodes, others, fault.direction != "out", fault.direction != "in")
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"others": draws.choice((rhythm.quorum, "brokers", "clients"))}
 
@@ -89,7 +89,7 @@ class OneWay(LinkKind):
         inward = injection.fault.direction == "in"
         return around(injection.nodes, everyone(injection.cluster), inward, not inward)
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"direction": draws.choice(("in", "out"))}
 
@@ -122,7 +122,7 @@ class CutLink(LinkKind):
         others = injection.resolve(injection.fault.other)
         return [(source, destination) for destination, source in around(injection.nodes, others, True, True)]
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"other": {"role": draws.choice(("active-controller", "broker"))}}
 
@@ -148,10 +148,10 @@ class Slow(OthersKind):
         for source, destination in injection.links:
             injection.cluster.slow_down(source, destination, -(injection.fault.latency_us or 0))
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         latency_us = draws.between(1_000, rhythm.session_timeout_us // 2)
-        return {**super().drawn(draws, rhythm), "latency_us": latency_us}
+        return {**super().random_fields(draws, rhythm), "latency_us": latency_us}
 
 
 class EveryoneKind(LinkKind):

@@ -31,7 +31,7 @@ class TurnsKind(ProcessKind):
         """Let it go for good."""
         self._let_go(injection)
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"period_us": drawn_period(draws, rhythm)}
 
@@ -82,7 +82,7 @@ class RestartLoop(TurnsKind):
     milder = "kill"
     description = "{nodes} was killed and started again, each {period_us}"
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`; no process is up again sooner."""
         return {"period_us": draws.between(rhythm.session_timeout_us // 4, rhythm.session_timeout_us * 2)}
 
@@ -124,7 +124,7 @@ class RollingRestart(Kind):
         """Whoever is away comes back, and nobody else goes."""
         self._back(injection)
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`; a turn is long enough to come back, or is not."""
         others = draws.choice(("brokers", rhythm.quorum))
         period_us = draws.between(rhythm.fetch_timeout_us, rhythm.session_timeout_us * 3)
@@ -169,6 +169,6 @@ class SlowNode(ProcessKind):
         """It is as quick as it was, and has soon handled what waits."""
         injection.cluster.slow_node(injection.target, -(injection.fault.delay_us or 0))
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"delay_us": draws.choice((200, 1_000, 5_000, rhythm.fetch_timeout_us // 4))}

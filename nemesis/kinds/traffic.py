@@ -35,9 +35,9 @@ class Flap(OthersKind):
         """The links are mended for good."""
         self._mend(injection)
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
-        return {**super().drawn(draws, rhythm), "period_us": drawn_period(draws, rhythm)}
+        return {**super().random_fields(draws, rhythm), "period_us": drawn_period(draws, rhythm)}
 
     def _cut(self, injection: Injection) -> None:
         super().begin(injection)
@@ -74,9 +74,9 @@ class LatencySpikes(OthersKind):
         """The links are quick for good."""
         self._fall(injection)
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
-        return {**super().drawn(draws, rhythm), "latency_us": draws.between(1_000, rhythm.session_timeout_us),
+        return {**super().random_fields(draws, rhythm), "latency_us": draws.between(1_000, rhythm.session_timeout_us),
                 "period_us": drawn_period(draws, rhythm)}
 
     def _rise(self, injection: Injection) -> None:
@@ -119,9 +119,9 @@ class Loss(OthersKind):
         for source, destination in injection.links:
             injection.cluster.lose(source, destination, -(injection.fault.loss_per_mille or 0))
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
-        return {**super().drawn(draws, rhythm), "loss_per_mille": draws.choice((10, 50, 200, 500, 900))}
+        return {**super().random_fields(draws, rhythm), "loss_per_mille": draws.choice((10, 50, 200, 500, 900))}
 
 
 @kind

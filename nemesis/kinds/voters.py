@@ -108,7 +108,7 @@ class RemoveController(VotersKind):
     default_target: ClassVar[Mapping[str, Any]] = {"role": "controller"}
     description = "operators asked to remove {nodes} from the quorum's voters"
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"target": _drawn_target(draws)}
 
@@ -139,7 +139,7 @@ class MoveController(VotersKind):
     default_target: ClassVar[Mapping[str, Any]] = {"role": "controller"}
     description = "{nodes} was moved to another host, with its disk,"
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"target": _drawn_target(draws)}
 

@@ -62,7 +62,7 @@ class SlowController(ProcessKind):
         if injection.release(_SLOW_CONTROLLER, injection.target):
             injection.cluster.slow_controller(injection.target, 0)
 
-    def drawn(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
+    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
         """See `Kind`."""
         return {"delay_us": draws.between(1, rhythm.session_timeout_us)}
 

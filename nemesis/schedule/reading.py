@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.histories.suggestions import did_you_mean
-from fencepost.nemesis.core.aliases import KIND_WORDS
+from fencepost.nemesis.core.aliases import KIND_ALIASES
 from fencepost.nemesis.core.faults import NOT_GIVEN, Fault, trigger_from_data
 from fencepost.nemesis.core.fields import ASKED, AT, BEYOND, DRAWS, DURATION, FIELDS, FaultError
 from fencepost.nemesis.core.modes import supports_mode
@@ -25,7 +25,7 @@ def unknown_kind(name: Any, known: Iterable[str]) -> str:
     if name is None:
         return "the fault has no kind, such as \"kind\": \"pause\""
     return f"unknown kind of fault {name!r:.60}; " + did_you_mean(
-        name, known, listed_by="fencepost faults", other_words=KIND_WORDS)
+        name, known, listed_by="fencepost faults", other_words=KIND_ALIASES)
 
 
 def _fields_of(kind: Any, name: str) -> str:

@@ -60,13 +60,14 @@ def wrong_date(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: 
 
 
 BEYOND_KINDS = ("wiped-disk", "power-loss", "corrupted-record", "clock-jump")
-STORIES: tuple[FaultSequence, ...] = (lost_quorum, dark_quorum, lost_replicas, lost_replicas, damaged_log, wrong_date)
+BEYOND_SEQUENCES: tuple[FaultSequence, ...] = (
+    lost_quorum, dark_quorum, lost_replicas, lost_replicas, damaged_log, wrong_date)
 
 
-def draw_beyond(draws: RandomSource, rhythm: FaultTiming) -> list[Fault]:
+def generate_beyond(draws: RandomSource, rhythm: FaultTiming) -> list[Fault]:
     """One or two of these stories in each seed."""
     faults: list[Fault] = []
     for _ in range(draws.between(1, 2)):
         at_us = draws.between(rhythm.begin_us, rhythm.end_us - 1)
-        faults += draws.choice(STORIES)(draws, rhythm, draws.choice(rhythm.partitions), at_us)
+        faults += draws.choice(BEYOND_SEQUENCES)(draws, rhythm, draws.choice(rhythm.partitions), at_us)
     return [replace(fault, beyond=True) for fault in faults]

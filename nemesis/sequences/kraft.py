@@ -20,7 +20,7 @@ ACTIVE: Target = {"role": "active-controller"}
 HERE: Target = {"role": "here"}
 
 
-def draw_stories(
+def generate_sequences(
     draws: RandomSource, rhythm: FaultTiming, stories: Sequence[FaultSequence], most: int, one_of: int = 4
 ) -> list[Fault]:
     """In one seed of so many up to `most` of these stories, anywhere between the warm-up and the heal; else none."""
@@ -329,7 +329,7 @@ def zombie_consumer(draws: RandomSource, rhythm: FaultTiming, partition: str, at
     return faults
 
 
-STORYLINES: tuple[FaultSequence, ...] = (
+KRAFT_SEQUENCES: tuple[FaultSequence, ...] = (
     successive_leaders, moved_leadership, request_under_way, returning_follower, slow_reboot, stale_follower,
     slow_learner, lagging_metadata, unsynced, thin_majority, contested_elections, three_leaders, split_vote,
     forgetful_winner, deaf_leader, last_replica_standing, zombie_consumer, late_request,

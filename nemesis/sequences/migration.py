@@ -17,7 +17,7 @@ _DRIVER_KINDS = (("kill", 3), ("power-loss", 2), ("pause", 4), ("cut-roles", 3),
 _OTHER_KINDS = (("kill", 3), ("power-loss", 2), ("pause", 2), ("isolate", 2), ("shutdown", 1))
 
 
-def draw_migration_faults(draws: RandomSource, rhythm: FaultTiming) -> list[Fault]:
+def generate_migration_faults(draws: RandomSource, rhythm: FaultTiming) -> list[Fault]:
     """The faults of one seed; none in one of four."""
     faults: list[Fault] = []
     for _ in range(draws.weighted(((0, 2), (1, 3), (2, 2), (4, 1)))):

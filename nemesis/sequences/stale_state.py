@@ -85,9 +85,9 @@ def missed_change(draws: RandomSource, rhythm: FaultTiming, partition: str, at_u
     ]
 
 
-OLD_KNOWLEDGE: tuple[FaultSequence, ...] = (
+STALE_STATE: tuple[FaultSequence, ...] = (
     emptied_follower, doubted_change, busy_controller, sleeping_controller, cut_coordinator, repeated_order,
     last_order,
 )
 #: With ZooKeeper controllers answer from the ensemble, and their queues are slow in other stories.
-ZK_OLD_KNOWLEDGE: tuple[FaultSequence, ...] = (cut_coordinator, last_order, unread_orders)
+ZK_STALE_STATE: tuple[FaultSequence, ...] = (cut_coordinator, last_order, unread_orders)

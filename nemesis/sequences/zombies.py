@@ -10,7 +10,7 @@ from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.sequences.kraft import ACTIVE, struck
 
 
-def draw_zombies(draws: RandomSource, rhythm: FaultTiming) -> list[Fault]:
+def generate_zombies(draws: RandomSource, rhythm: FaultTiming) -> list[Fault]:
     """The opening of every other run."""
     if draws.chance(1, 2):
         return []

@@ -191,7 +191,7 @@ def _struck_broker(draws: RandomSource, rhythm: FaultTiming, partition: str, at_
     return Fault(kind, draws.between(500, rhythm.session_timeout_us), at_us, None, target)
 
 
-ZK_STORYLINES: tuple[FaultSequence, ...] = (
+ZK_SEQUENCES: tuple[FaultSequence, ...] = (
     zombie_controller, zombie_orders, zombie_orders, unseen_bounce, quick_restart, lost_sessions, late_orders,
     lost_answers, deleted_controller, deleted_controller, deletion_unheard, half_synchronised, successive_leaders,
     moved_leadership, request_under_way, returning_follower, slow_reboot, stale_follower, deaf_leader,

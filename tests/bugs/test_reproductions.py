@@ -30,7 +30,7 @@ def test_the_rule_breaks_with_the_bug_and_nothing_without(bug_id: str) -> None:
     story = bug_reproduction(bug_id)
     assert all((story.trigger, story.versions, story.fix))
     assert broken(run(story.run)) & set(all_bugs()[bug_id].rules)
-    sound = run(story.sound_run)
+    sound = run(story.run_without_bug)
     assert broken(sound) == set()
     if bug_id == "DUAL-COMMIT":
         # Its only fault waits for a failpoint between two commits, and a consumer without the bug commits once.

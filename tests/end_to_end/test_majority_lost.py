@@ -8,7 +8,7 @@ from locations import ROOT
 
 from fencepost.harness.runs.run import run
 from fencepost.harness.schedules.schedule_file import asked, read_schedule
-from fencepost.harness.simulation.spec import RunSpec, with_its_quorum
+from fencepost.harness.simulation.spec import RunSpec, with_required_quorum
 
 PAGE = (ROOT / "docs" / "how-to" / "change-the-voters.md").read_text(encoding="utf-8")
 SCHEDULE = re.findall(r"```json\n(.*?)```", PAGE.partition("## If a majority is lost")[2], re.DOTALL)[0]
@@ -24,4 +24,4 @@ def test_it_does_what_the_page_says() -> None:
 def test_other_runs_keep_a_static_quorum() -> None:
     for spec in (replace(SPEC, faults=SPEC.faults[:1]), replace(SPEC, workload=[]),
                  replace(SPEC, profile="as-configured")):
-        assert with_its_quorum(spec) == spec
+        assert with_required_quorum(spec) == spec

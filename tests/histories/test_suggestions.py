@@ -4,7 +4,7 @@ import pytest
 
 from fencepost.harness.checking.check import MODEL_WORDS, contracts
 from fencepost.histories.suggestions import did_you_mean, nearest
-from fencepost.nemesis.core.aliases import KIND_WORDS, ROLE_WORDS
+from fencepost.nemesis.core.aliases import KIND_ALIASES, ROLE_ALIASES
 from fencepost.nemesis.core.targets import ROLES
 from fencepost.nemesis.kinds import KINDS
 
@@ -15,11 +15,12 @@ from fencepost.nemesis.kinds import KINDS
     ("clock-skw", ["clock-skew"]), ("fsync", ["slow-fsync"]), ("meteor", []), (None, []), ([], []),
 ])
 def test_a_fault_is_known_by_its_other_words_by_a_part_and_by_spelling(typed: object, meant: list[str]) -> None:
-    assert nearest(typed, KINDS, KIND_WORDS) == meant
+    assert nearest(typed, KINDS, KIND_ALIASES) == meant
 
 
 def test_other_words_lead_to_names_that_there_are() -> None:
-    for words, known in ((KIND_WORDS, KINDS), (ROLE_WORDS, ROLES), (MODEL_WORDS, [name for name, _ in contracts()])):
+    for words, known in (
+            (KIND_ALIASES, KINDS), (ROLE_ALIASES, ROLES), (MODEL_WORDS, [name for name, _ in contracts()])):
         assert {name for names in words.values() for name in names} <= set(known)
         assert not set(words) & set(known)
 

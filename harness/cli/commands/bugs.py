@@ -68,7 +68,7 @@ def replay_bug(bug_id: str, without: bool, store: Path, verbose: bool, as_json: 
     from fencepost.harness.schedules.bug_reproductions import bug_reproduction
 
     reproduction = bug_reproduction(_known(bug_id).bug_id)
-    spec = reproduction.sound_run if without else reproduction.run
+    spec = reproduction.run_without_bug if without else reproduction.run
     return run_and_print(RunOptions(spec, [], {}, []), store, as_json, verbose)
 
 

@@ -18,14 +18,14 @@ def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool
     from fencepost.harness.runs import run as runs
     from fencepost.harness.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.search.campaign import check_store
-    from fencepost.harness.simulation.generated_cluster import with_drawn_cluster
+    from fencepost.harness.simulation.generated_cluster import with_generated_cluster
     from fencepost.harness.terminal import output
     from fencepost.harness.terminal.progress import Progress
 
     spec, not_modelled = asked.spec, asked.not_modelled
     check_store(store)
     if not as_json:
-        output.print_config(cluster_under_test(replace(with_drawn_cluster(spec), draws_cluster=False)), asked)
+        output.print_config(cluster_under_test(replace(with_generated_cluster(spec), draws_cluster=False)), asked)
     with Progress() as watch:
         result = runs.run(spec, watch=watch)
     data = {

@@ -13,7 +13,7 @@ from fencepost.harness.real.kafka.workload import left_to_operators, load, prepa
 from fencepost.harness.real.spec import TrialSpec
 from fencepost.harness.real.wall_clock import WallClock, WallRecorder
 from fencepost.harness.simulation.timing import Phases
-from fencepost.harness.simulation.workload import Operations, draw_workload, sent_as_configured
+from fencepost.harness.simulation.workload import Operations, generate_workload, sent_as_configured
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
@@ -58,7 +58,7 @@ class Work:
     def operations(self) -> list[Operations]:
         """Of each client, drawn from the seed."""
         times, config, clients = self.times, self.config, self.shape.clients
-        drawn = draw_workload(
+        drawn = generate_workload(
             Stream(self.trial.seed, "workload"), self.shape, config.kafka, config.client, times, self.topic_config)
         if self.as_configured:
             drawn = sent_as_configured(drawn, config.producer)

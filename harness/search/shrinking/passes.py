@@ -7,7 +7,7 @@ from typing import Any
 
 from fencepost.harness.search.shrinking.minimise import minimise
 from fencepost.harness.search.shrinking.shrinker import Shrinker
-from fencepost.harness.simulation.generated_cluster import DRAWN
+from fencepost.harness.simulation.generated_cluster import GENERATED
 from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.kinds import KINDS
 
@@ -85,7 +85,7 @@ def make_steady(shrinker: Shrinker) -> None:
 
 def drop_generated_settings(shrinker: Shrinker) -> None:
     """What the seed has drawn of the cluster and the failure does not need."""
-    drawn = [name for name, source in shrinker.spec.sources.items() if source == DRAWN]
+    drawn = [name for name, source in shrinker.spec.sources.items() if source == GENERATED]
     for name in drawn:
         spec = shrinker.spec
         shrinker.accepts(

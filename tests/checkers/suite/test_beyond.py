@@ -17,7 +17,7 @@ from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.fields import FaultError
-from fencepost.nemesis.generators.selection import draw_schedule, selected_kinds
+from fencepost.nemesis.generators.selection import generate_schedule, selected_kinds
 from fencepost.nemesis.schedule.reading import fault_from_data
 
 OFFSETS = "__consumer_offsets-1"
@@ -170,7 +170,8 @@ def test_such_faults_are_drawn_for_who_asks(selection: str, mode: str) -> None:
 def test_nobody_else_gets_them() -> None:
     rhythm = FaultTiming(2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0",))
     drawn = {
-        selection: [fault for seed in range(40) for fault in draw_schedule(partial(Stream, seed), rhythm, selection)]
+        selection: [fault for seed in range(40)
+                    for fault in generate_schedule(partial(Stream, seed), rhythm, selection)]
         for selection in ("all", "beyond")}
     assert not any(fault.beyond for fault in drawn["all"])
     assert {fault.kind for fault in drawn["beyond"]} == set(selected_kinds("beyond", "kraft"))

@@ -10,7 +10,7 @@ from command_line import Command, in_process
 from fencepost.harness.cli.commands.runs import run
 from fencepost.harness.cli.options import build_spec
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.spec import DRAWN_DURATION_US
+from fencepost.harness.simulation.spec import GENERATED_DURATION_US
 
 
 @pytest.fixture
@@ -75,7 +75,7 @@ def test_the_command_gives_the_same_digest(fencepost: Command) -> None:
 
 def test_help_and_header_state_the_values_that_are_used(fencepost: Command) -> None:
     text = " ".join(fencepost("campaign", "--help")[1].split())
-    assert f"on top. [default: {DRAWN_DURATION_US // 1_000_000}s;" in text
+    assert f"on top. [default: {GENERATED_DURATION_US // 1_000_000}s;" in text
     assert "How many brokers. [default: 3 to 6" in text
     header = fencepost("campaign", "--seeds", 1, "--jobs", 1, "--duration", "2s", "--clients", 2)[1].splitlines()[0]
     assert "Kafka 4.0 or 4.1 (KRaft), 2 to 4 replicas" in header

@@ -11,7 +11,7 @@ from fencepost.harness.analysis.states import states
 from fencepost.harness.runs.run import run
 from fencepost.harness.search.campaign import Campaign, CampaignConfig, run_campaign
 from fencepost.harness.search.guide import LAG, Guide
-from fencepost.harness.simulation.execution import rhythm_of
+from fencepost.harness.simulation.execution import fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import phases
 from fencepost.histories.recorder import Recorder
@@ -20,14 +20,14 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.mutation import joined, mutated
-from fencepost.nemesis.generators.selection import ALL, CORE, draw_schedule
+from fencepost.nemesis.generators.selection import ALL, CORE, generate_schedule
 from fencepost.nemesis.schedule.reading import schedule_from_data
 
 
 def rhythm(mode: str) -> FaultTiming:
     spec = RunSpec(seed=0, mode=mode)
     config = config_of(spec)
-    return rhythm_of(spec, config, phases(mode, spec.duration_us, config))
+    return fault_timing_of(spec, config, phases(mode, spec.duration_us, config))
 
 
 # --- states -----------------------------------------------------------------------------------------------------------
@@ -76,8 +76,8 @@ def test_a_schedule_near_to_another_can_be_read_and_differs(mode: str, selection
     beats = rhythm(mode)
     changed = 0
     for seed in range(60):
-        parents = [draw_schedule(lambda name, seed=seed: Stream(seed, name), beats, selection),
-                   draw_schedule(lambda name, seed=seed: Stream(seed + 1000, name), beats, selection)]
+        parents = [generate_schedule(lambda name, seed=seed: Stream(seed, name), beats, selection),
+                   generate_schedule(lambda name, seed=seed: Stream(seed + 1000, name), beats, selection)]
         near = mutated(*parents, beats, Stream(seed, "mutation"), selection)
         assert near == mutated(*parents, beats, Stream(seed, "mutation"), selection)
         assert schedule_from_data([fault.to_data() for fault in near], "near") == near

@@ -17,7 +17,7 @@ from fencepost.harness.search.shrinking.candidates import CandidateRunner
 from fencepost.harness.search.shrinking.minimise import minimise
 from fencepost.harness.search.shrinking.passes import drop_generated_settings, drop_the_beginning, simplify_faults
 from fencepost.harness.search.shrinking.shrinker import begin
-from fencepost.harness.simulation.generated_cluster import DRAWN
+from fencepost.harness.simulation.generated_cluster import GENERATED
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.shape import Shape
@@ -137,7 +137,7 @@ def test_what_a_seed_has_drawn_goes_and_what_a_user_gave_stays():
                "target": {"role": "active-controller"}}]
     spec = RunSpec(
         seed=1, bugs=("KAFKA-15489",), duration_us=2_000_000, shape=Shape(3, 1, 1), faults=faults, workload=[],
-        properties={**given, **drawn}, sources={**dict.fromkeys(given, "options"), **dict.fromkeys(drawn, DRAWN)})
+        properties={**given, **drawn}, sources={**dict.fromkeys(given, "options"), **dict.fromkeys(drawn, GENERATED)})
     with CandidateRunner(1) as runner:
         shrinker = begin(spec, RULE, 60, lambda _: None, runner)
         drop_generated_settings(shrinker)

@@ -9,7 +9,7 @@ import pytest
 from command_line import Command, in_process
 
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.generated_cluster import DRAWN, with_drawn_cluster
+from fencepost.harness.simulation.generated_cluster import GENERATED, with_generated_cluster
 from fencepost.harness.simulation.spec import RunSpec, config_of, spec_from_data
 
 SEEDS = range(200)
@@ -22,20 +22,20 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_clusters_differ_in_size_and_settings(mode: str) -> None:
-    drawn = [with_drawn_cluster(RunSpec(seed, mode=mode, draws_cluster=True)) for seed in SEEDS]
+    drawn = [with_generated_cluster(RunSpec(seed, mode=mode, draws_cluster=True)) for seed in SEEDS]
     assert {spec.shape.brokers for spec in drawn} == {3, 4, 5, 6}
     assert {spec.shape.combined for spec in drawn} == ({False, True} if mode == "kraft" else {False})
     assert len({name for spec in drawn for name in spec.properties}) == {"kraft": 10, "zk": 11}[mode]
     assert sum(not spec.properties for spec in drawn) > len(SEEDS) // 20
     for spec in drawn:
-        assert spec.sources == dict.fromkeys(spec.properties, DRAWN)
+        assert spec.sources == dict.fromkeys(spec.properties, GENERATED)
         assert config_of(spec).kafka.default_replication_factor <= spec.shape.brokers
 
 
 def test_what_a_bug_needs_is_not_drawn() -> None:
     def drawn(*bugs: str) -> bool:
         """Whether any seed draws the setting that KIP-966 needs."""
-        return any("eligible.leader.replicas.enable" in with_drawn_cluster(
+        return any("eligible.leader.replicas.enable" in with_generated_cluster(
             RunSpec(seed, bugs=bugs, draws_cluster=True)).properties for seed in SEEDS)
 
     assert drawn()
@@ -43,7 +43,7 @@ def test_what_a_bug_needs_is_not_drawn() -> None:
 
 
 def test_the_stored_spec_says_what_was_drawn_and_gives_the_same_run() -> None:
-    seed = next(seed for seed in SEEDS if with_drawn_cluster(RunSpec(seed, draws_cluster=True)).properties)
+    seed = next(seed for seed in SEEDS if with_generated_cluster(RunSpec(seed, draws_cluster=True)).properties)
     first = Execution(RunSpec(seed, duration_us=2_000_000, draws_cluster=True))
     again = Execution(spec_from_data(json.loads(json.dumps(first.spec.to_data())), "spec.json"))
     assert again.spec == first.spec
@@ -53,8 +53,8 @@ def test_the_stored_spec_says_what_was_drawn_and_gives_the_same_run() -> None:
 
 def test_nothing_is_drawn_for_who_asks_for_nothing_of_it() -> None:
     spec = RunSpec(3, mode="migration")
-    assert with_drawn_cluster(spec) == spec
-    assert with_drawn_cluster(replace(spec, draws_cluster=True)).properties
+    assert with_generated_cluster(spec) == spec
+    assert with_generated_cluster(replace(spec, draws_cluster=True)).properties
 
 
 @pytest.mark.parametrize(("options", "drawn"), [
@@ -72,7 +72,7 @@ def test_who_says_something_of_the_cluster_says_all(
 @pytest.mark.soak
 def test_a_failure_of_a_campaign_says_its_release_and_what_was_drawn(fencepost: Command, tmp_path: Path) -> None:
     def has_drawn(seed: int) -> bool:
-        return "eligible.leader.replicas.enable" in with_drawn_cluster(RunSpec(seed, draws_cluster=True)).properties
+        return "eligible.leader.replicas.enable" in with_generated_cluster(RunSpec(seed, draws_cluster=True)).properties
 
     for release, seed in (("4.1", next(filter(has_drawn, SEEDS))), ("4.0", next(filterfalse(has_drawn, SEEDS)))):
         fencepost("campaign", "--bug", "KAFKA-13959", "--first", seed, "--seeds", 1, "--duration", "1s", "--no-shrink",

@@ -6,7 +6,7 @@ import pytest
 
 from fencepost.checkers.kafka.clients import validation
 from fencepost.harness.runs.run import run
-from fencepost.harness.simulation.invalid_requests import draw_invalid_requests
+from fencepost.harness.simulation.invalid_requests import generate_invalid_requests
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.simulation.workload import topic_creations
 from fencepost.histories.recorder import Recorder
@@ -68,7 +68,7 @@ def test_a_broker_that_was_added_can_be_a_replica() -> None:
 
 def requests() -> list[dict[str, Any]]:
     """Those of many seeds, one after the other."""
-    drawn = [draw_invalid_requests(Stream(each, "workload"), ("orders",), BROKERS, 6, 0, 9) for each in range(100)]
+    drawn = [generate_invalid_requests(Stream(each, "workload"), ("orders",), BROKERS, 6, 0, 9) for each in range(100)]
     assert 10 < sum(map(bool, drawn)) < 40
     return [{**each, "at_us": 1_000_000 + place * 20_000, "client": place % 6}
             for place, each in enumerate(each for some in drawn for each in some)]

@@ -8,7 +8,7 @@ import pytest
 
 from fencepost import RunSpec, run
 from fencepost.harness.simulation.recovered import has_recovered
-from fencepost.harness.simulation.workload import hastened, without_load
+from fencepost.harness.simulation.workload import brought_forward, without_load
 
 SECOND = 1_000_000
 KILL = {"kind": "kill", "at_us": 3 * SECOND, "duration_us": SECOND, "target": {"role": "node", "id": 2}}
@@ -99,7 +99,7 @@ def _operation(at_us: int, quiet: str | None = None, **more: Any) -> dict[str, A
 def test_services_follow_each_other_at_once() -> None:
     late = [_operation(250), _operation(50_000_000, "service"), _operation(50_000_010, "service"),
             _operation(90_000_000, "service")]
-    assert hastened([late], now_us=200, pause_us=2 * SECOND) == [[
+    assert brought_forward([late], now_us=200, pause_us=2 * SECOND) == [[
         _operation(200, "service"), _operation(210, "service"), _operation(250), _operation(2 * SECOND, "service")]]
 
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from fencepost.harness.simulation.spec import check_workload
 from fencepost.harness.simulation.timing import Phases
-from fencepost.harness.simulation.workload import EXTRA_TOPICS, LATE_TOPIC, PARTITIONS, TOPICS, draw_workload
+from fencepost.harness.simulation.workload import EXTRA_TOPICS, LATE_TOPIC, PARTITIONS, TOPICS, generate_workload
 from fencepost.histories.vocabulary import OPERATIONS
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
 from fencepost.model.configuration.shape import Shape
@@ -20,7 +20,7 @@ SESSION_US = 3_000_000
 
 def workload(seed: int, shape: Shape | None = None, varies: bool = False) -> list[dict[str, Any]]:
     kafka, client = KafkaConfig(default_replication_factor=3), ClientConfig(session_timeout_us=SESSION_US)
-    return draw_workload(
+    return generate_workload(
         Stream(seed, "workload"), shape or Shape(), kafka, client, TIMES, {"min.insync.replicas": "2"},
         varies)
 
@@ -140,7 +140,7 @@ def test_slow_consumers_commit_right_after_they_were_busy_past_their_session() -
 
 
 def test_no_client_is_kept_busy_past_the_heal_where_sessions_are_long() -> None:
-    operations = draw_workload(
+    operations = generate_workload(
         Stream(1, "workload"), Shape(), KafkaConfig(), ClientConfig(session_timeout_us=45_000_000), TIMES, {})
     assert not any("busy_us" in o for o in operations)
 
@@ -183,6 +183,6 @@ def test_denials_single_clients_out_and_are_taken_back_by_the_heal() -> None:
 
 def test_where_nobody_may_do_anything_without_an_acl_the_administrator_opens_everything_first() -> None:
     config = KafkaConfig(authorizer_class_name=STANDARD_AUTHORIZER)
-    operations = draw_workload(Stream(1, "workload"), Shape(), config, ClientConfig(), TIMES, {})
+    operations = generate_workload(Stream(1, "workload"), Shape(), config, ClientConfig(), TIMES, {})
     opened = [o["key"] for o in operations if o["f"] == "create-acl" and o["permission"] == "ALLOW"]
     assert opened[:3] == ["topic:*", "group:*", "cluster:kafka-cluster"]

@@ -136,7 +136,7 @@ def test_a_leader_that_cannot_write_answers_so_and_halts(live: LiveCluster, fail
     assert not live.cluster.is_running(leader)
     assert live.leader() != leader
     assert live.produce("c").error is None
-    live.cluster.mend_disk(leader)
+    live.cluster.repair_disk(leader)
     live.cluster.start_node(leader)
     live.run(3 * SECOND)
     assert live.values(leader) == ["a", "c"]
@@ -159,7 +159,7 @@ def test_a_broker_without_its_log_directory_halts_and_comes_back_with_what_was_w
     live.cluster.start_node(leader)
     live.run(3 * SECOND)
     assert not live.cluster.is_running(leader), "as long as the directory is gone it cannot start"
-    live.cluster.mend_disk(leader)
+    live.cluster.repair_disk(leader)
     live.cluster.start_node(leader)
     live.run(3 * SECOND)
     assert live.values(leader) == ["a"]

@@ -9,8 +9,8 @@ from fencepost import model
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.failpoints import PARTITION_POINTS, POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS, points_of
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.sequences.kraft import STORYLINES
-from fencepost.nemesis.sequences.zookeeper import ZK_STORYLINES
+from fencepost.nemesis.sequences.kraft import KRAFT_SEQUENCES
+from fencepost.nemesis.sequences.zookeeper import ZK_SEQUENCES
 
 _NAME = re.compile(r'"((?:raft|controller|broker|coordinator|zookeeper|consumer|migration)\.[a-z]+(?:-[a-z]+)*)"')
 #: The packages that one mode alone runs.
@@ -58,7 +58,7 @@ def test_what_is_drawn_may_be_waited_for_and_what_the_other_mode_alone_has_may_n
 def test_storylines_wait_for_points_of_their_mode(mode: str, quorum: str) -> None:
     rhythm = FaultTiming(2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0",), quorum)
     told = {
-        fault.at_point.point for seed in SEEDS for story in (ZK_STORYLINES if mode == "zk" else STORYLINES)
+        fault.at_point.point for seed in SEEDS for story in (ZK_SEQUENCES if mode == "zk" else KRAFT_SEQUENCES)
         for fault in story(Stream(seed, "story"), rhythm, "orders-0", rhythm.begin_us) if fault.at_point is not None}
     assert told
     assert told <= {name for name in points_of(mode) if mode in POINTS[name].modes}

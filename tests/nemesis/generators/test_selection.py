@@ -12,16 +12,16 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
-from fencepost.nemesis.generators.core_faults import core_kinds, draw_faults
-from fencepost.nemesis.generators.selection import draw_schedule, selected_kinds
-from fencepost.nemesis.generators.single_sequence import SINGLE_STORIES
+from fencepost.nemesis.generators.core_faults import core_kinds, generate_core_faults
+from fencepost.nemesis.generators.selection import generate_schedule, selected_kinds
+from fencepost.nemesis.generators.single_sequence import SINGLE_SEQUENCES
 from fencepost.nemesis.schedule.reading import fault_from_data, kinds_of, schedule_from_data
 from fencepost.nemesis.sequences.handovers import troubled_birth
 from fencepost.nemesis.sequences.interrupted_changes import INTERRUPTED_CHANGES
-from fencepost.nemesis.sequences.kraft import draw_stories
+from fencepost.nemesis.sequences.kraft import generate_sequences
 from fencepost.nemesis.sequences.stale_senders import STALE_SENDERS
-from fencepost.nemesis.sequences.stale_state import OLD_KNOWLEDGE, ZK_OLD_KNOWLEDGE
-from fencepost.nemesis.sequences.zombies import draw_zombies
+from fencepost.nemesis.sequences.stale_state import STALE_STATE, ZK_STALE_STATE
+from fencepost.nemesis.sequences.zombies import generate_zombies
 
 SEEDS = range(300)
 RHYTHMS = {
@@ -33,7 +33,7 @@ RHYTHMS = {
 
 @cache
 def drawn(mode: str, selection: str, seeds: int = len(SEEDS)) -> list[list[Fault]]:
-    return [draw_schedule(lambda name, seed=seed: Stream(seed, name), RHYTHMS[mode], selection)
+    return [generate_schedule(lambda name, seed=seed: Stream(seed, name), RHYTHMS[mode], selection)
             for seed in SEEDS[:seeds]]
 
 
@@ -45,7 +45,7 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_the_core_is_what_it_always_was(mode: str) -> None:
     for seed, faults in zip(SEEDS, drawn(mode, "core"), strict=True):
-        alone = draw_faults(Stream(seed, "schedule"), RHYTHMS[mode])
+        alone = generate_core_faults(Stream(seed, "schedule"), RHYTHMS[mode])
         assert [fault.to_data() for fault in faults] == [
             {**fault.to_data(), "draws": place} for place, fault in enumerate(alone)]
 
@@ -57,12 +57,13 @@ def test_all_leaves_many_seeds_alone_and_adds_to_the_others(mode: str) -> None:
     assert len(SEEDS) // (20 if mode == "zk" else 10) < alike < len(SEEDS) * 3 // 10
     for seed, one, other in zip(SEEDS, core, wide, strict=True):
         stories = [
-            *draw_zombies(Stream(seed, "zombies"), RHYTHMS[mode].in_order()),
-            *draw_stories(Stream(seed, "birth"), RHYTHMS[mode].in_order(), (troubled_birth,), 1, 16),
-            *draw_stories(Stream(seed, "stale senders"), RHYTHMS[mode].in_order(), STALE_SENDERS, 3),
-            *draw_stories(Stream(seed, "interrupted changes"), RHYTHMS[mode].in_order(), INTERRUPTED_CHANGES, 2),
-            *draw_stories(Stream(seed, "old knowledge"), RHYTHMS[mode].in_order(),
-                          ZK_OLD_KNOWLEDGE if mode == "zk" else OLD_KNOWLEDGE, 3, 3)]
+            *generate_zombies(Stream(seed, "zombies"), RHYTHMS[mode].normalized()),
+            *generate_sequences(Stream(seed, "birth"), RHYTHMS[mode].normalized(), (troubled_birth,), 1, 16),
+            *generate_sequences(Stream(seed, "stale senders"), RHYTHMS[mode].normalized(), STALE_SENDERS, 3),
+            *generate_sequences(Stream(seed, "interrupted changes"), RHYTHMS[mode].normalized(),
+                                INTERRUPTED_CHANGES, 2),
+            *generate_sequences(Stream(seed, "old knowledge"), RHYTHMS[mode].normalized(),
+                          ZK_STALE_STATE if mode == "zk" else STALE_STATE, 3, 3)]
         added = [fault for fault in other if fault not in one and replace(fault, draws=None) not in stories]
         assert [fault for fault in other if fault in one] == one
         assert not {fault.kind for fault in added if not fault.remains} & set(core_kinds(mode))
@@ -150,6 +151,6 @@ def test_a_run_of_chosen_kinds_stores_its_schedule_and_replays(fencepost: Comman
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_a_hundred_seeds_in_a_row_tell_every_single_story(mode: str) -> None:
     rhythm = RHYTHMS[mode]
-    schedules = [draw_schedule(lambda name: Stream(1, name), rhythm, "all", seed) for seed in range(500, 600)]
-    assert len({repr(faults) for faults in schedules}) == 1 + len(SINGLE_STORIES[rhythm.quorum])
+    schedules = [generate_schedule(lambda name: Stream(1, name), rhythm, "all", seed) for seed in range(500, 600)]
+    assert len({repr(faults) for faults in schedules}) == 1 + len(SINGLE_SEQUENCES[rhythm.quorum])
     assert all(schedule_from_data([fault.to_data() for fault in faults], "drawn") == faults for faults in schedules)

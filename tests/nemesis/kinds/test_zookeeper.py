@@ -8,10 +8,10 @@ from fake_cluster import FakeCluster, FakeZkCluster
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.fields import FaultError
-from fencepost.nemesis.generators.core_faults import CORE_KINDS, core_kinds, draw_faults
+from fencepost.nemesis.generators.core_faults import CORE_KINDS, core_kinds, generate_core_faults
 from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data
-from fencepost.nemesis.sequences.zookeeper import ZK_STORYLINES
+from fencepost.nemesis.sequences.zookeeper import ZK_SEQUENCES
 
 RHYTHM = FaultTiming(
     2_000_000, 28_000_000, 200_000, 1_800_000, 3_000_000, 3_000_000, ("orders-0", "__consumer_offsets-0"), "zookeepers")
@@ -98,7 +98,7 @@ def test_roles_are_those_of_the_mode(role: str, nodes: tuple[int, ...]) -> None:
 
 
 def test_schedules_know_every_kind_and_read_back() -> None:
-    runs = [draw_faults(Stream(seed, "schedule"), RHYTHM) for seed in range(200)]
+    runs = [generate_core_faults(Stream(seed, "schedule"), RHYTHM) for seed in range(200)]
     faults = [fault for faults in runs for fault in faults]
     assert {fault.kind for fault in faults} == set(core_kinds("zk"))
     assert all(fault_from_data(fault.to_data(), "test") == fault for fault in faults)
@@ -110,15 +110,15 @@ def test_schedules_know_every_kind_and_read_back() -> None:
 @pytest.mark.parametrize("scales", [(200_000, 9_000_000, 3_000_000), (200_000, 100_000, 10_000), (1, 1, 1)])
 def test_schedules_are_drawn_whatever_the_time_outs_are(quorum: str, scales: tuple[int, int, int]) -> None:
     rhythm = FaultTiming(2_000_000, 28_000_000, *scales, 3_000_000, ("orders-0",), quorum)
-    kinds = {fault.kind for seed in range(200) for fault in draw_faults(Stream(seed, "schedule"), rhythm)}
+    kinds = {fault.kind for seed in range(200) for fault in generate_core_faults(Stream(seed, "schedule"), rhythm)}
     assert kinds >= set(CORE_KINDS)
 
 
 def test_time_outs_of_kafkas_own_proportions_are_left_alone() -> None:
-    assert RHYTHM.in_order() == RHYTHM
+    assert RHYTHM.normalized() == RHYTHM
 
 
-@pytest.mark.parametrize("storyline", ZK_STORYLINES)
+@pytest.mark.parametrize("storyline", ZK_SEQUENCES)
 def test_storylines_are_readable_and_in_time(storyline: Any) -> None:
     for seed in range(20):
         for fault in storyline(Stream(seed, "story"), RHYTHM, "orders-0", 5_000_000):

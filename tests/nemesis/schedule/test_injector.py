@@ -10,11 +10,11 @@ from fake_cluster import FakeCluster
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.fields import FIELDS, FaultError
-from fencepost.nemesis.generators.core_faults import CORE_KINDS, draw_faults
+from fencepost.nemesis.generators.core_faults import CORE_KINDS, generate_core_faults
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data, schedule_from_data, without_dangling
-from fencepost.nemesis.sequences.kraft import STORYLINES
+from fencepost.nemesis.sequences.kraft import KRAFT_SEQUENCES
 
 KAFKA = (1, 2, 3, 101, 102, 103)
 EVERYONE = (*KAFKA, *FakeCluster().client_ids)
@@ -315,13 +315,13 @@ def test_every_kind_says_what_it_stands_for_and_has_examples_of_its_fields() -> 
 
 def test_drawn_schedules_survive_being_written_and_read() -> None:
     for seed in range(200):
-        faults = draw_faults(Stream(seed, "schedule"), RHYTHM)
+        faults = generate_core_faults(Stream(seed, "schedule"), RHYTHM)
         data = json.loads(json.dumps([fault.to_data() for fault in faults]))
         assert [fault_from_data(fault, "here") for fault in data] == faults
 
 
 def test_drawing_reaches_every_kind_and_leaves_each_off_in_many_seeds() -> None:
-    runs = [draw_faults(Stream(seed, "schedule"), RHYTHM) for seed in range(300)]
+    runs = [generate_core_faults(Stream(seed, "schedule"), RHYTHM) for seed in range(300)]
     for kind in CORE_KINDS:
         using = sum(any(fault.kind == kind for fault in faults) for faults in runs)
         assert 40 <= using <= 225, f"{kind} is in {using} of 300 schedules"
@@ -348,7 +348,7 @@ def test_a_target_may_spare_the_node_that_a_named_fault_struck() -> None:
         assert {first.node, second.node} == {102, 103}
 
 
-@pytest.mark.parametrize("storyline", STORYLINES, ids=lambda storyline: storyline.__name__)
+@pytest.mark.parametrize("storyline", KRAFT_SEQUENCES, ids=lambda storyline: storyline.__name__)
 def test_every_storyline_is_a_schedule_that_can_be_written(storyline: Any) -> None:
     shapes = set()
     for seed in range(30):

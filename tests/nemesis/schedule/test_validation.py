@@ -8,7 +8,7 @@ import pytest
 from command_line import Command, in_process
 
 from fencepost.harness.schedules.schedule_file import is_spec, read_schedule
-from fencepost.harness.simulation.execution import complete, rhythm_of
+from fencepost.harness.simulation.execution import complete, fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, check_faults, check_spec, config_of
 from fencepost.harness.simulation.timing import phases
 from fencepost.histories.errors import InputError
@@ -159,7 +159,7 @@ def test_combined_nodes_are_brokers_and_controllers() -> None:
 def test_no_drawn_changed_or_thinned_out_schedule_is_refused(mode: str) -> None:
     drawn = [_drawn(mode, seed) for seed in SEEDS]
     config = config_of(drawn[0])
-    rhythm = rhythm_of(drawn[0], config, phases(mode, drawn[0].duration_us, config))
+    rhythm = fault_timing_of(drawn[0], config, phases(mode, drawn[0].duration_us, config))
     for seed, (spec, other) in enumerate(zip(drawn, drawn[1:] + drawn[:1], strict=True)):
         check_spec(spec, "drawn")
         faults, others = ([fault_from_data(fault, "drawn") for fault in one.faults or ()] for one in (spec, other))

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from fencepost.harness.runs.run import RunResult, run
-from fencepost.harness.simulation.execution import rhythm_of
+from fencepost.harness.simulation.execution import fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import phases
 from fencepost.model.broker.group_membership import GroupMembership
@@ -20,7 +20,7 @@ from fencepost.nemesis.sequences.interrupted_changes import (
     sleeping_controller,
     unheard_change,
 )
-from fencepost.nemesis.sequences.kraft import FaultSequence, draw_stories
+from fencepost.nemesis.sequences.kraft import FaultSequence, generate_sequences
 from fencepost.nemesis.sequences.stale_senders import (
     STALE_SENDERS,
     dead_broker,
@@ -40,7 +40,7 @@ def told(
 ) -> RunResult:
     """A run of the story alone, again and again."""
     spec = RunSpec(seed=seed, duration_us=12 * SECOND_US, mode=mode, bugs=bugs)
-    rhythm = rhythm_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec))).in_order()
+    rhythm = fault_timing_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec))).normalized()
     draws = Stream(seed, "story")
     faults = [
         fault.to_data() for at_us in range(rhythm.begin_us, rhythm.end_us, 3 * SECOND_US)
@@ -93,7 +93,7 @@ def test_a_known_bug_is_found_by_its_kind_of_story(story: FaultSequence, seed: i
 ])
 def test_one_seed_of_four_has_such_stories(stories: tuple[FaultSequence, ...], kinds: set[str]) -> None:
     spec = RunSpec(seed=0)
-    rhythm = rhythm_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec))).in_order()
-    drawn = [draw_stories(Stream(seed, "stories"), rhythm, stories, 3) for seed in range(400)]
+    rhythm = fault_timing_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec))).normalized()
+    drawn = [generate_sequences(Stream(seed, "stories"), rhythm, stories, 3) for seed in range(400)]
     assert 80 < sum(map(bool, drawn)) < 120
     assert {fault.kind for faults in drawn for fault in faults} == kinds

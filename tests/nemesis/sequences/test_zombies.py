@@ -5,17 +5,17 @@ from dataclasses import replace
 import pytest
 
 from fencepost.harness.runs.run import run, run_until_broken
-from fencepost.harness.simulation.execution import Execution, rhythm_of
+from fencepost.harness.simulation.execution import Execution, fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.generators.selection import draw_schedule
-from fencepost.nemesis.sequences.zombies import draw_zombies
+from fencepost.nemesis.generators.selection import generate_schedule
+from fencepost.nemesis.sequences.zombies import generate_zombies
 
 SPEC = RunSpec(seed=0, mode="zk", duration_us=6_000_000)
-RHYTHM = rhythm_of(SPEC, config_of(SPEC), Execution(SPEC).phases)
+RHYTHM = fault_timing_of(SPEC, config_of(SPEC), Execution(SPEC).phases)
 OPENINGS = [
     replace(SPEC, seed=seed, faults=[fault.to_data() for fault in faults])
-    for seed in range(24) if (faults := draw_zombies(Stream(seed, "zombies"), RHYTHM))]
+    for seed in range(24) if (faults := generate_zombies(Stream(seed, "zombies"), RHYTHM))]
 
 
 @pytest.mark.parametrize(("bug", "rule"), [
@@ -32,5 +32,5 @@ def test_a_missing_fence_is_found_by_a_few_openings_alone(bug, rule):
     (RHYTHM, True), (replace(RHYTHM, quorum="controllers"), False), (replace(RHYTHM, is_migration=True), False)])
 def test_only_runs_on_zookeeper_open_with_them(rhythm, has_zombies):
     names = [fault.name or "" for seed in range(12)
-             for fault in draw_schedule(lambda name, seed=seed: Stream(seed, name), rhythm, seed=seed)]
+             for fault in generate_schedule(lambda name, seed=seed: Stream(seed, name), rhythm, seed=seed)]
     assert any(name.startswith("deposed at work") for name in names) == has_zombies
