@@ -1,12 +1,12 @@
-"""The administration side of a client: topics, configurations, ACLs, elections, reassignments, and reading them back.
+"""The admin client: changes and reads topics, configurations, ACLs, leaders and assignments.
 
-Requests go to any broker, which forwards writes to the active controller. A client sends a write once, for a second
-attempt could find the first one's work (and so can the broker's, see `classification`); `retry` makes the operation go
-on until the controller has decided, which is in doubt if the work is found done. Reads fail without an answer: the next
-one asks another broker.
+A request goes to any broker, which forwards writes to the active controller. A write is sent once, because a retry
+could see the effect of the first attempt (so can a broker's retry, see `classification`). With `retry`, the client
+repeats it until the controller decides; the outcome is indeterminate if the change is found already made. A read fails
+if it gets no response.
 
-Who changes the quorum's voters looks at the quorum first (kafka-metadata-quorum describe), by the same broker: that
-leads the broker to the present leader. A change alone would not: the former one refuses it, and is asked again.
+Before a voter change the client describes the quorum through the same broker (kafka-metadata-quorum describe). This
+makes the broker find the current leader. Without it, the broker would keep sending the change to the old leader.
 """
 
 from typing import TYPE_CHECKING, Any
@@ -23,12 +23,12 @@ if TYPE_CHECKING:
 
 #: The operations that the quorum itself decides.
 _VOTER_CHANGES = ("add-controller", "remove-controller")
-#: Fields of an operation that are the workload's business, not the request's.
+#: Fields of an operation that only the workload uses; they are not sent in the request.
 _NOT_ARGUMENTS = ("at_us", "client", "f", "key", "retry")
 
 
 class Administrator:
-    """Operations by the names of `fencepost.histories.vocabulary`; their fields are those of its invocation values."""
+    """Runs admin operations. Their names and fields are defined in `fencepost.histories.vocabulary`."""
 
     OPERATIONS = (
         "create-topic", "delete-topic", "alter-config", "describe-config", "create-acl", "delete-acl",
@@ -72,7 +72,7 @@ class Administrator:
 
     def _send(self, operation: Operation, broker: int) -> None:
         if operation.is_open:
-            # The load's principals do what ACLs are tried on; administration is the administrator's.
+            # Use the admin principal. ACLs are tested only on the principals of the workload.
             request = AdminRequest(operation.f, _arguments(operation.data), self._client.administrator)
             self._client.attempt(operation, broker, "admin", request, self._on_written)
 
@@ -118,7 +118,7 @@ class Administrator:
 
 
 def _arguments(data: dict[str, Any]) -> dict[str, Any]:
-    """The request's arguments for an operation as the workload has it."""
+    """Convert an operation of the workload to the arguments of its request."""
     key, name = str(data["key"]), data["f"]
     if name == "create-topic":
         return {

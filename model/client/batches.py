@@ -1,23 +1,23 @@
-"""The batches that one produce sends, in flight together or not: which may leave next, and under which sequences
-(RecordAccumulator, TransactionManager).
+"""The batches of one produce operation: their send order and sequence numbers (RecordAccumulator, TransactionManager).
 
-Batches leave in their order. One that failed goes again under its old sequence, and only when everything before it is
-acknowledged; nothing new leaves while one waits for that. So whatever a broker does with what was in flight, each batch
-can follow the one before it. With another epoch the sequences of what is not acknowledged begin at 0.
+Batches are sent in order. A failed batch is retried with its old sequence number, and only when all earlier batches are
+acknowledged. No new batch is sent while one waits for that. So the sequence has no gap, whatever a broker did with the
+batches in flight. In a new producer epoch, the unacknowledged batches are renumbered from 0.
 """
 
 from fencepost.model.protocol.data import ProduceResponse
 
-#: What a batch does: it has not left yet, or waits to go again; its leader is looked for, or it waits before the next
-#: attempt; it is on its way; it was acknowledged.
+#: The states of a batch. WAITING: it is queued. LEAVING: it is next, but waits for metadata or for a retry backoff.
 WAITING, LEAVING, IN_FLIGHT, ACKNOWLEDGED = "waiting", "leaving", "in flight", "acknowledged"
 
 
 class Batch:
-    """Values for one partition.
+    """Record values for one partition.
 
-    sequence: of the first one. sent: how many attempts there were. in_doubt: of how many it is not known that they
-    wrote nothing. answer: the acknowledgement.
+    sequence: the sequence number of the first value.
+    sent: the number of attempts.
+    in_doubt: the number of attempts that may have written the batch.
+    answer: the acknowledgement.
     """
 
     __slots__ = ("answer", "in_doubt", "sent", "sequence", "state", "values")
@@ -32,9 +32,10 @@ class Batch:
 
 
 class Batches:
-    """All of one produce, in the order of its records.
+    """The batches of one produce operation, in record order.
 
-    due: so many of them are to be sent by now. refusal: the error that ended it all; nothing leaves any more.
+    due: how many batches are ready to be sent.
+    refusal: the error that ended the operation; nothing is sent after it.
     """
 
     __slots__ = ("all", "due", "refusal")
@@ -48,35 +49,35 @@ class Batches:
 
     @property
     def open(self) -> list[Batch]:
-        """What is not acknowledged."""
+        """The unacknowledged batches."""
         return [batch for batch in self.all if batch.state != ACKNOWLEDGED]
 
     @property
     def in_flight(self) -> int:
-        """How many are on their way."""
+        """The number of batches in flight."""
         return sum(batch.state == IN_FLIGHT for batch in self.all)
 
     @property
     def are_in_doubt(self) -> bool:
-        """Whether something may have been written that is not acknowledged."""
+        """Whether an unacknowledged batch may have been written."""
         return any(batch.in_doubt for batch in self.open)
 
     def next_to_leave(self, most_in_flight: int) -> Batch | None:
-        """The batch that may leave now, if there is one."""
+        """Return the batch that may be sent now, or None."""
         rest = next((batch for batch in self.all[:self.due] if batch.state in (WAITING, LEAVING)), None)
         if rest is None or rest.state == LEAVING or self.refusal is not None or self.in_flight >= most_in_flight:
             return None
         return None if rest.sent and rest is not self.open[0] else rest
 
     def begin_epoch(self) -> None:
-        """Number what is not acknowledged anew."""
+        """Renumber the unacknowledged batches from sequence 0."""
         sequence = 0
         for batch in self.open:
             batch.sequence = sequence
             sequence += len(batch.values)
 
     def places(self) -> dict[str, list[int]]:
-        """Where each record lies, and the leader epoch in which that was acknowledged."""
+        """Return the offset of each record, and the leader epoch in which it was acknowledged."""
         answers = [(batch.answer, place) for batch in self.all for place in range(len(batch.values))]
         return {
             "offsets": [answer.base_offset + place for answer, place in answers if answer is not None],

@@ -1,16 +1,15 @@
-"""What an answer means: `ok`, `fail` or `info`, in one place for all clients.
+"""Classifies a response as `ok`, `fail` or `info`, for all clients.
 
-`fail` stands only for errors that are decided before anything was appended or written, and for operations of which
-nothing was ever sent. Everything that may come after an append, every disconnect and every time-out is `info`: nobody
-knows. An operation with several attempts is `info` if any of them is in doubt, unless a later one succeeded.
+`fail` means that nothing was written: the error is raised before any write, or the request was never sent. An error
+that can follow an append, a disconnect and a timeout are `info` (indeterminate). An operation with several attempts is
+`info` if any attempt is indeterminate, unless a later one succeeded.
 
-The lists are by request, for the same code means different things: a delayed produce is answered
-UNKNOWN_TOPIC_OR_PARTITION after its append when the topic goes, a controller answers it before it writes anything.
+Each request has its own list, because one error code can mean different things. A delayed produce gets
+UNKNOWN_TOPIC_OR_PARTITION after its append if the topic is deleted; a controller returns it before it writes.
 
-The broker that forwards an administration request sends it again when the connection breaks
-(`fencepost.model.broker.controller_channel`). The first copy may have done the work, and what a later one is answered
-then speaks of a state that the first one has changed: a creation that succeeded is answered TOPIC_ALREADY_EXISTS. So
-only what the request alone decides is certain, or what the first broker says by itself.
+A broker resends a forwarded admin request when the connection breaks (`fencepost.model.broker.controller_channel`). The
+first copy may have taken effect, so a successful creation can be answered TOPIC_ALREADY_EXISTS. An admin error is
+therefore definite only if it depends on the request alone, or comes from the forwarding broker itself.
 """
 
 from fencepost.histories.event import FAIL, INFO, OK
@@ -19,15 +18,15 @@ from fencepost.model.protocol import errors
 #: The requests that change something.
 PRODUCE, COMMIT, JOIN, ADMINISTRATION = "produce", "commit-offsets", "subscribe", "administration"
 
-#: The reads that close a run.
+#: The reads at the end of a run.
 FINAL_READS = ("final-read", "final-offsets")
-#: Operations that change nothing that a history tells of: without an answer they have simply failed.
+#: Operations that change nothing. Without a response they count as `fail`.
 READS = ("poll", "fetch-offsets", "describe-config", "describe-topics", *FINAL_READS)
 
-#: What a consumer is told that may not read a group or one of its topics.
+#: The errors for a consumer that may not read a group or one of its topics.
 AUTHORISATION_FAILED = (errors.GROUP_AUTHORIZATION_FAILED, errors.TOPIC_AUTHORIZATION_FAILED)
 
-#: request -> the errors that no append or write can have preceded.
+#: request -> the errors that prove that nothing was written.
 DEFINITE: dict[str, tuple[str, ...]] = {
     PRODUCE: (
         errors.TOPIC_AUTHORIZATION_FAILED, errors.CLUSTER_AUTHORIZATION_FAILED, errors.INVALID_REQUEST,
@@ -50,8 +49,8 @@ DEFINITE: dict[str, tuple[str, ...]] = {
         errors.INVALID_TOPIC_EXCEPTION, errors.SECURITY_DISABLED,
     ),
 }
-#: What the controller answers an administration request because of the state that it finds: to ask again is of no use,
-#: and an earlier copy of the request may have made that state.
+#: Admin errors that depend on the controller's state. A retry is useless, and an earlier copy of the request may have
+#: caused that state.
 BY_STATE = (
     errors.TOPIC_ALREADY_EXISTS, errors.UNKNOWN_TOPIC_OR_PARTITION, errors.UNKNOWN_TOPIC_ID,
     errors.INVALID_REPLICA_ASSIGNMENT, errors.NO_REASSIGNMENT_IN_PROGRESS, errors.ELECTION_NOT_NEEDED,
@@ -61,17 +60,17 @@ BY_STATE = (
 
 
 def is_definite(request: str, error: str) -> bool:
-    """Whether the error says for certain that this attempt wrote nothing. request: a key of `DEFINITE`."""
+    """Return whether the error proves that this attempt wrote nothing. request: a key of `DEFINITE`."""
     return error in DEFINITE[request]
 
 
 def outcome(request: str, error: str | None, in_doubt: bool) -> str:
-    """The type of the completion; `in_doubt` if another attempt of the same operation may have taken effect."""
+    """Return `ok`, `fail` or `info`. in_doubt: another attempt of the operation may have taken effect."""
     if error is None:
         return OK
     return FAIL if is_definite(request, error) and not in_doubt else INFO
 
 
 def outcome_without_answer(f: str, in_doubt: bool) -> str:
-    """The completion's type when an operation `f` is given up; `in_doubt` if an attempt may have taken effect."""
+    """Return the completion type of an abandoned operation `f`. in_doubt: an attempt may have taken effect."""
     return INFO if in_doubt and f not in READS else FAIL

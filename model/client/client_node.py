@@ -1,10 +1,9 @@
-"""A client: one process that works through a list of operations, one at a time, and writes down what happened.
+"""A client process: it runs a list of operations one at a time and records them in the history.
 
-Operations are plain data, `{"at_us": ..., "f": ..., ...}`. Each is invoked at its time, or when the one before is done,
-and completes within a bounded time: `ok`, `fail`, or `info` when nobody knows. An `info` retires the process id, and
-with it what the operation was in doubt about: the producer's epoch or the membership in the group. A client that is
-killed leaves its open operation in the same way. A paused client wakes up with its old beliefs: that is the zombie
-consumer.
+Operations are plain data, `{"at_us": ..., "f": ..., ...}`. Each is invoked at its time, or when the previous one is
+done. It completes within a bounded time as `ok`, `fail` or `info` (indeterminate). After an `info` the client takes a
+new process id, and drops the state that is in doubt: the producer epoch or the group membership. The open operation of
+a killed client ends like one that timed out. A paused client resumes with stale state: the zombie consumer.
 """
 
 from collections.abc import Callable, Sequence
@@ -30,18 +29,18 @@ from fencepost.model.kernel.simulation import Simulation
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import MetadataRequest, MetadataResponse
 
-#: After so many answers in a row that do not name a partition the client believes them (in Kafka: max.block.ms).
+#: The client gives up after this many metadata responses in a row without the partition (in Kafka: max.block.ms).
 ABSENCES = 7
 
 
 class ClientNode(Node):
-    """One client. `idle` once every operation has completed.
+    """One client.
 
-    index: the client's number; its first process id. clients: how many there are; a retired id is followed by the id
-    plus this number.
-    principal, administrator: as whom it reads and writes, and as whom it administers the cluster.
-    producer_config: for what it produces.
-    busy_until_us: until then the application is busy and begins no operation.
+    index: the client's number, and its first process id.
+    clients: the number of clients. After an `info`, the process id grows by this number.
+    principal, administrator: the principals for reads and writes, and for admin requests.
+    producer_config: the settings of its producer.
+    busy_until_us: the application starts no operation before this time.
     """
 
     def __init__(
@@ -66,18 +65,18 @@ class ClientNode(Node):
         self._produced = 0
 
     def load(self, operations: Sequence[dict[str, Any]]) -> None:
-        """The operations to work through, in the order of their times."""
+        """Set the operations to run, sorted by time."""
         self._operations = operations
 
     def do(self, operation: dict[str, Any]) -> None:
-        """One more operation, after those that there are: now, if nothing is open or still to come."""
+        """Append an operation. It starts now if the client is idle."""
         idle = self.idle
         self._operations = [*self._operations, operation]
         if idle and self.running:
             self._schedule_next()
 
     def withdraw(self, operation: dict[str, Any]) -> None:
-        """Leave out what `do` was given, if it has not begun; the time at which it was given does not matter."""
+        """Remove an operation of `do` that has not started. `at_us` is ignored when operations are compared."""
         self._operations = [
             *self._operations[:self._next],
             *(other for other in self._operations[self._next:] if {**other, "at_us": 0} != {**operation, "at_us": 0})]
@@ -88,7 +87,7 @@ class ClientNode(Node):
         return self._operations[self._next:]
 
     def reload(self, operations: Sequence[dict[str, Any]]) -> None:
-        """Others instead of those to come, in the order of their times."""
+        """Replace the operations that have not started; the new ones must be sorted by time."""
         self._operations = [*self._operations[:self._next], *operations]
         cancel(self._alarm)
         if self._open is None and self.running:
@@ -96,18 +95,18 @@ class ClientNode(Node):
 
     @property
     def idle(self) -> bool:
-        """Whether everything is done."""
+        """Whether every operation has completed."""
         return self._open is None and self._next >= len(self._operations)
 
     @property
     def is_free(self) -> bool:
-        """Whether the application does nothing else: then it polls."""
+        """Whether the application has no other work, and so is in its poll loop."""
         return self._open is None and self.now_us >= self.busy_until_us
 
     # --- life -----------------------------------------------------------------------------------------------------
 
     def on_start(self) -> None:
-        """Know nothing of the cluster, and begin with the first operation that is not done."""
+        """Start with empty caches, at the first operation that has not been invoked."""
         self.connections = Connections(self)
         self.metadata = Metadata(self.config.metadata_max_age_us)
         self.coordinators = Coordinators(self)
@@ -123,11 +122,10 @@ class ClientNode(Node):
         self._schedule_next()
 
     def make_consumer(self) -> Consumer:
-        """The consuming side."""
         return Consumer(self)
 
     def on_stop(self, how: str) -> None:
-        """The process ends; nobody will hear of what it was doing."""
+        """Abandon the open operation."""
         if self._open is not None:
             self.abandon(self._open, errors.DISCONNECTED)
 
@@ -139,7 +137,7 @@ class ClientNode(Node):
             self._alarm = self.schedule(max(0, begin_us - self.now_us), self.begin_next)
 
     def begin_next(self) -> None:
-        """Begin the operation whose time has come, unless it was withdrawn meanwhile."""
+        """Start the next operation, if there still is one."""
         if self._open is not None or self._next >= len(self._operations):
             return
         operation = self._open = Operation(self._operations[self._next])
@@ -147,12 +145,12 @@ class ClientNode(Node):
         self._runners[operation.f](operation)
 
     def skip(self) -> None:
-        """The operation makes no sense now (nothing to commit, say): it was never invoked."""
+        """Skip the operation without invoking it, for example a commit with nothing to commit."""
         self._open = None
         self._schedule_next()
 
     def invoke(self, operation: Operation, key: str | None, value: dict[str, Any], timeout_us: int) -> None:
-        """Write the invocation down; called once by the operation's runner, before its first request."""
+        """Record the invocation. The operation's runner calls this once, before its first request."""
         operation.key, operation.value = key, value
         self._recorder.client(self.now_us, INVOKE, operation.f, self.process, key, value)
         operation.timer = self.schedule(timeout_us, self.abandon, operation, errors.TIMED_OUT)
@@ -161,7 +159,7 @@ class ClientNode(Node):
         self, operation: Operation, type_: str, value: dict[str, Any] | None = None, error: str | None = None,
         **epochs: int,
     ) -> None:
-        """Write the completion down and go on; harmless if it has one."""
+        """Record the completion and schedule the next operation. Does nothing if the operation is complete."""
         if not operation.is_open:
             return
         operation.is_open = False
@@ -175,7 +173,7 @@ class ClientNode(Node):
         self._schedule_next()
 
     def _retire(self, operation: Operation) -> None:
-        """Nobody knows what became of the operation: another process goes on, which does not rely on it."""
+        """After an indeterminate operation, continue as a new process that does not depend on its outcome."""
         self.process += self._clients
         if operation.f == "produce" and operation.data["idempotent"]:
             self.producer.bump_epoch()
@@ -183,7 +181,7 @@ class ClientNode(Node):
             self.consumer.forget()
 
     def new_records(self, count: int) -> list[str]:
-        """Ids of records that nobody has written yet."""
+        """Return `count` unused record ids."""
         first = self._produced
         self._produced += count
         return [f"p{self.process}-{number}" for number in range(first, first + count)]
@@ -200,7 +198,7 @@ class ClientNode(Node):
         self.request(destination, channel, request, config.request_timeout_us, callback, operation, *context)
 
     def settle(self, operation: Operation, request: str, error: str) -> bool:
-        """An attempt was answered with an error. Returns whether that says for certain that it wrote nothing."""
+        """Record the error of an attempt, and return whether it proves that the attempt wrote nothing."""
         definite = is_definite(request, error)
         if definite:
             operation.in_doubt -= 1
@@ -208,12 +206,12 @@ class ClientNode(Node):
         return definite
 
     def refuse(self, operation: Operation, request: str, error: str) -> None:
-        """Complete with the error that the last attempt was answered, which has been settled."""
+        """Complete with the error of the last attempt. Call `settle` for that attempt first."""
         in_doubt = operation.in_doubt > 0 and operation.f not in READS
         self.complete(operation, outcome(request, error, in_doubt), None, error)
 
     def abandon(self, operation: Operation, error: str) -> None:
-        """Complete without an answer: the time is over, or there is no use in trying on."""
+        """Complete without a response, after a timeout or when further attempts are useless."""
         type_ = outcome_without_answer(operation.f, operation.in_doubt > 0)
         if not operation.in_doubt and operation.f not in READS:
             error = operation.refusal or errors.NEVER_SENT
@@ -222,15 +220,15 @@ class ClientNode(Node):
     # --- the cluster as this client knows it ----------------------------------------------------------------------
 
     def any_broker(self) -> int:
-        """A broker to ask what any of them knows."""
+        """Return a broker for a request that any broker can answer."""
         return self.connections.least_loaded(self.bootstrap)
 
     def request(
         self, destination: int, channel: str, request: Any, timeout_us: int, callback: Callable[..., None],
         *context: Any, on_idle_end: OnIdleEnd | None = None,
     ) -> None:
-        """See `Node`."""
-        if channel == "join":  # waits for a whole rebalance, over a connection that nothing else is asked over
+        """Send a request, and track the state of the connection."""
+        if channel == "join":  # a join lasts a whole rebalance, and has a connection of its own
             super().request(destination, channel, request, timeout_us, callback, *context)
             return
         self.connections.note_request(destination)
@@ -245,7 +243,7 @@ class ClientNode(Node):
         callback(response, *context)
 
     def ask_metadata(self, then: Callable[..., None], *args: Any) -> None:
-        """Ask a broker for metadata and go on with `then(*args)`, answered or not."""
+        """Request metadata, then call `then(*args)`, with or without a response."""
         timeout_us = self.config.request_timeout_us // 3
         self.request(self.any_broker(), "metadata", MetadataRequest(), timeout_us, self._on_metadata, then, args)
 
@@ -255,14 +253,14 @@ class ClientNode(Node):
         then(*args)
 
     def try_later(self, operation: Operation, step: Callable[..., None], *args: Any) -> None:
-        """Nobody could tell, or do it: go on with `step(*args)` later, each time in a row after a longer pause."""
+        """Call `step(*args)` after a backoff, which grows with each consecutive failure."""
         self.schedule(self.config.backoff_us(operation.lookups), step, *args)
         operation.lookups += 1
 
     def with_leader(
         self, operation: Operation, topic: str, partition: int, then: Callable[..., None], *args: Any
     ) -> None:
-        """Go on with `then(leader, leader epoch, *args)` once it is known and while the operation is open."""
+        """Call `then(leader, leader epoch, *args)` when the leader is known, if the operation is still open."""
         if not operation.is_open:
             return
         leader, epoch = self.metadata.leader_of(topic, partition, self.now_us)

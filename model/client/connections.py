@@ -1,12 +1,10 @@
-"""Which broker a client asks when any would do: the least loaded of those that it is connected to
-(NetworkClient.leastLoadedNode).
+"""Chooses the broker for a request that any broker can answer (NetworkClient.leastLoadedNode).
 
-Without a connection it waits for one that is being made, else tries the broker that it has not tried for the longest
-time. One that broke is let alone for a while, which doubles with each failure in a row (reconnect.backoff.ms and
-reconnect.backoff.max.ms: half of retry.backoff.ms and retry.backoff.max.ms by default).
+The client prefers the least loaded connected broker, then one that it is connecting to, then the one that it has not
+tried for the longest time. After a failure it avoids the broker for a backoff that doubles each time
+(reconnect.backoff.ms and reconnect.backoff.max.ms; here half of retry.backoff.ms and retry.backoff.max.ms).
 
-Left out: a client's producer, consumer and administrator have connections of their own in Kafka; here what one of them
-hears of a broker counts for all.
+In Kafka, producer, consumer and admin client have separate connections. Here they share this state.
 """
 
 from collections.abc import Sequence
@@ -17,8 +15,13 @@ if TYPE_CHECKING:
 
 
 class _Peer:
-    """in_flight: requests without an answer. is_ready: it answered last. is_connecting: nothing is known of the newest
-    connection yet. tried_us: when that was begun."""
+    """The connection to one broker.
+
+    in_flight: the number of unanswered requests.
+    is_ready: the last request was answered.
+    is_connecting: the newest connection has neither answered nor failed yet.
+    tried_us: when that connection was opened.
+    """
 
     __slots__ = ("failures", "in_flight", "is_connecting", "is_ready", "retry_us", "tried_us")
 
@@ -31,14 +34,14 @@ class _Peer:
 
 
 class Connections:
-    """What one client process knows of its connections to brokers."""
+    """The state of one client's connections to the brokers."""
 
     def __init__(self, client: "ClientNode") -> None:
         self._client = client
         self._peers: dict[int, _Peer] = {}
 
     def note_request(self, broker: int) -> None:
-        """A request is on its way."""
+        """Record that a request was sent."""
         peer = self._peers.setdefault(broker, _Peer())
         peer.in_flight += 1
         if not peer.is_ready:
@@ -46,7 +49,7 @@ class Connections:
             peer.is_connecting = True
 
     def note_answer(self, broker: int, answered: bool) -> None:
-        """It was answered, or the connection broke."""
+        """Record a response, or a broken connection."""
         peer, config = self._peers[broker], self._client.config
         peer.in_flight -= 1
         peer.is_ready, peer.is_connecting = answered, False
@@ -57,7 +60,7 @@ class Connections:
             peer.failures += 1
 
     def least_loaded(self, brokers: Sequence[int]) -> int:
-        """One of the brokers; equal ones in turn from a drawn one on."""
+        """Return the best of the brokers. Ties are broken by order, from a random start."""
         first = self._client.stream.below(len(brokers))
         order = [*brokers[first:], *brokers[:first]]
         peers = {broker: self._peers.setdefault(broker, _Peer()) for broker in order}

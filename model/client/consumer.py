@@ -1,12 +1,11 @@
-"""The consuming side of a client (KafkaConsumer with the classic group protocol).
+"""The consumer (KafkaConsumer with the classic group protocol).
 
-A consumer joins its group when it polls and is not (or no longer) a member, reads on from the committed offsets, else
-from the beginning, and commits its positions as they are, under the member id and generation that it believes in. A
-commit is sent once. A poll waits a bounded time, as an application's does, and moves the positions only by what it
-returned; only that is evidence of anything. With OFFSET_OUT_OF_RANGE it starts again at the log's beginning
-(auto.offset.reset=earliest).
+A consumer that is not a member joins its group when it polls. It reads from the committed offsets, or else from the
+start of the log. It commits its current positions with the member id and generation that it has, and sends each commit
+once. A poll waits for a bounded time, and advances the positions only over the records that it returns. After
+OFFSET_OUT_OF_RANGE the consumer restarts at the start of the log (auto.offset.reset=earliest).
 
-Left out: fetching from followers (KIP-392), and automatic commits.
+Not modelled: fetching from followers (KIP-392), and automatic commits.
 """
 
 from collections.abc import Callable
@@ -28,7 +27,7 @@ if TYPE_CHECKING:
 
 
 class Membership(Protocol):
-    """What a consumer needs of its membership in its group. generation: `NO_GENERATION` where it has none."""
+    """A consumer's membership in its group. generation is `NO_GENERATION` if it has none."""
 
     group: str
     instance_id: str | None
@@ -38,19 +37,21 @@ class Membership(Protocol):
     positions: dict[TopicPartition, int]
 
     def close(self, leave: bool) -> None:
-        """The consumer ends: in order, or as by a crash."""
+        """Close the consumer: cleanly if `leave`, else as in a crash."""
 
     def when_joined(self, operation: Operation, then: Callable[..., None]) -> None:
-        """Go on with `then(operation, member)` once the member has its partitions, if the operation is open then."""
+        """Call `then(operation, member)` when the member has its partitions, if the operation is still open."""
 
     def note_answer(self, coordinator: int, error: str | None) -> None:
-        """What an answer of the coordinator says of its office and of this membership."""
+        """Update the cached coordinator and the membership from the error of a response."""
 
 
 class Round:
-    """The fetches of one poll. left: how many are not answered. positions, epochs, records: what the answers came to.
+    """The fetches of one poll.
 
-    held: the member's positions when it began.
+    left: the number of unanswered fetches.
+    positions, epochs, records: the results so far.
+    held: the member's positions at the start of the poll.
     """
 
     __slots__ = ("epochs", "held", "left", "member", "operation", "positions", "records")
@@ -66,11 +67,11 @@ class Round:
 
 
 class Consumer:
-    """Operations `poll`, `subscribe` and `commit-offsets` {group, topics, instance}, `fetch-offsets` and
+    """Runs the operations `poll`, `subscribe` and `commit-offsets` {group, topics, instance}, and `fetch-offsets` and
     `final-offsets` {group, partitions, require_stable}.
 
-    A poll may say `restart`: "leave" or "crash" (the consumer ends in that way before, and a new one polls), and
-    `busy_us` (afterwards the application is busy for so long).
+    Options of a poll: `restart` ("leave" or "crash") first replaces the consumer with a new one; `busy_us` keeps the
+    application busy afterwards.
     """
 
     def __init__(self, client: "ClientNode") -> None:
@@ -79,11 +80,11 @@ class Consumer:
         self.read_epochs = ReadEpochs()
 
     def make_member(self, group: str, topics: tuple[str, ...], instance_id: str | None) -> Membership:
-        """A new membership, which joins when it is waited for."""
+        """Create a membership. It joins on the first call of `when_joined`."""
         return GroupMember(self._client, group, topics, instance_id)
 
     def forget(self) -> None:
-        """Be a new consumer; the old one has crashed, for all that the group can tell."""
+        """Drop the membership without leaving the group, as in a crash."""
         if self.member is not None:
             self.member.close(leave=False)
         self.member = None
@@ -102,7 +103,7 @@ class Consumer:
     # --- membership -----------------------------------------------------------------------------------------------
 
     def subscribe(self, operation: Operation) -> None:
-        """Join the group and learn the own partitions."""
+        """Join the group and complete with the assigned partitions."""
         client = self._client
         value = {"topics": list(operation.data["topics"])}
         client.invoke(operation, operation.data["group"], value, client.config.default_api_timeout_us)
@@ -116,7 +117,7 @@ class Consumer:
     # --- reading --------------------------------------------------------------------------------------------------
 
     def poll(self, operation: Operation) -> None:
-        """Read on, one fetch for each assigned partition."""
+        """Send one fetch for each assigned partition."""
         client = self._client
         client.invoke(operation, None, {"group": operation.data["group"]}, client.config.request_timeout_us // 3)
         self._member_for(operation).when_joined(operation, self._find_positions)
@@ -159,7 +160,7 @@ class Consumer:
             client.try_later(operation, self._find_positions, operation, member)
 
     def _fetch(self, operation: Operation, member: Membership, may_ask: bool) -> None:
-        """Fetch from every leader that is known; those that are not known even after asking wait for the next poll."""
+        """Fetch from every known leader. A partition without one after a metadata request waits for the next poll."""
         client = self._client
         if not operation.is_open:
             return
@@ -220,7 +221,7 @@ class Consumer:
             self.finish(round_)
 
     def finish(self, round_: Round) -> None:
-        """Every fetch is answered."""
+        """Complete the poll when every fetch is answered."""
         client, operation = self._client, round_.operation
         if not operation.is_open:
             return
@@ -233,7 +234,7 @@ class Consumer:
     # --- committed offsets ----------------------------------------------------------------------------------------
 
     def commit(self, operation: Operation) -> None:
-        """Commit the own positions, as the member and in the generation that this consumer believes to be."""
+        """Commit the current positions with this consumer's member id and generation, even if these are stale."""
         client, member = self._client, self.member
         if member is None or member.group != operation.data["group"] or member.generation == NO_GENERATION:
             client.skip()
@@ -256,7 +257,7 @@ class Consumer:
     def send_commit(
         self, coordinator: int | None, operation: Operation, member: Membership, request: messages.OffsetCommitRequest
     ) -> None:
-        """Send it, once a coordinator is known."""
+        """Send the commit, or look for the coordinator again if it is None."""
         client = self._client
         if not operation.is_open:
             return
@@ -288,7 +289,7 @@ class Consumer:
         self, response: messages.OffsetCommitResponse, operation: Operation, member: Membership,
         request: messages.OffsetCommitRequest,
     ) -> None:
-        """Some topics' offsets may not be committed, or none of them: then the commit has failed."""
+        """Handle a commit that was refused for some topics. It fails if it was refused for all."""
         kept = tuple(offset for offset in request.offsets if offset[0][0] not in response.refused)
         if kept:
             committed = {partition_name(place): offset for place, offset, _ in kept}
@@ -301,7 +302,7 @@ class Consumer:
         self, response: messages.OffsetCommitResponse, operation: Operation, member: Membership,
         request: messages.OffsetCommitRequest,
     ) -> None:
-        """The coordinator has committed it."""
+        """Complete the commit as `ok`."""
         partition = {} if response.partition is None else {"partition": response.partition}
         self._client.complete(
             operation, OK, {"record_offset": response.record_offset, **partition},
@@ -313,7 +314,7 @@ class Consumer:
         self._client.coordinators.find(operation.data["group"], operation, self._ask_offsets, operation)
 
     def invoke_fetch(self, operation: Operation) -> None:
-        """Write the invocation of `fetch_offsets` down."""
+        """Record the invocation of `fetch_offsets`."""
         data, client = operation.data, self._client
         value = {
             "partitions": [partition_name((topic, index)) for topic, index in data["partitions"]],

@@ -1,4 +1,4 @@
-"""Which broker coordinates a group, as a client knows it."""
+"""A client's cache of group coordinators."""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING
@@ -11,21 +11,22 @@ if TYPE_CHECKING:
     from fencepost.model.client.client_node import ClientNode
     from fencepost.model.client.operation import Operation
 
-#: Answers, and silence, that say to look for the coordinator again.
+#: The errors after which a client looks for the coordinator again.
 COORDINATOR_MOVED = (errors.NOT_COORDINATOR, errors.COORDINATOR_NOT_AVAILABLE, errors.DISCONNECTED)
 
 
 class Coordinators:
-    """A cache that is asked by callback: `then(broker id, *args)`, or with None when nobody could tell now."""
+    """Maps a group to the broker that coordinates it."""
 
     def __init__(self, client: "ClientNode") -> None:
         self._client = client
         self._known: dict[str, int] = {}
 
     def find(self, group: str, operation: "Operation | None", then: Callable[..., None], *args: object) -> None:
-        """Go on with the group's coordinator, asking any broker if it is not known.
+        """Call `then(coordinator id, *args)`. On a cache miss, ask any broker; the id is None if that fails.
 
-        operation: what needs it; refused if this client may not know of the group (GroupAuthorizationException).
+        operation: the operation that needs the coordinator. It fails if the client may not describe the group
+        (GroupAuthorizationException).
         """
         known = self._known.get(group)
         if known is not None:
@@ -52,6 +53,6 @@ class Coordinators:
         then(response.coordinator_id, *args)
 
     def note_answer(self, group: str, broker: int, error: str | None) -> None:
-        """What a coordinator's answer says of its office."""
+        """Forget the coordinator if the error shows that it has moved."""
         if error in COORDINATOR_MOVED and self._known.get(group) == broker:
             del self._known[group]

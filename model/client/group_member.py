@@ -1,18 +1,16 @@
 """One consumer's membership in its group (ConsumerCoordinator, the classic protocol).
 
-A member joins when the consumer polls; one JoinGroup is under way at a time and goes on in the background when the poll
-that began it has ended. Heartbeats go on between polls, also while the application is busy, and follow the group to a
-new coordinator. So a rebalance waits for a busy member until it polls again; after max.poll.interval.ms without a poll
-the member leaves by itself, and the others wait no longer than that either (KIP-62). An application that has nothing
-else to do polls all the time: what it then reads is no operation, but it joins again as soon as it hears of a
-rebalance.
+A member joins when the consumer polls. Only one JoinGroup is in flight; it continues in the background after the poll.
+Heartbeats continue between polls, also while the application is busy, and follow the group to a new coordinator. So a
+rebalance waits until a busy member polls again. After max.poll.interval.ms without a poll the member leaves, and the
+others stop waiting for it (KIP-62). An idle application counts as polling: these polls are not operations in the
+history, but the member rejoins as soon as it learns of a rebalance.
 
-What the coordinator said last decides what the member believes: after ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID and
-FENCED_INSTANCE_ID it has no generation; until it hears such an answer it keeps the old one, and commits under it, which
-is what a zombie does: a process that was paused, or one that the coordinator has not heard of.
+A member loses its generation after ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID. Until then it commits
+with the old generation. This is how a paused or disconnected consumer becomes a zombie.
 
-Left out: cooperative assignment, and Kafka's extra round for a new member's id (KIP-394), which spares a group the
-members that never heard of the id that they were given; here these leave by their session's time-out.
+Not modelled: cooperative assignment, and the extra round trip for a new member id (KIP-394). Here a member that never
+received its id stays in the group until its session times out.
 """
 
 from collections.abc import Callable
@@ -28,19 +26,20 @@ from fencepost.model.protocol.group import TopicPartition
 if TYPE_CHECKING:
     from fencepost.model.client.client_node import ClientNode
 
-#: Answers that say that the member id is worth nothing any more.
+#: The errors that invalidate the member id.
 _NOT_A_MEMBER = (errors.UNKNOWN_MEMBER_ID, errors.FENCED_INSTANCE_ID)
-#: Answers after which a member joins again at once; after others it waits, and longer each time in a row.
+#: The errors after which a member rejoins at once. After other errors it waits for a growing backoff.
 _JOINS_AGAIN = (errors.UNKNOWN_MEMBER_ID, errors.ILLEGAL_GENERATION, errors.REBALANCE_IN_PROGRESS)
-#: A member without a generation: it has not joined, or was told that its generation is over.
+#: The generation of a member that has not joined, or whose generation has ended.
 NO_GENERATION = -1
 
 
 class GroupMember:
-    """A member from its first join to its end.
+    """A member, from its first join until it is closed.
 
-    joined: it has its partitions and knows of no rebalance. generation: of the assignment that it holds.
-    positions: where it reads on, by partition; known once the committed offset was asked for.
+    joined: it has its partitions and knows of no rebalance.
+    generation: the generation of its assignment.
+    positions: the next offset to read in each partition; known after the committed offset was fetched.
     """
 
     def __init__(
@@ -64,7 +63,7 @@ class GroupMember:
         self._polled_us = client.now_us
 
     def close(self, leave: bool) -> None:
-        """The consumer ends: in order (a dynamic member says goodbye), or as by a crash."""
+        """Close the consumer: cleanly if `leave` (a dynamic member sends LeaveGroup), else as in a crash."""
         self._closed = True
         self._waiting = None
         cancel(self._heartbeat_timer)
@@ -72,7 +71,7 @@ class GroupMember:
             self._leave()
 
     def _leave(self) -> None:
-        """Say goodbye, once; a static member does not, for it may be back before its session ends."""
+        """Send LeaveGroup once. A static member does not, because it may return before its session expires."""
         if self.member_id and self.instance_id is None:
             self._client.coordinators.find(self.group, None, self._send_leave, self.member_id)
 
@@ -83,10 +82,10 @@ class GroupMember:
             client.request(coordinator, "group", request, client.config.request_timeout_us, self._on_left)
 
     def _on_left(self, response: messages.GroupResponse | None) -> None:
-        """Heard or not, the member is gone."""
+        """Ignore the response."""
 
     def note_answer(self, coordinator: int, error: str | None) -> None:
-        """What any answer of the coordinator (None: no error) says of its office and of this membership."""
+        """Update the cached coordinator and the membership from the error of a response (None: no error)."""
         self._client.coordinators.note_answer(self.group, coordinator, error)
         if error in _NOT_A_MEMBER:
             self.member_id = ""
@@ -99,7 +98,7 @@ class GroupMember:
     # --- joining --------------------------------------------------------------------------------------------------
 
     def when_joined(self, operation: Operation, then: Callable[..., None]) -> None:
-        """Go on with `then(operation, member)` once the member has its partitions, if the operation is open then."""
+        """Call `then(operation, member)` when the member has its partitions, if the operation is still open."""
         self._polled_us = self._client.now_us
         if self.joined:
             then(operation, self)
@@ -111,7 +110,7 @@ class GroupMember:
             self._join()
 
     def _waiting_operation(self) -> Operation | None:
-        """The operation that waits, if it still does."""
+        """Return the operation that waits for the join, if it is still open."""
         if self._waiting is None or not self._waiting[0].is_open:
             return None
         return self._waiting[0]
@@ -131,7 +130,7 @@ class GroupMember:
             self._join_later()
 
     def _join_later(self) -> None:
-        """Try again, if anybody waits for it."""
+        """Retry the join after a backoff, if an operation waits for it."""
         if self._waiting_operation() is None:
             self._joining = False
             if self.generation != NO_GENERATION:
@@ -177,7 +176,7 @@ class GroupMember:
             response.generation, operation)
 
     def _on_refused(self, coordinator: int, error: str, operation: Operation | None) -> None:
-        """JoinGroup or SyncGroup came to nothing: try again, unless it never will come to anything."""
+        """Handle a failed JoinGroup or SyncGroup. A definite error fails the operation; others are retried."""
         self.note_answer(coordinator, error)
         if operation is not None and operation.is_open and self._client.settle(operation, JOIN, error):
             self._client.refuse(operation, JOIN, error)
@@ -194,7 +193,7 @@ class GroupMember:
             return
         error = errors.DISCONNECTED if response is None else response.error
         if error == errors.GROUP_AUTHORIZATION_FAILED and operation is not None and operation.is_open:
-            self._client.refuse(operation, JOIN, error)  # not settled: it has joined
+            self._client.refuse(operation, JOIN, error)  # stays indeterminate: the member has joined
         if response is None or error is not None:
             self._on_refused(coordinator, str(error), operation)
             return
@@ -208,7 +207,7 @@ class GroupMember:
     def _assign(
         self, members: tuple[tuple[str, tuple[str, ...]], ...]
     ) -> tuple[tuple[str, tuple[TopicPartition, ...]], ...]:
-        """Deal every partition to a member that subscribes to its topic, round robin in order of the ids."""
+        """Assign each partition to a subscribed member, round robin in the order of the member ids."""
         subscribed = dict(sorted(members))
         dealt: dict[str, list[TopicPartition]] = {member_id: [] for member_id in subscribed}
         place = 0
@@ -240,7 +239,7 @@ class GroupMember:
         if self._closed or self._joining or generation != self.generation:
             return
         if coordinator is None:
-            # The heartbeat thread waits once before it forgets that nobody could tell, and once before it asks again.
+            # Kafka's heartbeat thread backs off twice: before it clears the failed lookup, and before the next one.
             self._heartbeat_in(2 * self._client.config.retry_backoff_us)
             return
         request = messages.GroupHeartbeatRequest(

@@ -1,6 +1,6 @@
-"""Reading a whole partition, from its log start to the high watermark: what the final reads of a run do.
+"""The final read of a partition: from the log start offset to the high watermark.
 
-It is done as the administrator: ACLs that the load tried out must not hide records from the final reads.
+It uses the admin principal, so that ACLs of the workload cannot hide records.
 """
 
 from typing import TYPE_CHECKING
@@ -17,7 +17,7 @@ _MAX_RECORDS = 1000
 
 
 class _Reading:
-    """One attempt: from one leader, of one topic id, up to the end that it named."""
+    """One attempt to read the log: from one leader, with one topic id, up to the end offset that it reported."""
 
     __slots__ = ("end_offset", "leader", "leader_epoch", "operation", "position", "records", "start_offset", "topic_id")
 
@@ -31,13 +31,13 @@ class _Reading:
 
 
 class LogReader:
-    """Operation `final-read`: {topic, partition}. Begins again until it succeeds; the client's time-out ends it."""
+    """Runs the operation `final-read` {topic, partition}. It starts over until it succeeds or times out."""
 
     def __init__(self, client: "ClientNode") -> None:
         self._client = client
 
     def read_all(self, operation: Operation) -> None:
-        """Ask who leads now, then where the log begins and ends."""
+        """Look up the current leader, get the start and end offsets, and read the records between them."""
         data, client = operation.data, self._client
         client.invoke(operation, f"{data['topic']}-{data['partition']}", {}, client.config.default_api_timeout_us)
         client.metadata.forget_leader(data["topic"], data["partition"])
@@ -65,7 +65,7 @@ class LogReader:
             timestamp)
 
     def _on_offset(self, response: ListOffsetsResponse | None, reading: _Reading, timestamp: int) -> None:
-        """A new leader names the end only once it knows (OFFSET_NOT_AVAILABLE)."""
+        """Handle ListOffsets. A new leader answers OFFSET_NOT_AVAILABLE until it knows the high watermark."""
         if response is None or response.error is not None:
             self._again(reading)
         elif timestamp == EARLIEST:

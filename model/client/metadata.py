@@ -1,19 +1,19 @@
-"""The cluster as a client knows it (org.apache.kafka.clients.Metadata).
+"""A client's metadata cache (org.apache.kafka.clients.Metadata).
 
-Brokers answer from images that may be old. As in Kafka, a partition's leader is taken over unless the answer's leader
-epoch is below one already seen for the same topic id; everything else is believed as told.
+Brokers answer from images that may be stale. As in Kafka, the client ignores a partition's leader if it has seen a
+higher leader epoch for the same topic id. It accepts everything else.
 
-Left out: rack, replicas and the list of brokers: clients ask any broker of their bootstrap list, which names them all.
+Not modelled: racks, replicas and the list of brokers. Clients use their bootstrap list, which has all brokers.
 """
 
 from fencepost.model.protocol.data import MetadataResponse
 
-#: (leader, leader epoch) of a partition of which nothing is known.
+#: (leader, leader epoch) of an unknown partition.
 UNKNOWN = (-1, -1)
 
 
 class Metadata:
-    """Topics and leaders as last heard. max_age_us: metadata.max.age.ms."""
+    """The cached topics and leaders. max_age_us: metadata.max.age.ms."""
 
     __slots__ = ("_epochs", "_leaders", "_max_age_us", "_topic_ids", "_updated_us")
 
@@ -27,7 +27,7 @@ class Metadata:
         self._epochs: dict[tuple[str, int], int] = {}
 
     def update(self, response: MetadataResponse, now_us: int) -> None:
-        """Take an answer about all topics over."""
+        """Update the cache from a response that lists all topics."""
         leaders: dict[str, list[tuple[int, int]]] = {}
         for topic, (topic_id, partitions) in response.topics.items():
             known = self._leaders.get(topic, ()) if self._topic_ids.get(topic) == topic_id else ()
@@ -42,7 +42,7 @@ class Metadata:
         self._updated_us = now_us
 
     def _is_newest_epoch(self, topic_id: str, index: int, leader_epoch: int) -> bool:
-        """Whether nothing later was seen of the partition; notes the epoch."""
+        """Return whether no higher epoch was seen for the partition; if so, remember this one."""
         if leader_epoch < self._epochs.get((topic_id, index), -1):
             return False
         self._epochs[(topic_id, index)] = leader_epoch
@@ -58,14 +58,14 @@ class Metadata:
         return self._topic_ids.get(topic)
 
     def leader_of(self, topic: str, partition: int, now_us: int) -> tuple[int, int]:
-        """(leader, leader epoch); `UNKNOWN` also when what is known is too old or said not to be true."""
+        """Return (leader, leader epoch), or `UNKNOWN` if the entry is missing, expired or invalidated."""
         leaders = self._leaders.get(topic, ())
         if partition >= len(leaders) or now_us - self._updated_us > self._max_age_us:
             return UNKNOWN
         return leaders[partition]
 
     def forget_leader(self, topic: str, partition: int) -> None:
-        """The leader said, or its silence suggests, that it is none: ask before the next attempt."""
+        """Invalidate the partition's leader, so that the next attempt requests metadata first."""
         leaders = self._leaders.get(topic, ())
         if partition < len(leaders):
             self._leaders[topic][partition] = UNKNOWN

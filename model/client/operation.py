@@ -1,4 +1,4 @@
-"""An operation under way: what the workload asked for, and what is known of its fate so far."""
+"""The state of a client operation in progress."""
 
 from typing import Any
 
@@ -8,12 +8,13 @@ from fencepost.model.kernel.scheduler import Timer
 class Operation:
     """One operation of one client.
 
-    data: as the workload has it. f, key: as in the history. value: what its invocation said.
-    is_open: it has no completion yet; answers that come later are ignored.
-    in_doubt: how many attempts were sent of which it is not known that they took no effect.
-    refusal: the last error that said for certain that an attempt took none.
-    lookups: how often in a row nobody led its partition or its group, or could say who does. absences: how many answers
-    in a row did not know the partition.
+    data: the operation as the workload defined it.
+    f, key, value: the fields of its invocation in the history.
+    is_open: it has not completed. Responses that arrive after the completion are ignored.
+    in_doubt: the number of attempts that may have taken effect.
+    refusal: the last error that proved that an attempt had no effect.
+    lookups: the number of consecutive failures to find the leader or coordinator.
+    absences: the number of consecutive metadata responses without the partition.
     """
 
     __slots__ = ("absences", "data", "f", "in_doubt", "is_open", "key", "lookups", "refusal", "timer", "value")

@@ -1,20 +1,20 @@
-"""The producing side of a client (KafkaProducer).
+"""The producer (KafkaProducer).
 
 A plain producer sends once, unless its operation has `retries`. Then it resends after a timeout, a disconnect or a
 retriable error, until `retries` or delivery.timeout.ms are used up (Sender.canRetry), and can write a batch twice.
 
-An idempotent one sends the same sequence again until it knows, or until `retries` or delivery.timeout.ms are over.
-Unless all was acknowledged it then goes on in its next epoch, with sequences from 0, so that no later batch depends on
-this one's fate; where a batch of that epoch was written, a late copy of the old one is fenced (KIP-360). A partition
-whose leader misses earlier batches gets the batch again in the next epoch, too (TransactionManager.canRetry) - but not
-if an attempt is in doubt: a host that loses power may keep a part of a batch here, where Kafka's log drops it whole.
+An idempotent producer resends the same sequence within the same limits. If a batch stays unacknowledged, the producer
+bumps its epoch and restarts its sequences at 0, so that no later batch depends on that one. Once a batch of the new
+epoch is written, a late copy of the old batch is fenced (KIP-360). If the leader has lost earlier batches, the batch is
+also resent in the next epoch (TransactionManager.canRetry). The exception is a batch with an indeterminate attempt:
+after a power loss the model's log may keep a part of a batch, while Kafka's log drops all of it.
 
-An idempotent one may have several batches in flight, to several leaders, as the metadata is renewed between them. A
-leader that misses the ones before refuses a batch, which then goes again when those are acknowledged. One that knows
-nothing of the producer takes it; then they are refused until delivery.timeout.ms is over (KAFKA-14359).
+An idempotent producer may have several batches in flight, even to different leaders. A leader refuses a batch if it
+lacks the earlier ones; the batch is resent when these are acknowledged. A leader without any state for the producer
+accepts it, and then refuses the earlier ones until delivery.timeout.ms expires (KAFKA-14359).
 
-Left out: transactions, and several batches in flight without idempotence, so retries reorder nothing. A broker takes
-the next request of a connection before it has answered the last.
+Not modelled: transactions, and several batches in flight without idempotence, so retries never reorder records. Unlike
+Kafka, a broker handles the next request of a connection before it has answered the previous one.
 """
 
 from typing import TYPE_CHECKING
@@ -34,33 +34,33 @@ from fencepost.model.protocol.data import (
 if TYPE_CHECKING:
     from fencepost.model.client.client_node import ClientNode
 
-#: Refusals that pass by themselves: the replicas come back.
+#: Definite errors that are temporary.
 _WORTH_A_RETRY = (errors.NOT_ENOUGH_REPLICAS,)
-#: Refusals of a sequence that is right: the leader has lost what came before, or the producer's state, or what comes
-#: before is still on its way.
+#: Errors for a correct sequence number: the leader has lost the earlier batches or the producer state, or the earlier
+#: batches are still in flight.
 _SEQUENCE_LOST = (errors.OUT_OF_ORDER_SEQUENCE_NUMBER, errors.UNKNOWN_PRODUCER_ID)
 _MAX_EPOCH = 0x7FFF
 
 
 class Producer:
-    """Operations `produce`: {topic, partition, count, acks, idempotent}. Record ids are `p<process>-<number>`.
+    """Runs the operation `produce` {topic, partition, count, acks, idempotent}. Record ids are `p<process>-<number>`.
 
-    Idempotent ones may have {batches, linger_us} too: so many batches of `count` records, each so long after the last.
-    Others may have {retries: true}.
+    An idempotent produce may also have {batches, linger_us}: the number of batches of `count` records, and the time
+    between them. Other produces may have {retries: true}.
     """
 
     def __init__(self, client: "ClientNode") -> None:
         self._client = client
         self._producer_id = -1
         self._producer_epoch = -1
-        #: (topic, partition) -> the sequence after the last one that was acknowledged; a topic that is created anew
-        #: takes any of a producer new to it
+        #: (topic, partition) -> the sequence after the last acknowledged one. A re-created topic accepts any sequence,
+        #: because it has no state for the producer.
         self._sequences: dict[tuple[str, int], int] = {}
-        #: Of the open operation.
+        #: The batches of the open operation.
         self._batches = Batches([], 1, 0)
 
     def bump_epoch(self) -> None:
-        """Go on in the next epoch, with sequences from 0; after the last one, with another producer id."""
+        """Start the next epoch with sequences from 0. After the highest epoch, get a new producer id."""
         self._sequences.clear()
         if self._producer_epoch == _MAX_EPOCH:
             self._producer_id = self._producer_epoch = -1
@@ -84,7 +84,7 @@ class Producer:
         return self._sequences.get((operation.data["topic"], operation.data["partition"]), 0)
 
     def _go_on(self, operation: Operation) -> None:
-        """Let the next batch leave, if one may."""
+        """Send the next batch, if one may be sent."""
         if operation.is_open:
             batch = self._batches.next_to_leave(self._client.producer_config.max_in_flight_requests)
             if batch is not None:
@@ -139,7 +139,7 @@ class Producer:
             return
         client.attempt(operation, leader, "producer", request, self._on_response, batch)
         if batch.sent == 1 and batch is not self._batches.all[-1]:
-            # Errors of a producer's other partitions renew its metadata all the time.
+            # A real producer refreshes its metadata often, because of errors in its other partitions.
             client.ask_metadata(self._go_on, operation)
             client.schedule(data.get("linger_us", 0), self._on_due, operation)
         self._go_on(operation)
@@ -160,7 +160,7 @@ class Producer:
         if refusal is None:
             self._go_on(operation)
         elif not self._batches.in_flight:
-            if operation.data["idempotent"] and not operation.in_doubt:  # else its process retires, and that bumps it
+            if operation.data["idempotent"] and not operation.in_doubt:  # else `info` bumps the epoch
                 self.bump_epoch()
             self._client.refuse(operation, PRODUCE, refusal)
 
@@ -178,7 +178,7 @@ class Producer:
                 operation, OK, {"base_offset": first.base_offset, **places}, leader_epoch=response.leader_epoch)
 
     def _fail(self, error: str, operation: Operation, batch: Batch) -> None:
-        """Let the batch wait for another attempt, or end it all."""
+        """Handle a failed attempt: queue the batch for a retry, or fail the operation."""
         client, config = self._client, self._client.producer_config
         definite = client.settle(operation, PRODUCE, error)
         batch.state = WAITING
@@ -200,8 +200,11 @@ class Producer:
         self._go_on(operation)
 
     def _may_follow(self, operation: Operation, batch: Batch) -> bool:
-        """Whether a batch whose sequence was refused may go again: what comes before it is still to come, or it all
-        begins anew in the next epoch."""
+        """Return whether a batch with a refused sequence may be resent.
+
+        It may if earlier batches are still pending, or if the producer can start a new epoch, which this method then
+        does.
+        """
         batches = self._batches
         if batch.sequence == self._next_sequence(operation) and not batches.in_flight:
             if batches.are_in_doubt:

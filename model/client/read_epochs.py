@@ -1,6 +1,7 @@
-"""Under which leader epochs a consumer has read, so that it notices when a log was cut behind its position (KIP-320).
+"""Lets a consumer detect that a log was truncated below its position (KIP-320).
 
-It asks with OffsetsForLeaderEpoch, before it reads on from a committed offset or from another leader epoch.
+The consumer validates its position with OffsetsForLeaderEpoch after it loads a committed offset, and after the leader
+epoch changes.
 """
 
 from fencepost.model.protocol.data import OffsetsForLeaderEpochRequest, OffsetsForLeaderEpochResponse
@@ -10,13 +11,13 @@ _UNKNOWN = -1
 
 
 class ReadEpochs:
-    """What one consumer knows of the records before its positions."""
+    """The leader epoch of the record before each position of one consumer."""
 
     __slots__ = ("_checked", "_read")
 
     def __init__(self) -> None:
         self._read: dict[TopicPartition, int] = {}
-        #: partition -> the leader's epoch in which the position was last found right
+        #: partition -> the leader epoch in which the position was last validated
         self._checked: dict[TopicPartition, int] = {}
 
     def read_in(self, place: TopicPartition) -> int:
@@ -24,16 +25,16 @@ class ReadEpochs:
         return self._read.get(place, _UNKNOWN)
 
     def note_committed(self, place: TopicPartition, epoch: int) -> None:
-        """The position is now a committed offset."""
+        """Record that the position was loaded from a committed offset with this leader epoch."""
         self._read[place] = epoch
         self._checked.pop(place, None)
 
     def note_read(self, place: TopicPartition, epoch: int) -> None:
-        """The record before the position has this leader epoch."""
+        """Record the leader epoch of the last record that was read."""
         self._read[place] = epoch
 
     def question(self, place: TopicPartition, leader_epoch: int) -> OffsetsForLeaderEpochRequest | None:
-        """What to ask a leader before reading there; None if the position is right, or cannot be checked."""
+        """Return the request that validates the position; None if it is valid already or cannot be validated."""
         if self.read_in(place) == _UNKNOWN or self._checked.get(place) == leader_epoch:
             self._checked[place] = leader_epoch
             return None
@@ -42,8 +43,10 @@ class ReadEpochs:
     def take_answer(
         self, place: TopicPartition, leader_epoch: int, response: OffsetsForLeaderEpochResponse, position: int
     ) -> int:
-        """Where to read on: from where the leader's log leaves what was read, or from the beginning if it does not know
-        that epoch (auto.offset.reset=earliest)."""
+        """Return the validated position: the old one, or the offset at which the leader's log diverges.
+
+        If the leader does not know the epoch, return 0 (auto.offset.reset=earliest).
+        """
         self._checked[place] = leader_epoch
         if response.end_offset < position:
             self._read[place] = response.leader_epoch

@@ -1,9 +1,8 @@
-"""What may happen to the disks of a simulated cluster.
+"""Disk faults of a simulated cluster.
 
-Who loses what was durable may be the last to hold it. A replacement of the disk, or a record that its checksum gives
-away, is therefore done only where others hold everything that is committed: an operator looks before he replaces a
-disk, and more could not be asked of Kafka. What is in flight at that moment can still be lost; then the checkers
-excuse it by what they saw.
+A node that loses durable data may hold the last copy, and Kafka cannot be expected to survive that. So the nemesis
+first asks `last_copy_on`, and replaces a disk or corrupts a record only if other nodes hold everything that is
+committed. Data in flight at that moment can still be lost; the checkers recognise this as an expected loss.
 """
 
 from collections.abc import Iterable
@@ -19,12 +18,11 @@ from fencepost.model.kernel.node import Node
 
 
 class DiskFaults:
-    """The part of a cluster that strikes disks. Nodes are named by their ids."""
+    """The part of a cluster that injects disk faults. Nodes are identified by their ids."""
 
     config: KafkaConfig
 
     def node(self, node_id: int) -> Node:
-        """Any node."""
         raise NotImplementedError
 
     def running_brokers(self) -> dict[int, KafkaApis]:
@@ -32,27 +30,27 @@ class DiskFaults:
         raise NotImplementedError
 
     def slow_disk(self, node_id: int, delay_us: int) -> None:
-        """Let every fsync of the node take that much longer, or as long again (a negative number)."""
+        """Add a delay to every fsync of the node; a negative value removes it."""
         self.node(node_id).disk.slowdown_us += delay_us
 
     def stall_disk(self, node_id: int) -> None:
-        """Hold the node's fsyncs back; stalls add up."""
+        """Block the node's fsyncs until each stall has been released."""
         self.node(node_id).disk.stall()
 
     def release_disk(self, node_id: int) -> None:
-        """Take one stall back."""
+        """Release one stall."""
         self.node(node_id).disk.end_stall()
 
     def fail_disk(self, node_id: int, failure: str) -> None:
-        """Let no write of the node succeed: its disk is `full` or `broken`."""
+        """Make every write of the node fail; `failure` is `full` or `broken`."""
         self.node(node_id).disk.failure = failure
 
     def repair_disk(self, node_id: int) -> None:
-        """Let writes succeed again."""
+        """Make writes succeed again."""
         self.node(node_id).disk.failure = None
 
     def lose_log_directory(self, node_id: int) -> None:
-        """The directory with the node's logs is gone, until the disk is mended; the process ends."""
+        """Remove the node's log directory until the disk is repaired. The process stops."""
         self.fail_disk(node_id, BROKEN)
         self.node(node_id).lose_log_directory()
 
@@ -65,13 +63,14 @@ class DiskFaults:
         return {index: [log.partition("/")[0] for log in directories.logs_in(index)] for index in directories.working()}
 
     def survives_without(self, index: int) -> bool:
-        """Whether a broker goes on when this log directory fails and another one works."""
+        """Return whether a broker keeps running when this log directory fails and another one works."""
         return True
 
     def fail_log_directory(self, node_id: int, index: int, is_lost: bool) -> bool:
-        """Let a log directory of a running broker fail, `is_lost` with its data; returns whether the broker goes on.
+        """Fail a log directory of a running broker, and return whether the broker keeps running.
 
-        Left out: Kafka notices at its next access to the directory, within seconds; this broker notices at once.
+        is_lost: the data in the directory is lost too.
+        Kafka notices the failure at its next access to the directory, within seconds. This broker notices at once.
         """
         node, directories = self.node(node_id), self._directories(node_id)
         node.disk.failed_directories[index] = is_lost
@@ -93,11 +92,11 @@ class DiskFaults:
         directories.repair(index)
 
     def power_off_in_write(self, node_id: int) -> None:
-        """The host loses power in the middle of a write: what had been written before it survives."""
+        """Cut the host's power in the middle of a write. The data before that write survives."""
         self.node(node_id).power_off(torn=True)
 
     def wipe_disk(self, node_id: int) -> None:
-        """The host is replaced by one with an empty disk, and is off."""
+        """Replace the host with one that has an empty disk and is switched off."""
         self.node(node_id).lose_disk()
 
     def logs_on(self, node_id: int) -> list[str]:
@@ -106,31 +105,34 @@ class DiskFaults:
         return [name for name in sorted(files) if isinstance(log := files[name], LogFile) and log.entries]
 
     def corrupt_record(self, node_id: int, log: str, number: int) -> None:
-        """A bit flips on the node's disk, in one record of the log; which record is told by a random number."""
+        """Flip a bit in one record of the log. The random `number` selects the record."""
         file = self.node(node_id).disk.log(log)
         file.damage(file.start_offset + number % len(file.entries))
 
     def repair_last_copies(self, node_id: int) -> None:
-        """Bits flip back in each log whose recovery would now cost what is committed: others may have lost it, or never
-        have had what came after the damage."""
+        """Undo the corruption of each log whose recovery would now lose committed data.
+
+        Since the corruption, other nodes may have lost their copies, or never received the later records.
+        """
         for log in self.logs_on(node_id):
             file = self.node(node_id).disk.log(log)
             if file.damaged_from is not None and self.last_copy_on(node_id, log) is not None:
                 file.damaged_from = None
 
     def is_damaged_on_others(self, node_id: int, log: str, holders: Iterable[int]) -> bool:
-        """Whether a log that each of these nodes has is damaged on another one than this."""
+        """Return whether another of the `holders` has a corrupt copy of the log."""
         return any(other != node_id and self.node(other).disk.log(log).damaged_from is not None for other in holders)
 
     def last_copy_on(self, node_id: int, log: str | None) -> str | None:
-        """Why what is committed could be lost with this log, or (None) with all that is on the node's disk; None where
-        others hold it. It is found out by looking at their disks."""
+        """Return why losing this log (None: the whole disk) could lose committed data; None if other nodes hold it."""
         logs = [name for name in self.logs_on(node_id) if "/" in name and log in (None, name)]
         return next((danger for name in logs if (danger := self._last_copy_of(node_id, name)) is not None), None)
 
     def _last_copy_of(self, node_id: int, log: str) -> str | None:
-        """The same for the log of one partition, `orders-0/<topic id>`: another member of the ISR, as its leader has
-        it, must hold everything that any replica knows to be committed."""
+        """Do the check of `last_copy_on` for one partition's log, `orders-0/<topic id>`.
+
+        Another member of the leader's ISR must hold everything that any replica knows to be committed.
+        """
         name, _, topic_id = log.partition("/")
         hosting = {
             broker: partition for broker, server in self.running_brokers().items()

@@ -1,7 +1,7 @@
-"""What the ensemble has committed, told as Kafka's metadata: each transaction once, by the first server to know.
+"""Records the ensemble's committed transactions in the history, as Kafka metadata.
 
-A server that begins to lead may have applied, before it led, what nobody had committed by then; it is committed now,
-and told before anything else.
+Each transaction is recorded once, by the first server that knows it is committed. A new leader may have applied
+transactions that were uncommitted before its election. They are committed now, and are recorded first.
 """
 
 from fencepost.model.kernel.node import Node
@@ -16,7 +16,7 @@ class EnsembleMetadata:
         self._metadata = ClusterMetadata(node)
 
     def on_committed(self, node: Node, transaction: Transaction) -> None:
-        """A server knows that this is committed."""
+        """Record the transaction, unless another server has already reported it."""
         if transaction.zxid > self._metadata.last_zxid:
             self._metadata.node = node
             self._metadata.apply(transaction)

@@ -1,7 +1,7 @@
-"""What the ensemble has committed of consumer groups: offsets and owners, each transaction once, as the first server
-knows of it.
+"""Records the offsets and partition owners that consumer groups commit to ZooKeeper.
 
-An offset written is an `offset-commit-accepted` like a coordinator's, with the zxid for the place in the order.
+Each transaction is recorded once, by the first server that knows it is committed. An offset is recorded as
+`offset-commit-accepted`, like a coordinator's; the zxid gives the order.
 """
 
 from collections.abc import Iterator
@@ -22,13 +22,13 @@ from fencepost.model.zookeeper.transactions import (
 
 
 class EnsembleOffsets:
-    """Observes one cluster's groups in what the ensemble commits."""
+    """Observes the consumer groups of one cluster."""
 
     def __init__(self) -> None:
         self._last_zxid = 0
 
     def on_committed(self, node: Node, transaction: Transaction) -> None:
-        """A server knows that this is committed."""
+        """Record the transaction, unless another server has already reported it."""
         if transaction.zxid > self._last_zxid:
             self._last_zxid = transaction.zxid
             for change in _changes(transaction.body):

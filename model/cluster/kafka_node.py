@@ -16,15 +16,15 @@ from fencepost.model.raft.voters import Membership, format_directory, formatted
 
 #: How long a process lives on after its last message, so that the message leaves the host.
 GOODBYE_US = 2_000
-#: The supervisor waits so long, as a part of the brokers' session time-out (of the defaults' 9 s a second and a half).
+#: The supervisor restarts a process after the broker session timeout divided by this: 1.5 s for the default 9 s.
 RESTART_DIVISOR = 6
 
 
 class KafkaNode(Node):
-    """One process. Combined nodes share one Raft replica between controller and broker, as Kafka does.
+    """One process. In a combined node, controller and broker share one Raft replica, as in Kafka.
 
-    controllers: those that its properties file names: the voters, or with kraft.version 1 the bootstrap servers.
-    raft, controller, broker: the components of the running process; None while it is stopped or without that role.
+    controllers: the controllers in its properties file: the voters, or with kraft.version 1 the bootstrap servers.
+    raft, controller, broker: the components of the running process; None if it is stopped or lacks that role.
     """
 
     def __init__(
@@ -60,12 +60,11 @@ class KafkaNode(Node):
             self.broker.start()
 
     def add_components(self, raft: RaftReplica) -> None:
-        """Whatever else in this process is to hear of the quorum; nothing, outside of a migration."""
+        """Register further listeners of the quorum. Only a migration has any."""
 
     @property
     def voter(self) -> Voter:
-        """The voter that this controller is, or may become. Its log directory gets another id whenever it is formatted,
-        so that of an empty disk is known before."""
+        """This controller's identity as a voter. For an empty disk it has the directory id of the next format."""
         directory = formatted(self.disk)
         blank = f"{self.node_id}-{self._directories + 1}"
         return Voter(self.node_id, blank if directory is None else directory.directory_id, self.address)
@@ -76,7 +75,7 @@ class KafkaNode(Node):
         self._directories += 1
 
     def _membership(self) -> Membership | None:
-        """What the Raft replica is to know of a quorum that can change."""
+        """Return the Raft replica's settings for a dynamic quorum; None for a static one."""
         if not self.config.quorum_dynamic:
             return None
         if not self.is_controller:
@@ -88,15 +87,18 @@ class KafkaNode(Node):
         return Membership(self.voter, self.controllers, directory.initial_voters)
 
     def on_stop(self, how: str) -> None:
-        """Drop the components; a process that ends on its own has flushed its logs."""
+        """Drop the components. A clean shutdown flushes the logs first."""
         if how == "shutdown":
             for file in self.disk.files.values():
                 file.synced(file.written())
         self.raft = self.controller = self.broker = None
 
     def begin_controlled_shutdown(self) -> None:
-        """What SIGTERM does: the broker ends first, which asks the controller before, for that may be in this process;
-        then the controller says goodbye to its quorum (KafkaRaftServer.shutdown)."""
+        """Handle SIGTERM (KafkaRaftServer.shutdown).
+
+        The broker stops first, because it needs the controller, which may be in this process. Then the controller
+        leaves its quorum.
+        """
         if not self.running or self.paused:
             return
         if self.broker is not None:
@@ -105,7 +107,7 @@ class KafkaNode(Node):
             self._end_controller(self.shut_down)
 
     def _on_broker_ended(self, how: str) -> None:
-        """See `BrokerServer`: the rest of the process ends, too."""
+        """Stop the rest of the process; `BrokerServer` explains `how`."""
         if how == UNREGISTERED:
             self.shut_down()
             self.restart_in(self.config.broker_session_timeout_us // RESTART_DIVISOR)

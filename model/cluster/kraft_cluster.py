@@ -31,7 +31,7 @@ class KRaftCluster(SimulatedCluster):
         super().__init__(seed, shape, config, client_config, physics, recorder)
         self.controllers = shape.controller_ids()
         self._composer = composer
-        #: What properties files name: a list that grows where voters can change.
+        #: The controllers in the properties files. The list grows if the quorum is dynamic.
         self._named: Sequence[int] = list(self.controllers) if config.quorum_dynamic else self.controllers
         self.nodes: dict[int, KafkaNode] = {
             node_id: KafkaNode(
@@ -45,27 +45,25 @@ class KRaftCluster(SimulatedCluster):
             self._format_controllers()
 
     def _format_controllers(self) -> None:
-        """Give the first controllers of a quorum that can change their voters (`--initial-controllers`)."""
+        """Format the first controllers of a dynamic quorum with their voter set (`--initial-controllers`)."""
         controllers = [self.nodes[node_id] for node_id in self.controllers]
         voters = tuple(controller.voter for controller in controllers)
         for controller in controllers:
             controller.format_controller(voters)
 
     def make_broker(self, node_id: int) -> KafkaNode:
-        """See `SimulatedCluster`."""
         self.nodes[node_id] = KafkaNode(
             node_id, self.simulation, self.network, self.config, self._composer, self._named, False, True)
         return self.nodes[node_id]
 
     def header(self) -> dict[str, Any]:
-        """See `SimulatedCluster`: a quorum that can change tells of its voters."""
+        """Add the observation `raft-voters` if the quorum is dynamic."""
         header = super().header()
         if self.config.quorum_dynamic:
             header["observations"] = sorted([*header["observations"], "raft-voters"])
         return header
 
     def slow_controller(self, node_id: int, delay_us: int) -> bool:
-        """See `SimulatedCluster`."""
         controller = self.nodes[node_id].controller if node_id in self.nodes else None
         if controller is None:
             return False
@@ -73,7 +71,6 @@ class KRaftCluster(SimulatedCluster):
         return True
 
     def add_controller(self) -> int:
-        """See `SimulatedCluster`."""
         node_id = max((*self.controllers, *self.brokers)) + 1
         assert isinstance(self._named, list)
         self._named.append(node_id)
@@ -84,33 +81,29 @@ class KRaftCluster(SimulatedCluster):
         return node_id
 
     def move_controller(self, node_id: int) -> None:
-        """See `SimulatedCluster`."""
         node = self.nodes[node_id]
         node.kill()
         node.address = f"host {self.now_us}"
         node.start()
 
     def is_found(self, node_id: int) -> bool:
-        """See `SimulatedCluster`."""
         return self.nodes[node_id].address == next(
             (voter.address for voter in self._voter_set() if voter.node_id == node_id), None)
 
     def _voter_set(self) -> VoterSet:
-        """As the leader of the highest epoch has it, else who is in the highest epoch; empty where it is configured."""
+        """Return the voter set of the newest leader, else of the node with the highest epoch; empty if static."""
         rafts = [node.raft for node in self.nodes.values() if node.is_controller and node.raft is not None]
         known = [(raft.is_leader, raft.epoch, -raft.node_id, raft) for raft in rafts if raft.voter_set]
         return max(known)[3].voter_set if self.config.quorum_dynamic and known else ()
 
     def voters(self) -> dict[int, str]:
-        """See `SimulatedCluster`."""
         return {voter.node_id: str(voter.directory_id) for voter in self._voter_set()}
 
     def directory_of(self, node_id: int) -> str:
-        """See `SimulatedCluster`."""
         return str(self.nodes[node_id].voter.directory_id)
 
     def roles(self) -> dict[str, list[int]]:
-        """`active-controller` and `raft-leader`: who believes to be it."""
+        """Return the nodes that believe they are `active-controller` and `raft-leader`."""
         running = [node for node in self.nodes.values() if node.running]
         return {
             "active-controller": [n.node_id for n in running if n.controller is not None and n.controller.is_active],
@@ -118,7 +111,6 @@ class KRaftCluster(SimulatedCluster):
         }
 
     def fail_controller(self, node_id: int) -> bool:
-        """See `SimulatedCluster`."""
         controller = self.nodes[node_id].controller if node_id in self.nodes else None
         if controller is None or not controller.is_active:
             return False
@@ -130,7 +122,6 @@ class KRaftCluster(SimulatedCluster):
         return index != self.config.metadata_log_directory
 
     def last_copy_on(self, node_id: int, log: str | None) -> str | None:
-        """See `DiskFaults`."""
         if node_id in self.controllers and log in (None, LOG_FILE):
             why = last_metadata_on(self, self.nodes, node_id)
             if why is not None:
@@ -144,8 +135,11 @@ class KRaftCluster(SimulatedCluster):
 
 
 def last_metadata_on(cluster: SimulatedCluster, nodes: dict[int, KafkaNode], node_id: int) -> str | None:
-    """Why a controller must keep its disk, or None. Its metadata, and its vote, are held by all others if each of them
-    follows in the leader's epoch and has synced all that this one ever wrote, without damage."""
+    """Return why a controller must keep its disk, or None if it may lose it.
+
+    Its metadata and its vote are safe if all other controllers are in the leader's epoch, know the leader, and have
+    synced an undamaged copy of everything that this one wrote.
+    """
     leading = [nodes[other].raft for other in cluster.controllers if other != node_id]
     leader = next((raft for raft in leading if raft is not None and raft.is_leader), None)
     own = nodes[node_id].disk.log(LOG_FILE)

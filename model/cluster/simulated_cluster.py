@@ -1,4 +1,4 @@
-"""The simulated cluster: what a run drives and the nemesis strikes, whichever way its metadata is kept."""
+"""The base class of the simulated clusters: the interface that a run and the nemesis use in every mode."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import fields
@@ -18,27 +18,18 @@ from fencepost.model.kernel.simulation import Physics, Simulation
 from fencepost.model.kernel.stalls import Stalls
 from fencepost.model.metadata.placement import Placement
 
-#: The first process id of the operators that the nemesis sends.
+#: The first process id of the operator client, which runs the admin operations of the nemesis.
 OPERATORS_PROCESS = 1_000_000
 
 
-class ServerNode(Protocol):
-    """What every server's node has besides being a `Node`."""
-
-    def begin_controlled_shutdown(self) -> None:
-        """What SIGTERM does."""
-
-    def describe(self) -> dict[str, Any]:
-        """The node's state as plain data."""
-
-
 class SimulatedCluster(DiskFaults):
-    """A cluster with its clients, in one simulation; a subclass for each mode makes the servers.
+    """A cluster and its clients in one simulation. A subclass for each mode creates the servers.
 
-    Matches `fencepost.nemesis.core.cluster.Cluster`.
-    controllers, brokers, zookeepers, client_ids: node ids by role; none where the mode has no such role.
+    Implements `fencepost.nemesis.core.cluster.Cluster`.
+
+    controllers, brokers, zookeepers, client_ids: node ids by role; empty if the mode has no such role.
     racks: node id -> rack, for the nodes that have one.
-    servers: every node but the clients', by id.
+    servers: every node except the clients, by id.
     """
 
     controllers: tuple[int, ...] = ()
@@ -66,7 +57,7 @@ class SimulatedCluster(DiskFaults):
             client.administrator = config.administrator
 
     def make_client(self, index: int, node_id: int, client_config: ClientConfig) -> ClientNode:
-        """A client; its index is its first process id."""
+        """Create a client; its index is its first process id."""
         return ClientNode(
             node_id, f"client {index}", self.simulation, self.network, index, client_config, self.brokers,
             self.recorder, self.shape.clients)
@@ -92,7 +83,7 @@ class SimulatedCluster(DiskFaults):
         return self.simulation.scheduler.schedule(delay_us, callback, *args)
 
     def on_point(self, hook: Callable[[str, int], None] | None) -> None:
-        """Call `hook(point, node id)` whenever a named point of the model is passed."""
+        """Call `hook(failpoint, node id)` whenever the model hits a failpoint."""
         self.simulation.failpoint_hook = hook
 
     # --- faults ---------------------------------------------------------------------------------------------------
@@ -102,31 +93,29 @@ class SimulatedCluster(DiskFaults):
         return self.network.nodes[node_id]
 
     def is_running(self, node_id: int) -> bool:
-        """Whether the process runs; a paused one does."""
+        """Return whether the process is running or paused."""
         return self.node(node_id).running
 
     def start_node(self, node_id: int) -> None:
-        """Start a stopped process; harmless when it runs."""
+        """Start a stopped process; does nothing if it is running."""
         self.node(node_id).start()
 
     def kill(self, node_id: int) -> None:
-        """The process dies, its page cache survives."""
+        """Kill the process; the page cache survives."""
         self.node(node_id).kill()
 
     def power_off(self, node_id: int) -> None:
-        """The host loses power."""
+        """Cut the host's power."""
         self.node(node_id).power_off()
 
     def pause(self, node_id: int) -> None:
-        """The process stops handling anything."""
         self.node(node_id).pause()
 
     def resume(self, node_id: int) -> None:
-        """The process goes on."""
         self.node(node_id).resume()
 
     def shut_down(self, node_id: int) -> None:
-        """Ask the process to end in order (SIGTERM)."""
+        """Ask the process to shut down cleanly (SIGTERM)."""
         node = self.servers.get(node_id)
         if node is None:
             self.node(node_id).shut_down()
@@ -134,7 +123,7 @@ class SimulatedCluster(DiskFaults):
             node.begin_controlled_shutdown()
 
     def cannot(self, kind: str, node_id: int | None) -> str | None:
-        """Every fault can be had in a simulation."""
+        """Return None: a simulation supports every fault."""
         return None
 
     def cut(self, source: int, destination: int) -> None:
@@ -142,51 +131,54 @@ class SimulatedCluster(DiskFaults):
         self.network.links.cut(source, destination)
 
     def uncut(self, source: int, destination: int) -> None:
-        """Take one cut of a directed link back."""
+        """Undo one cut of a directed link."""
         self.network.links.uncut(source, destination)
 
     def expire_session(self, node_id: int) -> bool:
-        """End the node's ZooKeeper session now; whether it had one and somebody could."""
+        """Expire the node's ZooKeeper session now, and return whether that was possible."""
         return False
 
     def delete_controller(self) -> bool:
-        """Delete /controller; whether there was one and somebody could."""
+        """Delete the znode /controller, and return whether that was possible."""
         return False
 
     def hold_migration(self, node_id: int | None, held: bool) -> bool:
-        """Have the operator of a migration leave a broker out, or (None) take no step; whether there is one."""
+        """Make the migration's operator skip a broker, or (None) pause. Returns False if there is no migration."""
         return False
 
     def rush_migration(self, broker_id: int, rushed: bool) -> str | None:
-        """Have the operator of a migration restart a broker in KRaft mode too early, or no longer; or say why not."""
+        """Make the migration's operator restart a broker in KRaft mode too early, or undo that.
+
+        Returns why that is not possible, or None.
+        """
         return "nobody migrates this cluster"
 
     def roll_back_migration(self, is_hasty: bool = False) -> str | None:
-        """Have the operator of a migration go back to ZooKeeper; or why that is not possible."""
+        """Make the migration's operator roll back to ZooKeeper. Returns why that is not possible, or None."""
         return "nobody migrates this cluster"
 
     def slow_controller(self, node_id: int, delay_us: int) -> bool:
-        """Make each event of the node's controller take so much longer; whether it has one."""
+        """Set an extra delay for each event of the node's controller. Returns False if it has no controller."""
         return False
 
     def fail_controller(self, node_id: int) -> bool:
-        """Let the next request of the node's KRaft controller end in an exception; whether it is the active one."""
+        """Make the next request of the node's KRaft controller throw. Returns False if it is not the active one."""
         return False
 
     def slow_down(self, source: int, destination: int, latency_us: int) -> None:
-        """Add to the latency of one directed link; take it back with a negative number."""
+        """Add to the latency of one directed link; a negative value undoes that."""
         self.network.links.slow_down(source, destination, latency_us)
 
     def lose(self, source: int, destination: int, per_mille: int) -> None:
-        """Let so many more in 1,000 messages of one directed link be lost; take it back with a negative number."""
+        """Add to the message loss rate of one directed link; a negative value undoes that."""
         self.network.links.lose(source, destination, per_mille)
 
     def hold(self, source: int, destination: int) -> None:
-        """Let what arrives over the connections that are open now lie in the destination's sockets."""
+        """Hold messages in the destination's sockets, on the connections that are open now."""
         self.network.hold(source, destination)
 
     def release(self, source: int, destination: int) -> None:
-        """Take one hold of a directed link back: what lies there is handled at once."""
+        """Undo one hold of a directed link. The held messages are handled at once."""
         self.network.release(source, destination)
 
     def reset_connections(self, one: int, other: int) -> None:
@@ -194,7 +186,7 @@ class SimulatedCluster(DiskFaults):
         self.network.reset(one, other)
 
     def stall_threads(self, node_id: int, timer_lag_us: int = 0, full_queues: int = 0) -> None:
-        """Let the process's timers fire so much later, or its requests wait; negative numbers take that back."""
+        """Delay the process's timers, or block its request queues; negative values undo that."""
         node = self.node(node_id)
         stalls = node.stalls = node.stalls or Stalls()
         stalls.timer_lag_us += timer_lag_us
@@ -202,20 +194,19 @@ class SimulatedCluster(DiskFaults):
         node.schedule(0, stalls.drain, node)
 
     def slow_node(self, node_id: int, delay_us: int) -> None:
-        """Let the node take so much longer for each message; take it back with a negative number."""
+        """Add to the time that the node takes for each message; a negative value undoes that."""
         self.node(node_id).slow_down(delay_us)
 
     def move_clock(self, node_id: int, by_us: int) -> None:
-        """Put the wall clock of the node's host forward or (a negative number) back."""
+        """Move the wall clock of the node's host forward, or back with a negative value."""
         self.node(node_id).move_clock(by_us)
 
     def heal_network(self, isolated: Sequence[int] = ()) -> None:
-        """Take back every cut, loss, delay and hold, but for the cuts around isolated nodes."""
+        """Undo every cut, loss, delay and hold, except the cuts around the `isolated` nodes."""
         self.network.heal(isolated)
 
     def add_broker(self) -> int:
-        """Start a broker that was not there before, on an empty disk, and return its id. Clients hear of it by the
-        metadata."""
+        """Start a new broker on an empty disk and return its id. Clients find it through metadata."""
         node_id = next(free for free in range(max(self.brokers) + 1, FIRST_CLIENT_ID) if free not in self.servers)
         self.simulation.shared(Placement).add_broker(node_id, self.brokers)
         self.servers[node_id] = self.make_broker(node_id)
@@ -224,32 +215,31 @@ class SimulatedCluster(DiskFaults):
         return node_id
 
     def make_broker(self, node_id: int) -> Node:
-        """One more server that is a broker only."""
+        """Create a server that has only the broker role."""
         raise NotImplementedError
 
     def add_controller(self) -> int:
-        """Start a controller that was not there before, on an empty disk, and return its id; it is no voter yet."""
+        """Start a new controller on an empty disk and return its id. It is not a voter yet."""
         raise NotImplementedError
 
     def move_controller(self, node_id: int) -> None:
-        """Let the process end, and start it on another host, with its disk: it has another address."""
+        """Restart the controller on another host, with the same disk and a new address."""
         raise NotImplementedError
 
     def is_found(self, node_id: int) -> bool:
-        """Whether the voters of the quorum look for this one where it is."""
+        """Return whether the voter set has the current address of this controller."""
         raise NotImplementedError
 
     def voters(self) -> dict[int, str]:
-        """The voters of the quorum, each with its log directory's id; none where they cannot be changed."""
+        """Return voter id -> directory id; empty for a static quorum."""
         return {}
 
     def directory_of(self, node_id: int) -> str:
-        """The id of a controller's log directory, as it is now, or will be when it starts."""
+        """Return the id of a controller's log directory. For an empty disk, return the id that it will get."""
         raise NotImplementedError
 
     def administer(self, operation: dict[str, Any]) -> None:
-        """Have the operators do something now, by a client of their own, which faults do not strike; they wait for
-        their last operation."""
+        """Queue an admin operation on the operator client, which no fault hits. It runs one operation at a time."""
         if self._operators is None:
             node_id = max(self.network.nodes) + 1
             self._operators = ClientNode(
@@ -260,14 +250,17 @@ class SimulatedCluster(DiskFaults):
         self._operators.do({**operation, "at_us": self.now_us})
 
     def withdraw(self, operation: dict[str, Any]) -> None:
-        """The operators need not do that any more, if they have not begun with it."""
+        """Cancel an operation of `administer` if it has not started."""
         if self._operators is not None:
             self._operators.withdraw(operation)
 
-    # --- who is who -----------------------------------------------------------------------------------------------
+    # --- roles ----------------------------------------------------------------------------------------------------
 
     def roles(self) -> dict[str, list[int]]:
-        """Who believes to be the active controller, and to lead the quorum or the ensemble; there may be several."""
+        """Return the nodes that believe they are the active controller, or lead the quorum or the ensemble.
+
+        A role can have several nodes.
+        """
         raise NotImplementedError
 
     def partitions(self) -> list[str]:
@@ -279,7 +272,7 @@ class SimulatedCluster(DiskFaults):
         return sorted(names)
 
     def leaders_of(self, partition: str) -> list[int]:
-        """The brokers that believe themselves to lead the partition."""
+        """Return the brokers that believe they lead the partition."""
         return [
             node_id for node_id, broker in self.running_brokers().items()
             if broker.replica_manager.is_leader(partition)
@@ -312,11 +305,11 @@ class SimulatedCluster(DiskFaults):
 
     @classmethod
     def observations(cls) -> list[str]:
-        """What such a cluster may tell of itself (see `fencepost.histories.vocabulary`)."""
+        """Return the observations that this mode can record (see `fencepost.histories.vocabulary`)."""
         return sorted(name for name in OBSERVATIONS if name not in cls.ABSENT_OBSERVATIONS)
 
     def header(self) -> dict[str, Any]:
-        """What checkers need to know about the run."""
+        """Return the facts about the cluster that checkers read from the history's header."""
         config = self.config
         return {
             "controllers": list(self.controllers),

@@ -52,12 +52,10 @@ class ZkCluster(SimulatedCluster):
             self.servers[node_id] = self.make_broker(node_id)
 
     def _on_committed(self, node: Node, transaction: Transaction) -> None:
-        """A server knows that this is committed."""
         self._metadata.on_committed(node, transaction)
         self._offsets.on_committed(node, transaction)
 
     def make_client(self, index: int, node_id: int, client_config: ClientConfig) -> ClientNode:
-        """See `SimulatedCluster`."""
         if not self._consumer_config.is_used:
             return super().make_client(index, node_id, client_config)
         return ZkClientNode(
@@ -65,13 +63,12 @@ class ZkCluster(SimulatedCluster):
             self._zookeeper, self.shape.zookeeper_ids(), self.recorder, self.shape.clients)
 
     def make_broker(self, node_id: int) -> Node:
-        """See `SimulatedCluster`."""
         self.nodes[node_id] = ZkKafkaNode(
             node_id, self.simulation, self.network, self.config, self._zookeeper, self._composer, self.zookeepers)
         return self.nodes[node_id]
 
     def roles(self) -> dict[str, list[int]]:
-        """`active-controller` and `zookeeper-leader`: who believes to be it."""
+        """Return the nodes that believe they are `active-controller` and `zookeeper-leader`."""
         return {
             "active-controller": [
                 node.node_id for node in self.nodes.values()
@@ -80,19 +77,16 @@ class ZkCluster(SimulatedCluster):
         }
 
     def expire_session(self, node_id: int) -> bool:
-        """Have the ensemble end the broker's session now; whether there was a session and a leader to end it."""
         broker = self.nodes[node_id].broker if node_id in self.nodes else None
         if broker is None:
             return False
         return any(server.expire_session(broker.client.session_id) for server in self.ensemble.values())
 
     def delete_controller(self) -> bool:
-        """What an operator does who forces an election (`zookeeper-shell ... delete /controller`); whether there was a
-        /controller and a leader to delete it."""
+        """Force an election as an operator would: `zookeeper-shell ... delete /controller`."""
         return any(server.delete(znodes.CONTROLLER) for server in self.ensemble.values())
 
     def slow_controller(self, node_id: int, delay_us: int) -> bool:
-        """Make the broker's controller take so much longer for each event (0: as before); whether it runs."""
         controller = self.nodes[node_id].controller if node_id in self.nodes else None
         if controller is None:
             return False
@@ -100,8 +94,9 @@ class ZkCluster(SimulatedCluster):
         return True
 
     def last_copy_on(self, node_id: int, log: str | None) -> str | None:
-        """See `DiskFaults`. A server's transactions are held by all others if each of them leads or follows in one
-        epoch and has synced all that this one ever wrote, without damage."""
+        """Also check ZooKeeper servers. A server's transactions are safe if all other servers are in one epoch, one of
+        them leads, and each has synced an undamaged copy of everything that this one wrote.
+        """
         if node_id in self.ensemble and log in (None, LOG_FILE):
             own = self.ensemble[node_id].disk.log(LOG_FILE)
             last_zxid = own.entries[-1].zxid if own.entries else 0
@@ -114,5 +109,4 @@ class ZkCluster(SimulatedCluster):
         return super().last_copy_on(node_id, log)
 
     def header(self) -> dict[str, Any]:
-        """What checkers need to know about the run."""
         return {**super().header(), "zookeepers": list(self.zookeepers)}

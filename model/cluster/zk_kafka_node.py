@@ -1,5 +1,7 @@
-"""A Kafka process in ZooKeeper mode: a broker with its controller, under a supervisor that starts it again when it ends
-by itself because its own last session still holds its registration."""
+"""A Kafka process in ZooKeeper mode: a broker with its controller.
+
+The process exits if its previous session still holds its registration. A supervisor then restarts it.
+"""
 
 from typing import Any
 
@@ -11,8 +13,8 @@ from fencepost.model.kernel.simulation import Simulation
 from fencepost.model.zk_broker.server import ZkBrokerServer
 from fencepost.model.zk_controller.controller import ZkController
 
-#: Until the process is at this point again, as a part of the session time-out (of the defaults' 18 s four and a half):
-#: the supervisor waits, a JVM starts, Kafka opens its logs.
+#: A restart takes the session timeout divided by this: 4.5 s for the default 18 s. In that time the supervisor waits, a
+#: JVM starts and Kafka opens its logs.
 RESTART_DIVISOR = 4
 
 
@@ -41,21 +43,21 @@ class ZkKafkaNode(Node):
         self.broker.start()
 
     def on_stop(self, how: str) -> None:
-        """Drop the components; a process that ends on its own has flushed its logs."""
+        """Drop the components. A clean shutdown flushes the logs first."""
         if how == "shutdown":
             for file in self.disk.files.values():
                 file.synced(file.written())
         self.broker = None
 
     def shut_down(self) -> None:
-        """End; if nobody has asked for it, the supervisor starts the process again."""
+        """Stop the process. If the stop was not requested, the supervisor restarts it."""
         wanted = self.broker is None or self.broker.lifecycle.is_ending
         super().shut_down()
         if not wanted:
             self.restart_in(self.config.zookeeper_session_timeout_us // RESTART_DIVISOR)
 
     def begin_controlled_shutdown(self) -> None:
-        """What SIGTERM does."""
+        """Handle SIGTERM."""
         if self.running and not self.paused and self.broker is not None:
             self.broker.lifecycle.begin_controlled_shutdown()
 

@@ -1,1 +1,1 @@
-"""The quorum controller: metadata decisions on top of the Raft quorum."""
+"""The KRaft controller: it decides metadata changes and writes them to the Raft log."""

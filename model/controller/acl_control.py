@@ -1,5 +1,8 @@
-"""Access control entries (AclControlManager). An entry is known by its five fields; the controller only keeps them, and
-brokers decide by the entries of their applied image."""
+"""Access control entries (AclControlManager).
+
+An entry is identified by its five fields. The controller only stores entries; each broker enforces those in its own
+metadata image.
+"""
 
 from typing import Any
 
@@ -23,15 +26,14 @@ class AclControl:
         self._image = image
 
     def is_resource(self, resource_type: str, resource_name: str) -> bool:
-        """Whether there can be such a resource: each has a name; there is one cluster (AclApis.handleCreateAcls)."""
+        """Return whether the resource is valid: it has a name, and a cluster has the fixed one (AclApis)."""
         return bool(resource_name) and (resource_type != "cluster" or resource_name == CLUSTER_NAME)
 
     def exists(self, entry: tuple[str, ...]) -> bool:
-        """Whether there is exactly this entry."""
         return tuple(entry) in self._image.acls
 
     def create(self, arguments: dict[str, Any]) -> Result:
-        """create-acl: no record if the entry is there already. Raises ApiError INVALID_REQUEST."""
+        """Handle create-acl; an existing entry needs no record. Raises ApiError INVALID_REQUEST."""
         if not self.is_resource(arguments["resource_type"], arguments["resource_name"]):
             raise ApiError(errors.INVALID_REQUEST)
         entry = AccessControlEntryRecord(*(arguments[name] for name in _FIELDS))
@@ -39,7 +41,7 @@ class AclControl:
         return Result([] if exists else [entry], AdminResponse(None, {"created": not exists}))
 
     def delete(self, arguments: dict[str, Any]) -> Result:
-        """delete-acl: no record if there is no such entry."""
+        """Handle delete-acl; a missing entry needs no record."""
         entry = RemoveAccessControlEntryRecord(*(arguments[name] for name in _FIELDS))
         exists = self.exists(entry)
         return Result([entry] if exists else [], AdminResponse(None, {"deleted": exists}))

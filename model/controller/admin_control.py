@@ -1,4 +1,4 @@
-"""Administration requests: which part of the controller handles which operation."""
+"""Routes each admin operation to the part of the controller that handles it."""
 
 from typing import Any
 
@@ -15,10 +15,10 @@ from fencepost.model.protocol.controller import AdminRequest
 
 
 class AdminControl:
-    """Hands each operation of `AdminRequest` on.
+    """Dispatches `AdminRequest` by its operation.
 
-    Brokers authorise what they forward. A request that reaches the controller directly (KIP-919) is taken from super
-    users only; checking it against the ACLs here would decide by the same rule as the brokers do.
+    Brokers authorise the requests that they forward. A request sent directly to the controller (KIP-919) is accepted
+    only from super users. An ACL check here would only repeat the logic of the brokers.
     """
 
     def __init__(
@@ -51,7 +51,6 @@ class AdminControl:
         return operation(request.arguments)
 
     def is_super_user(self, request: AdminRequest) -> bool:
-        """Whether the request's sender may do everything."""
         return request.principal in self._super_users
 
     def direct(self, request: AdminRequest) -> Result:
@@ -76,5 +75,5 @@ class AdminControl:
 
 
 def _without_authorizer(_arguments: dict[str, Any]) -> Result:
-    """Nobody keeps ACLs without authorizer.class.name (AclApis). Raises ApiError SECURITY_DISABLED."""
+    """Refuse an ACL operation with SECURITY_DISABLED, because authorizer.class.name is not set (AclApis)."""
     raise ApiError(errors.SECURITY_DISABLED)

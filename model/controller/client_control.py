@@ -1,7 +1,7 @@
-"""Quotas and SCRAM credentials (ClientQuotaControlManager, ScramControlManager): they are kept, and have no effect.
+"""Quotas and SCRAM credentials (ClientQuotaControlManager, ScramControlManager). They are stored but not enforced.
 
-Left out: quotas of addresses and of a user's single clients. Kafka refuses to remove a credential that is not there;
-here that succeeds and changes nothing, as it does for a quota.
+Not modelled: quotas per IP address, and per pair of user and client id. Kafka refuses to remove a credential that does
+not exist; here the removal succeeds and changes nothing, as for a quota.
 """
 
 from typing import Any
@@ -16,8 +16,7 @@ QUOTAS = ("producer_byte_rate", "consumer_byte_rate", "request_percentage", "con
 
 
 def client_setting(arguments: dict[str, Any]) -> tuple[str, str, str, str | None] | None:
-    """What `alter-client` asks for: the entity's type and name, the quota or mechanism, and the value. None if there
-    cannot be such a setting."""
+    """Return (entity type, entity name, quota or mechanism, value) of an `alter-client`, or None if it is invalid."""
     kind, name, key = arguments["resource_type"], arguments["resource_name"], arguments["key"]
     value = None if arguments["value"] is None else str(arguments["value"])
     is_credential = kind == "user" and name != "" and key in SCRAM_MECHANISMS
@@ -26,13 +25,13 @@ def client_setting(arguments: dict[str, Any]) -> tuple[str, str, str, str | None
 
 
 class ClientControl:
-    """Sets and removes them."""
+    """Sets and removes quotas and credentials."""
 
     def __init__(self, image: MetadataImage) -> None:
         self._image = image
 
     def alter(self, arguments: dict[str, Any]) -> Result:
-        """alter-client: no record if it is so already."""
+        """Handle alter-client; an unchanged setting needs no record."""
         setting = client_setting(arguments)
         if setting is None:
             return refused(errors.INVALID_REQUEST)

@@ -1,20 +1,19 @@
 """Brokers: registration, heartbeats, fencing, controlled shutdown (ClusterControlManager, ReplicationControlManager).
 
-Registration: another incarnation is refused while the registered one has a valid session. The same incarnation keeps
-its broker epoch and its state. A new incarnation begins fenced, with the first offset of its batch as broker epoch, and
-leaves every ISR in the same batch: as a fenced broker would, or, with eligible leader replicas and unless it names the
-epoch that ended cleanly, the ELRs too (KAFKA-18106, KAFKA-18635).
+Registration. A new incarnation is refused while the registered one has a valid session. The same incarnation keeps its
+broker epoch and its state. A new incarnation starts fenced; its broker epoch is the first offset of its batch. The same
+batch removes it from every ISR. With eligible leader replicas (ELR) it also leaves the ELRs, unless it proves a clean
+shutdown by sending its previous epoch (KAFKA-18106, KAFKA-18635).
 
-Heartbeats: a fenced broker is unfenced once it has applied its own registration and no longer wants to be fenced. One
-that wants to shut down is taken out of the ISRs, and may go when it leads nothing and every active broker has applied
-what took it out. Fencing writes the ISR changes first, so that no fenced broker is ever in an ISR but as its last
-member. A heartbeat keeps the session of its broker from the moment at which it comes in, for it may wait in the
-controller's queue until it is too late to be answered (KAFKA-15019, KAFKA-17793).
+Heartbeats. A fenced broker is unfenced when it has applied its own registration and no longer asks to be fenced. A
+broker that asks to shut down is removed from the ISRs. It may stop when it leads no partition and every active broker
+has applied that removal. Fencing writes the ISR changes first, so a fenced broker is in an ISR only as its last member.
+A heartbeat renews the session on arrival, because it can time out in the queue (KAFKA-15019, KAFKA-17793).
 
-A heartbeat that names new offline replicas takes them out of their ISRs, and they cannot be elected until the broker
-has registered again (KIP-858). The broker's state changes with the next heartbeat.
+Offline replicas that a heartbeat reports leave their ISRs. They cannot be elected until the broker registers again
+(KIP-858). The state of the broker then changes only with the next heartbeat.
 
-Left out: cluster ids, features and listeners of brokers.
+Not modelled: cluster ids, and the features and listeners of brokers.
 """
 
 from typing import Any
@@ -52,7 +51,7 @@ PRODUCER_ID_BLOCK_SIZE = 1000
 
 
 class ClusterControl:
-    """Decides from the optimistic image; keeps the soft state of heartbeats while its controller is active."""
+    """Handles broker requests against the optimistic image. Holds the heartbeat state of the active controller."""
 
     def __init__(
         self, config: KafkaConfig, image: MetadataImage, configuration: ConfigurationControl,
@@ -65,7 +64,7 @@ class ClusterControl:
         self.heartbeats = HeartbeatManager(self._session_us)
 
     def activate(self, now_us: int) -> None:
-        """Begin with fresh soft state: every registered broker's session starts now."""
+        """Reset the heartbeat state: the session of every registered broker starts now."""
         self.heartbeats = HeartbeatManager(self._session_us)
         for broker_id in sorted(self._image.brokers):
             self.heartbeats.contact(broker_id, self._image.brokers[broker_id].broker_epoch, now_us)
@@ -100,41 +99,43 @@ class ClusterControl:
     def is_duplicate_registration(
         self, request: BrokerRegistrationRequest, existing: BrokerRegistration, now_us: int,
     ) -> bool:
-        """Another incarnation of the broker is alive as far as is known."""
+        """Return whether another incarnation of the broker still has a valid session."""
         alive = self.heartbeats.has_valid_session(request.broker_id, existing.broker_epoch, now_us)
         return alive and request.incarnation_id != existing.incarnation_id
 
     def _note_live_predecessor(self, evidence: Evidence, existing: BrokerRegistration, now_us: int) -> None:
-        """Leave evidence of a registration that was taken though the incarnation before was heard just now."""
+        """Add to the evidence that the previous incarnation still had a valid session, if it had one."""
         silent_us = self.heartbeats.silent_us(existing.broker_id, existing.broker_epoch, now_us)
         if silent_us is not None and silent_us <= self._session_us:
             evidence.value["previous_silent_us"] = silent_us
 
     def keeps_broker_epoch(self, request: BrokerRegistrationRequest, existing: BrokerRegistration) -> bool:
-        """The same incarnation registers again and must not be fenced by its own retry (KAFKA-16952)."""
+        """Return whether this is a retry of the same incarnation, which must keep its epoch (KAFKA-16952)."""
         return request.incarnation_id == existing.incarnation_id
 
     def must_leave_isrs(self, request: BrokerRegistrationRequest, existing: BrokerRegistration) -> bool:
-        """A new incarnation may have lost its logs' tails, so it leaves the ISRs that list it (KAFKA-18106)."""
+        """Return whether this is a new incarnation, which may have lost the ends of its logs (KAFKA-18106)."""
         return request.incarnation_id != existing.incarnation_id
 
     def _changes_for_new_incarnation(
         self, request: BrokerRegistrationRequest, existing: BrokerRegistration | None,
     ) -> list[Any]:
-        """Of a broker that was unregistered meanwhile, nobody knows how it ended; it has left the ISRs already."""
+        """Return the ISR and ELR changes. An unregistered broker has left the ISRs already, and counts as unclean."""
         if self._configuration.is_elr_enabled() and (
                 existing is None or not self.has_shut_down_cleanly(request, existing)):
             return self._replication.changes_for_unclean_shutdown(request.broker_id)
         return [] if existing is None else self._replication.changes_for_lost_broker(request.broker_id)
 
     def has_shut_down_cleanly(self, request: BrokerRegistrationRequest, existing: BrokerRegistration) -> bool:
-        """Whether the registered incarnation ended in order, and so has lost nothing: the next one names its epoch."""
+        """Return whether the registered incarnation shut down cleanly: the new one then sends the old epoch."""
         return request.previous_broker_epoch == existing.broker_epoch
 
     def unregister_broker(self, arguments: dict[str, Any]) -> Result:
-        """Forget a broker, whether it runs or not: it leaves the ISRs (all but those that it is alone in), leads
-        nothing, and must register anew, in a new process. Refused with BROKER_ID_NOT_REGISTERED
-        (ReplicationControlManager.unregisterBroker)."""
+        """Unregister a broker, even a running one (ReplicationControlManager.unregisterBroker).
+
+        It loses its leaderships and leaves every ISR in which it is not the last member. Only a restarted process can
+        register again. An unknown broker is refused with BROKER_ID_NOT_REGISTERED.
+        """
         registration = self._image.brokers.get(arguments["broker"])
         if registration is None:
             return refused(errors.BROKER_ID_NOT_REGISTERED)
@@ -146,13 +147,13 @@ class ClusterControl:
     # --- heartbeats -----------------------------------------------------------------------------------------------
 
     def hear(self, request: BrokerHeartbeatRequest, now_us: int) -> None:
-        """A heartbeat has come in; it is handled when all that came before it has been."""
+        """Record the arrival of a heartbeat, before it waits in the event queue."""
         self.heartbeats.hear(request.broker_id, request.broker_epoch, now_us)
         if self.counts_unhandled():
             self.heartbeats.contact(request.broker_id, request.broker_epoch, now_us)
 
     def counts_unhandled(self) -> bool:
-        """A broker is alive that sends heartbeats, be the controller too busy to answer them (KAFKA-15019)."""
+        """Return True: a heartbeat renews the session even if the controller is too busy to answer (KAFKA-15019)."""
         return True
 
     def process_heartbeat(self, request: BrokerHeartbeatRequest, now_us: int) -> Result:
@@ -186,11 +187,11 @@ class ClusterControl:
         return result
 
     def is_stale_heartbeat(self, request: BrokerHeartbeatRequest, registration: BrokerRegistration) -> bool:
-        """The sender is not the registered incarnation."""
+        """Return whether the sender is not the registered incarnation."""
         return request.broker_epoch != registration.broker_epoch
 
     def next_state(self, request: BrokerHeartbeatRequest, registration: BrokerRegistration, current: str) -> str:
-        """What becomes of the broker (BrokerHeartbeatManager.calculateNextBrokerState)."""
+        """Return the next state of the broker (BrokerHeartbeatManager.calculateNextBrokerState)."""
         broker_id = request.broker_id
         if current == FENCED:
             if request.want_shut_down:
@@ -214,7 +215,7 @@ class ClusterControl:
         return FENCED if registration.fenced else UNFENCED
 
     def has_caught_up(self, request: BrokerHeartbeatRequest, registration: BrokerRegistration) -> bool:
-        """Whether the broker has applied its own registration, which it can however busy the log is (KAFKA-13959)."""
+        """Return whether the broker has applied its registration. A busy log does not move that goal (KAFKA-13959)."""
         return request.current_metadata_offset >= registration.registration_offset
 
     def _lowest_active_offset(self) -> int:
@@ -231,7 +232,7 @@ class ClusterControl:
     def _awaited(
         self, request: BrokerHeartbeatRequest, registration: BrokerRegistration, current: str, following: str,
     ) -> tuple[Evidence, ...]:
-        """Evidence of who had applied what when a broker is unfenced, or let go from its controlled shutdown."""
+        """Return evidence of the offsets that brokers had applied when this one is unfenced or allowed to stop."""
         broker_id = registration.broker_id
         if (current, following) == (FENCED, UNFENCED):
             awaited, reported = registration.registration_offset, {broker_id: request.current_metadata_offset}
@@ -247,14 +248,16 @@ class ClusterControl:
         return (Evidence("broker-changed", None, value, None, {"broker_epoch": registration.broker_epoch}),)
 
     def _note_controlled_shutdown(self, broker_id: int, offset: int) -> None:
-        """Every active broker must have applied `offset` before this one may go."""
+        """Record the offset that every active broker must apply before this broker may stop."""
         state = self.heartbeats.state(broker_id)
         if self.must_be_awaited(state):
             state.controlled_shutdown_offset = offset
 
     def must_be_awaited(self, state: HeartbeatState) -> bool:
-        """Whether the log's end at a heartbeat of a broker that shuts down is what it has to wait for: only at the
-        first, which takes its leaderships away (KAFKA-14292)."""
+        """Return whether this heartbeat sets the offset that a controlled shutdown waits for.
+
+        Only the first one does, because that one moves the leaderships (KAFKA-14292).
+        """
         return not state.shutting_down
 
     # --- transitions ------------------------------------------------------------------------------------------------
@@ -268,7 +271,7 @@ class ClusterControl:
             change = BrokerRegistrationChangeRecord(broker_id, broker_epoch, in_controlled_shutdown=True)
             announced = [] if registration.in_controlled_shutdown else [change]
             return announced + self._replication.changes_for_lost_broker(broker_id), ()
-        # Whoever is told to shut down is fenced, and noted as fenced again if it was fenced already.
+        # A broker that may stop is fenced. The record is written even if it is fenced already.
         return self._fence(registration), ("controller.fenced-broker",)
 
     def _fence(self, registration: BrokerRegistration) -> list[Any]:
@@ -276,7 +279,7 @@ class ClusterControl:
         return [*self._replication.changes_for_lost_broker(registration.broker_id), change]
 
     def fence_one_stale_broker(self, now_us: int) -> Result:
-        """Periodic: fence one broker whose session has run out; the response says whether to look again soon."""
+        """Fence one broker whose session has expired (periodic task). The response is True if more may be left."""
         session = self.heartbeats.take_expired(now_us)
         if session is None:
             return Result(response=False)
@@ -298,7 +301,7 @@ class ClusterControl:
     # --- producer ids -----------------------------------------------------------------------------------------------
 
     def allocate_producer_ids(self, request: AllocateProducerIdsRequest) -> Result:
-        """Hand a registered broker the next block (KIP-730). Raises ApiError STALE_BROKER_EPOCH."""
+        """Give a registered broker the next block of ids (KIP-730). Raises ApiError STALE_BROKER_EPOCH."""
         if self._replication.is_stale_broker_epoch(request.broker_id, request.broker_epoch):
             raise ApiError(errors.STALE_BROKER_EPOCH)
         first = self._image.scalars.get("next_producer_id", 0)
@@ -320,7 +323,7 @@ def _registration_evidence(request: BrokerRegistrationRequest, existing: BrokerR
 def _heartbeat_evidence(
     request: BrokerHeartbeatRequest, registration: BrokerRegistration | None,
 ) -> tuple[Evidence, ...]:
-    """Nothing for a heartbeat in the current epoch: those are too many to be news."""
+    """Return evidence only for a heartbeat with a wrong epoch; normal heartbeats would flood the history."""
     current = -1 if registration is None else registration.broker_epoch
     if request.broker_epoch == current:
         return ()

@@ -1,8 +1,8 @@
-"""Dynamic configurations of topics and brokers, and what they come to (ConfigurationControlManager).
+"""Dynamic configurations of topics and brokers (ConfigurationControlManager).
 
-A topic's value is looked up in the topic's own configuration, then in the brokers' dynamic default (resource name ""),
-then in this controller's properties. Names and values are checked as Kafka's validator does for those that the model
-uses; other topic configurations are accepted if Kafka knows them and otherwise change nothing here.
+A topic's value comes from the topic's own configuration, else from the dynamic broker default (resource name ""), else
+from this controller's properties. The settings that the model uses are validated as in Kafka. Other topic settings are
+accepted if Kafka knows their names, and have no effect.
 """
 
 import re
@@ -38,7 +38,7 @@ class ConfigurationControl:
         self._config = config
         self._image = image
 
-    # --- what holds -----------------------------------------------------------------------------------------------
+    # --- effective values -----------------------------------------------------------------------------------------
 
     def min_insync_replicas(self, topic: str) -> int:
         """min.insync.replicas of a topic, before it is limited by the number of replicas."""
@@ -46,7 +46,7 @@ class ConfigurationControl:
         return self.default_min_insync_replicas() if value is None else int(value)
 
     def default_min_insync_replicas(self) -> int:
-        """min.insync.replicas of topics without one of their own."""
+        """Return min.insync.replicas for topics that do not set it."""
         value = self._image.config("broker", "", MIN_INSYNC_REPLICAS)
         return self._config.min_insync_replicas if value is None else int(value)
 
@@ -64,7 +64,7 @@ class ConfigurationControl:
     # --- changes --------------------------------------------------------------------------------------------------
 
     def alter(self, arguments: dict[str, Any]) -> Result:
-        """alter-config: set a value, or delete it with None. Refuses unknown resources, names and values."""
+        """Handle alter-config: set a value, or delete it with None. Refuses unknown resources, names and values."""
         resource_type, resource_name = arguments["resource_type"], str(arguments["resource_name"])
         key, value = arguments["key"], arguments["value"]
         if resource_type == "topic" and not is_legal_topic_name(resource_name):
@@ -94,7 +94,7 @@ def is_legal_topic_name(name: str) -> bool:
 
 
 def is_valid_config(resource_type: str, name: str, value: str) -> bool:
-    """Whether Kafka's validator would take the value."""
+    """Return whether Kafka's validator accepts the value."""
     if name == MIN_INSYNC_REPLICAS:
         return value.isdecimal() and int(value) >= 1
     if name == UNCLEAN_LEADER_ELECTION_ENABLE:

@@ -1,4 +1,4 @@
-"""The controller's one thread (KafkaEventQueue): events run in the order of their arrival, and never overlap."""
+"""The controller's single thread (KafkaEventQueue): events run in order of arrival and never overlap."""
 
 from collections import deque
 from collections.abc import Callable
@@ -8,9 +8,9 @@ from fencepost.model.kernel.node import Node
 
 
 class EventQueue:
-    """Of one process: when an event ends that, no other one runs.
+    """The queue of one process. If an event stops the process, no further event runs.
 
-    delay_us: what a slow thread adds before each event; set by the nemesis.
+    delay_us: extra delay before each event; the nemesis sets it to simulate a slow thread.
     """
 
     def __init__(self, node: Node) -> None:
@@ -22,7 +22,7 @@ class EventQueue:
         self.delay_us = 0
 
     def append(self, event: Callable[..., None], *args: Any) -> None:
-        """`event(*args)` when its turn has come."""
+        """Queue the call `event(*args)`."""
         self._events.append((event, args))
         if len(self._events) == 1:
             physics = self._node.simulation.physics
@@ -30,7 +30,7 @@ class EventQueue:
             self._node.schedule(latency_us + self.delay_us, self._run)
 
     def work(self, work_us: int, step: Callable[..., None], *args: Any) -> None:
-        """The event under way takes that long, and ends with `step(*args)`."""
+        """Block the queue for `work_us`, then finish the current event with `step(*args)`."""
         if work_us:
             self._working = True
             self._node.schedule(work_us, self._go_on, step, args)
@@ -38,7 +38,7 @@ class EventQueue:
             step(*args)
 
     def _run(self) -> None:
-        """An event leaves the queue once it has run."""
+        """Run the queued events. An event stays in the queue until it has finished."""
         events = self._events
         while events:
             event, args = events[0]

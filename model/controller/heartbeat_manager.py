@@ -1,24 +1,23 @@
-"""What the active controller remembers of its brokers' heartbeats (BrokerHeartbeatManager, BrokerHeartbeatTracker of
-4.0).
+"""The active controller's record of broker heartbeats (BrokerHeartbeatManager, BrokerHeartbeatTracker of 4.0).
 
-All of it is soft state: a newly active controller starts with every registered broker's session as if it had just been
-heard, and knows no metadata offset and no controlled shutdown until the brokers' next heartbeats. Sessions belong to a
-(broker id, broker epoch), whether the broker is fenced or not. Times are monotonic.
+This state is only in memory. A newly active controller starts a fresh session for every registered broker. It learns
+metadata offsets and controlled shutdowns from the next heartbeats. A session belongs to a (broker id, broker epoch),
+whether the broker is fenced or not. Times are monotonic.
 """
 
 from dataclasses import dataclass
 
-#: Greater than every offset: no active broker holds a shutdown back.
+#: Greater than every offset: without active brokers, a controlled shutdown has nothing to wait for.
 NO_ACTIVE_BROKER = 1 << 62
 
 
 @dataclass(slots=True)
 class HeartbeatState:
-    """One broker.
+    """The heartbeat state of one broker.
 
-    metadata_offset: the last that the broker reported, -1 before.
-    controlled_shutdown_offset: what every active broker must have applied before this one may go, -1 when it does not
-        shut down.
+    metadata_offset: the offset that the broker last reported; -1 before its first heartbeat.
+    controlled_shutdown_offset: the offset that every active broker must apply before this one may stop; -1 if it is not
+    shutting down.
     """
 
     metadata_offset: int = -1
@@ -26,7 +25,7 @@ class HeartbeatState:
 
     @property
     def shutting_down(self) -> bool:
-        """The broker is in its controlled shutdown, as far as this controller has heard."""
+        """Whether this controller knows that the broker is in controlled shutdown."""
         return self.controlled_shutdown_offset >= 0
 
 
@@ -40,42 +39,42 @@ class HeartbeatManager:
         self.states: dict[int, HeartbeatState] = {}
 
     def state(self, broker_id: int) -> HeartbeatState:
-        """The broker's state, a fresh one at first."""
+        """Return the broker's state, and create it on first use."""
         state = self.states.get(broker_id)
         if state is None:
             state = self.states[broker_id] = HeartbeatState()
         return state
 
     def forget(self, broker_id: int) -> None:
-        """A new incarnation registers: what was known of the old one does not hold for it."""
+        """Drop the state of the broker's previous incarnation."""
         self.states.pop(broker_id, None)
 
     # --- sessions -------------------------------------------------------------------------------------------------
 
     def hear(self, broker_id: int, broker_epoch: int, now_us: int) -> None:
-        """A heartbeat has come in, whether it keeps the session or not."""
+        """Record the arrival of a heartbeat, without renewing the session."""
         self._heard_us[broker_id, broker_epoch] = now_us
 
     def last_heard_us(self, broker_id: int, broker_epoch: int) -> int | None:
-        """When the last heartbeat came in; None for none."""
+        """Return when the last heartbeat arrived, or None if none did."""
         return self._heard_us.get((broker_id, broker_epoch))
 
     def contact(self, broker_id: int, broker_epoch: int, now_us: int) -> None:
-        """The broker lives: its session begins anew."""
+        """Renew the broker's session."""
         self._contact_us[(broker_id, broker_epoch)] = now_us
 
     def has_valid_session(self, broker_id: int, broker_epoch: int, now_us: int) -> bool:
-        """The broker was heard within the session time-out."""
+        """Return whether the session was renewed within the session timeout."""
         contact_us = self._contact_us.get((broker_id, broker_epoch))
         return contact_us is not None and not self._is_expired(contact_us, now_us)
 
     def silent_us(self, broker_id: int, broker_epoch: int, now_us: int) -> int | None:
-        """For how long the broker was not heard; None if its session ended, or never was."""
+        """Return the time since the session was renewed, or None if there is no session."""
         contact_us = self._contact_us.get((broker_id, broker_epoch))
         return None if contact_us is None else now_us - contact_us
 
     def take_expired(self, now_us: int) -> tuple[int, int] | None:
-        """Forget one expired session, if there is any, and return its (broker id, broker epoch)."""
+        """Remove one expired session and return its (broker id, broker epoch); None if none has expired."""
         for session, contact_us in self._contact_us.items():
             if self._is_expired(contact_us, now_us):
                 del self._contact_us[session]

@@ -1,8 +1,8 @@
-"""Brokers' requests that arrive after later ones, at a controller of either mode.
+"""Drops broker requests that arrive after newer ones, at a controller of either mode. Kafka has no such checks.
 
-The partition epoch fences the first copy of an AlterPartition only if its repetition succeeded. After a refusal the
-epoch is still the same, and the leader has stopped waiting for the replica. Kafka then takes the first copy, and with
-it a replica into the ISR that lacks committed records (see docs/explanation/flaws-found-in-kafka.md).
+The partition epoch fences the first copy of an AlterPartition only if its retry succeeded. If the retry is refused, the
+epoch stays the same and the leader stops waiting for the replica. Kafka then accepts the late first copy, and adds a
+replica to the ISR that lacks committed records (see docs/explanation/flaws-found-in-kafka.md).
 """
 
 from fencepost.model.kernel.connection import Reply
@@ -11,18 +11,18 @@ from fencepost.model.protocol.controller import AlterPartitionRequest
 
 
 class LateRequests:
-    """Remembers from which partition epoch each partition's last proposal came."""
+    """Remembers the partition epoch of the last AlterPartition of each partition."""
 
     def __init__(self) -> None:
         self._last: dict[tuple[str, int], int] = {}
         self._claims = 0
 
     def note_claim(self) -> None:
-        """The controller takes office. If it has held that before, another one may have refused anything meanwhile."""
+        """Count an activation. Between two activations, another controller may have refused any request."""
         self._claims += 1
 
     def is_overtaken(self, request: AlterPartitionRequest, reply: Reply) -> bool:
-        """The leader has given the request up, and its repetition may have come first: Kafka does not look."""
+        """Return whether the leader has abandoned the request and its retry may have arrived first."""
         partition = (request.topic_id, request.partition)
         if reply.is_abandoned:
             return self._claims > 1 or self._last.get(partition) == request.partition_epoch
@@ -30,6 +30,6 @@ class LateRequests:
         return False
 
     def is_from_before_shutdown(self, registration: BrokerRegistration | None, reply: Reply) -> bool:
-        """The broker has given the heartbeat up, and has shut down since: Kafka unfences it, and lets it lead."""
+        """Return whether the broker abandoned this heartbeat and then shut down. Kafka would unfence the broker."""
         has_shut_down = registration is not None and registration.fenced and registration.in_controlled_shutdown
         return has_shut_down and reply.is_abandoned

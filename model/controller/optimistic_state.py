@@ -1,7 +1,7 @@
-"""The controller's metadata: one image that may run ahead of what is committed, and the way back.
+"""The controller's metadata image, which can run ahead of the committed log and can be rolled back.
 
-A standby's image holds what is committed. The active controller's holds its own appended batches as well, each with a
-list of what to undo and with the image's digest after it: once the batch is committed that is the committed digest.
+A standby's image holds only committed batches. The active controller's image also holds the batches that it has
+appended. Each of these has an undo list, and the digest of the image after it, for use when the batch commits.
 """
 
 from collections import deque
@@ -41,7 +41,7 @@ class OptimisticState:
         return len(self._pending)
 
     def apply_appended(self, records: tuple[Any, ...], base_offset: int, epoch: int) -> None:
-        """The active controller appended the records: apply them ahead of their commitment."""
+        """Apply records that the active controller has appended, before they are committed."""
         undo: list[Undo] = []
         for offset, record in enumerate(records, base_offset):
             self.image.apply(record, offset, undo)
@@ -49,7 +49,7 @@ class OptimisticState:
         self._pending.append(PendingBatch(base_offset, base_offset + len(records), undo, self.image.digest))
 
     def commit_applied(self, batch: RaftBatch) -> None:
-        """A batch that the active controller has applied already is committed."""
+        """Mark a batch as committed that the active controller has already applied."""
         while self._pending and self._pending[0].end_offset <= batch.end_offset:
             self.committed_digest = self._pending.popleft().digest
         self._advance(batch.end_offset, batch.epoch)
@@ -63,13 +63,13 @@ class OptimisticState:
         self._advance(batch.end_offset, batch.epoch)
 
     def load(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:
-        """Become what a snapshot holds."""
+        """Replace the image with the content of a snapshot."""
         self.image.load(entries, snapshot_id.end_offset, snapshot_id.epoch)
         self.committed_digest = self.image.digest
         self._advance(snapshot_id.end_offset, snapshot_id.epoch)
 
     def revert(self) -> None:
-        """Take everything back that is not committed."""
+        """Roll back every uncommitted batch."""
         while self._pending:
             batch = self._pending.pop()
             self.image.revert(batch.undo, batch.base_offset)

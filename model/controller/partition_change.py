@@ -1,12 +1,11 @@
-"""How one partition changes: ISR, leader, replicas (PartitionChangeBuilder, KIP-455, KIP-704, KIP-966).
+"""Computes a change of one partition's ISR, leader and replicas (PartitionChangeBuilder, KIP-455, KIP-704, KIP-966).
 
-Give it the partition and what is wanted, and `build` returns the PartitionChangeRecord, or None when nothing changes.
-The order is Kafka's: complete a reassignment whose replicas are all in the ISR, work out the eligible leader
-replicas, elect, and raise the leader epoch if a replica leaves. Without eligible leader replicas the ISR never becomes
-empty: the last member stays, with no leader.
+Set the targets, then call `build`. The steps are in Kafka's order: complete a reassignment whose replicas are all in
+the ISR, compute the eligible leader replicas (ELR), elect a leader, and raise the leader epoch if a replica is removed.
+Without ELR the ISR never becomes empty: the last member stays, and the partition has no leader.
 
-In a migration the leader epoch rises with every shrink of the ISR, for brokers on ZooKeeper only take over what comes
-with a newer one (KAFKA-15109); below metadata.version 3.6, which is left out, it always did.
+During a migration every ISR shrink raises the leader epoch, because ZooKeeper-mode brokers accept only a state with a
+newer one (KAFKA-15109). Before metadata.version 3.6, which is not modelled, every shrink did.
 """
 
 from fencepost.model.metadata.image import PartitionRegistration
@@ -21,12 +20,12 @@ RECOVERING = "RECOVERING"
 
 
 class PartitionChangeBuilder:
-    """The wanted state of one partition; it starts as the present one.
+    """The target state of one partition; it starts as the current state.
 
-    acceptable: the brokers that may lead; used for membership only.
+    acceptable: the brokers that may lead; used only for membership tests.
     min_isr: the effective min.insync.replicas, for eligible leader replicas.
     election: PREFERRED, ONLINE or UNCLEAN.
-    is_migrating: some brokers may still be on ZooKeeper.
+    is_migrating: some brokers may still be in ZooKeeper mode.
     """
 
     is_migrating = False
@@ -51,7 +50,7 @@ class PartitionChangeBuilder:
         self._target_elr = partition.eligible_leader_replicas
 
     def build(self) -> PartitionChangeRecord | None:
-        """The record that brings the partition to the wanted state, or None."""
+        """Return the record that changes the partition to the target state, or None if nothing changes."""
         before = self._partition
         self._complete_reassignment()
         self._work_out_eligible_leaders()
@@ -78,13 +77,13 @@ class PartitionChangeBuilder:
         return None if _is_no_op(record) else record
 
     def must_raise_epoch_for_shrink(self, isr: tuple[int, ...]) -> bool:
-        """Whether somebody leaves the ISR in a migration."""
+        """Return whether a replica leaves the ISR during a migration."""
         return self.is_migrating and not contains_all(isr, self._partition.isr)
 
     # --- reassignment ---------------------------------------------------------------------------------------------
 
     def _complete_reassignment(self) -> None:
-        """Drop the leaving replicas once all that are to stay are in the ISR."""
+        """Drop the replicas being removed, once all remaining replicas are in the ISR."""
         if not self.target_adding and not self.target_removing:
             return
         isr = tuple(replica for replica in self.target_isr if replica not in self.target_removing)
@@ -131,20 +130,20 @@ class PartitionChangeBuilder:
         return eligible and replica in self._acceptable
 
     def _last_known(self) -> tuple[int, bool] | None:
-        """With ISR and eligible leader replicas empty, the last known leader, uncleanly (KIP-966, balanced mode)."""
+        """Elect the last known leader uncleanly if both ISR and ELR are empty (KIP-966, balanced mode)."""
         if not self._elr_enabled or self.target_isr or self._target_elr or len(self._partition.last_known_elr) != 1:
             return None
         leader = self._partition.last_known_elr[0]
         return (leader, True) if self.may_lead_again(leader) else None
 
     def may_lead_again(self, replica: int) -> bool:
-        """Whether the last known leader is there to be elected: registered, unfenced and not shutting down."""
+        """Return whether the last known leader can be elected: it is registered, unfenced and not shutting down."""
         return replica in self._acceptable
 
     # --- eligible leader replicas -----------------------------------------------------------------------------------
 
     def _work_out_eligible_leaders(self) -> None:
-        """Below the minimum, whoever leaves the ISR in order stays eligible; at it there are none (KIP-966)."""
+        """Update the ELR: below min ISR, replicas that leave the ISR cleanly join it; else it is empty (KIP-966)."""
         if not self._elr_enabled:
             return
         if len(self.target_isr) >= self._min_isr:
@@ -157,7 +156,10 @@ class PartitionChangeBuilder:
         )
 
     def _last_known_leader(self, leader: int, isr: tuple[int, ...] | None) -> tuple[int, ...] | None:
-        """The new LastKnownElr or None: the leader when the ISR becomes empty, nobody once there is a leader again."""
+        """Return the new LastKnownElr, or None if it is unchanged.
+
+        It is set to the leader when the ISR becomes empty, and cleared when the partition has a leader again.
+        """
         before = self._partition
         if not self._elr_enabled:
             return None
@@ -168,7 +170,6 @@ class PartitionChangeBuilder:
 
 
 def contains_all(replicas: tuple[int, ...], wanted: tuple[int, ...]) -> bool:
-    """Every one of `wanted` is in `replicas`."""
     return all(replica in replicas for replica in wanted)
 
 

@@ -1,4 +1,4 @@
-"""What the active controller does by itself, again and again (PeriodicTaskControlManager of 4.0)."""
+"""The periodic tasks of the active controller (PeriodicTaskControlManager of 4.0)."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -13,13 +13,13 @@ from fencepost.model.metadata.records import NoOpRecord
 
 #: The pause before a task that has more to do runs again.
 IMMEDIATELY_US = 10_000
-#: How often a session is looked at in its life.
+#: How many times per session timeout the controller looks for expired sessions.
 CHECKS_PER_SESSION = 8
 
 
 @dataclass(frozen=True, slots=True)
 class PeriodicTask:
-    """An operation whose response says whether there is more to do at once."""
+    """A periodic operation. Its response is True if it has more work to do at once."""
 
     name: str
     operation: Callable[[], Result]
@@ -49,12 +49,12 @@ class PeriodicTasks:
                 "balance-leaders", replication.balance_leaders, config.leader_imbalance_check_interval_us))
 
     def activate(self) -> None:
-        """The controller became active: every task runs after its period; one without a period never does."""
+        """Schedule every task for the end of its first period. A task with period 0 never runs."""
         for task in self._tasks:
             self.schedule(task, more_to_do=False)
 
     def deactivate(self) -> None:
-        """The controller is no longer active."""
+        """Cancel every task."""
         for timer in self._timers.values():
             cancel(timer)
         self._timers.clear()

@@ -1,18 +1,19 @@
-"""The controller of KRaft mode (KIP-500, KIP-631): an event queue over a state that runs ahead of what is committed.
+"""The KRaft controller (KIP-500, KIP-631): an event queue over a state that runs ahead of the committed log.
 
-Every request, commit and periodic task is an event of one queue, so operations never overlap. The active controller
-appends an operation's records, applies them at once to its image (the optimistic state, with a list of what to undo),
-and answers only once they are committed. An operation without records is a read that may show what is not committed:
-its answer waits for everything pending, and with nothing pending is given at once, even by a controller that has been
-deposed without knowing it. Standbys apply what is committed, so that taking over needs no reload.
+Requests, commits and periodic tasks share one queue, so operations never overlap. The active controller appends an
+operation's records and applies them to its image at once (the optimistic state). It answers when they are committed. An
+operation without records may have read uncommitted state, so its answer waits for all pending batches. If none is
+pending it is answered at once, even by a controller that does not know that it was deposed. Standbys apply committed
+batches, so a failover needs no reload.
 
-A controller claims once its listener has consumed the epoch's own LeaderChange record (KAFKA-15345), with fresh soft
-state. It renounces when Raft tells of another leader or epoch, or when an append is refused: then it resigns, answers
-what is pending with NOT_CONTROLLER (it may commit all the same) and takes its state back to what is committed.
+A controller becomes active (claims) when it has consumed the LeaderChange record of its epoch (KAFKA-15345). It steps
+down (renounces) when Raft reports another leader or epoch, or refuses an append. It then resigns, answers pending
+requests with NOT_CONTROLLER (they may still commit) and rolls back to the committed state.
 
-Left out: controller registrations, deadlines of queued requests other than heartbeats, KIP-868 transactions (a
-result above the limit of a batch is split, also where Kafka would refuse it), and metrics. A fatal fault, as in Kafka,
-ends the process: a snapshot loaded while active, or a record that does not fit the image.
+A fatal fault stops the process, as in Kafka: a snapshot to load while active, or a record that does not fit the image.
+
+Not modelled: controller registrations, deadlines of queued requests other than heartbeats, metrics, and KIP-868
+transactions (a result that exceeds the batch limit is split, even where Kafka would refuse it).
 """
 
 from collections import deque
@@ -66,27 +67,27 @@ NOT_ACTIVE = -1
 
 
 class MetadataQuorum(Protocol):
-    """What the controller needs of the Raft replica."""
+    """The part of the Raft replica that the controller uses."""
 
     state: str
     epoch: int
 
     @property
     def high_watermark(self) -> int | None:
-        """What is committed, as far as the replica knows."""
+        """The committed offset that this replica knows."""
 
     @property
     def next_offset(self) -> int:
         """The offset that the next appended record gets."""
 
     def register(self, listener: RaftListener) -> None:
-        """Tell `listener` of commits, snapshots and leaders."""
+        """Notify `listener` of commits, snapshots and leader changes."""
 
     def append(self, epoch: int, records: tuple[Any, ...]) -> int:
-        """Append one batch; its first offset. Raises NotLeaderError."""
+        """Append one batch and return its first offset. Raises NotLeaderError."""
 
     def resign(self, epoch: int) -> None:
-        """Give up the leadership of that epoch; harmless when it is over."""
+        """Give up the leadership of that epoch; does nothing if the epoch has ended."""
 
     def freeze_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...], digest: str) -> bool:
         """Write a snapshot of the committed state."""
@@ -99,7 +100,7 @@ class MetadataQuorum(Protocol):
 
 
 class Deferred(NamedTuple):
-    """An answer that waits until `offset` is committed; `reply` is None when nobody waits."""
+    """A response that waits until `offset` is committed; `reply` is None if there is no caller."""
 
     offset: int
     reply: Reply | None
@@ -151,11 +152,11 @@ class QuorumController:
         })
 
     def start(self) -> None:
-        """Nothing to do before Raft has something to tell."""
+        """Do nothing: the controller waits for Raft's first notification."""
 
     @property
     def is_active(self) -> bool:
-        """Whether this controller believes itself to be the active one."""
+        """Whether this controller believes that it is the active one."""
         return self.controller_epoch != NOT_ACTIVE
 
     def describe(self) -> dict[str, Any]:
@@ -177,11 +178,10 @@ class QuorumController:
     # --- requests -------------------------------------------------------------------------------------------------
 
     def handle_broker_registration(self, request: BrokerRegistrationRequest, reply: Reply) -> None:
-        """BrokerRegistration."""
         self.queue.append(self._write, BrokerRegistrationResponse, reply, self._register_broker, request)
 
     def handle_broker_heartbeat(self, request: BrokerHeartbeatRequest, reply: Reply) -> None:
-        """BrokerHeartbeat, which is answered in half an interval or not at all."""
+        """Queue a heartbeat. It times out if it waits for more than half the heartbeat interval."""
         if self._late.is_from_before_shutdown(self.image.brokers.get(request.broker_id), reply):
             return
         now_us = self._node.now_us
@@ -191,23 +191,21 @@ class QuorumController:
         self.queue.append(self._write, BrokerHeartbeatResponse, reply, self._process_heartbeat, request, deadline_us)
 
     def handle_alter_partition(self, request: AlterPartitionRequest, reply: Reply) -> None:
-        """AlterPartition."""
         if not self._late.is_overtaken(request, reply):
             self.queue.append(self._write, AlterPartitionResponse, reply, self.replication.alter_partition, request)
 
     def handle_allocate_producer_ids(self, request: AllocateProducerIdsRequest, reply: Reply) -> None:
-        """AllocateProducerIds."""
         self.queue.append(self._write, AllocateProducerIdsResponse, reply, self.cluster.allocate_producer_ids, request)
 
     def handle_admin(self, request: AdminRequest, reply: Reply) -> None:
-        """An administration request that came directly."""
+        """Handle an admin request that a client sent directly."""
         if request.operation in _OF_THE_QUORUM and self._admin.is_super_user(request):
             self._ask_quorum(request, reply)
         else:
             self.queue.append(self._write, AdminResponse, reply, self._admin.direct, request)
 
     def handle_envelope(self, request: EnvelopeRequest, reply: Reply) -> None:
-        """An administration request that a broker authorised and forwards."""
+        """Handle an admin request that a broker has authorised and forwarded."""
         if self.is_abandoned(reply):
             return
         if request.request.operation in _OF_THE_QUORUM:
@@ -216,11 +214,11 @@ class QuorumController:
             self.queue.append(self._write, AdminResponse, reply, self._admin.forwarded, request.request)
 
     def _ask_quorum(self, request: AdminRequest, reply: Reply) -> None:
-        """The quorum's business, which does not pass the controller's queue (ControllerApis.handleRaftRequest).
+        """Pass a request to the Raft replica, bypassing the event queue (ControllerApis.handleRaftRequest).
 
-        A broker looks for the present controller when it is answered NOT_CONTROLLER, as to DescribeQuorum, but not when
-        a change of the voters is answered NOT_LEADER_OR_FOLLOWER (RequestChannel.shouldReturnNotController). Who adds a
-        controller has its address from the properties file with which it runs.
+        NOT_CONTROLLER, the error of DescribeQuorum, makes a broker look for the current controller.
+        NOT_LEADER_OR_FOLLOWER, the error of a voter change, does not (RequestChannel.shouldReturnNotController). The
+        address of a new voter comes from that controller's properties file.
         """
         if request.operation == "describe-quorum":
             reply.send(AdminResponse(None if self._raft.state == LEADER else errors.NOT_CONTROLLER))
@@ -232,7 +230,7 @@ class QuorumController:
         change(voter, _answer_change, reply)
 
     def is_abandoned(self, reply: Reply) -> bool:
-        """The broker has closed the connection, and may have sent the request again since: Kafka does not look."""
+        """Return whether the broker has closed the connection and may have retried. Kafka has no such check."""
         return reply.is_abandoned
 
     def _register_broker(self, request: BrokerRegistrationRequest) -> Result:
@@ -249,15 +247,12 @@ class QuorumController:
     # --- on the Raft thread -----------------------------------------------------------------------------------------
 
     def handle_commit(self, batches: tuple[RaftBatch, ...]) -> None:
-        """See `RaftListener`."""
         self.queue.append(self._on_commit, batches)
 
     def handle_load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:
-        """See `RaftListener`."""
         self.queue.append(self._on_load_snapshot, snapshot_id, entries)
 
     def handle_leader_change(self, leader_id: int | None, epoch: int) -> None:
-        """See `RaftListener`."""
         self.queue.append(self._on_leader_change, leader_id, epoch)
 
     # --- operations -----------------------------------------------------------------------------------------------
@@ -265,7 +260,7 @@ class QuorumController:
     def _write(
         self, response_type: type, reply: Reply | None, operation: Callable[..., Result], *args: Any,
     ) -> None:
-        """Run an operation and answer when what it decided, or what it saw, is committed (ControllerWriteEvent)."""
+        """Run an operation, and answer when the records that it wrote or read are committed (ControllerWriteEvent)."""
         if not self.is_active:
             _answer(reply, response_type(errors.NOT_CONTROLLER))
             return
@@ -286,8 +281,10 @@ class QuorumController:
         return self._config.partition_metadata_work_us * len(result.records)
 
     def fail_next_request(self) -> None:
-        """Let the next operation end in an exception that is no answer to it, as a bug would: nobody knows what is left
-        half done, so that another controller has to go on (EventHandlerExceptionInfo.causesFailover)."""
+        """Make the next operation throw an unexpected exception, as a bug would.
+
+        The state may then be half changed, so the controller fails over (EventHandlerExceptionInfo.causesFailover).
+        """
         self._fails_next = True
 
     def _finish_write(self, result: Result, reply: Reply | None, response_type: type) -> None:
@@ -317,7 +314,7 @@ class QuorumController:
             self._node.at_point(point)
 
     def must_wait_for_pending(self) -> bool:
-        """A read saw the optimistic state, so its answer waits until everything in that is committed (KAFKA-14457)."""
+        """Return whether a read must wait, because it saw batches that are not committed yet (KAFKA-14457)."""
         return bool(self._deferred)
 
     def _append(self, records: list[Any]) -> None:
@@ -354,7 +351,7 @@ class QuorumController:
         for entry in evidence:
             self._node.observe(entry.f, entry.key, entry.value, entry.error, **entry.epochs)
 
-    # --- taking and leaving office ----------------------------------------------------------------------------------
+    # --- becoming active and stepping down --------------------------------------------------------------------------
 
     def _on_leader_change(self, leader_id: int | None, epoch: int) -> None:
         if self.is_active:
@@ -379,7 +376,7 @@ class QuorumController:
         self._write(AdminResponse, None, self._complete_activation)
 
     def _complete_activation(self) -> Result:
-        """The bootstrap records, if nobody has written them yet (ActivationRecordsGenerator)."""
+        """Return the bootstrap records if the log does not have them yet (ActivationRecordsGenerator)."""
         if self.has_bootstrap_records():
             return Result()
         records = [FeatureLevelRecord("metadata.version", METADATA_VERSION_LEVEL)]
@@ -388,11 +385,11 @@ class QuorumController:
         return Result(records)
 
     def has_bootstrap_records(self) -> bool:
-        """Whether the log has them, as far as this state says, which goes back when it is deposed (KAFKA-20839)."""
+        """Return whether the image has the bootstrap records. A rollback can remove them again (KAFKA-20839)."""
         return "feature metadata.version" in self.image.scalars
 
     def _renounce(self) -> None:
-        """No longer active: resign, fail what is deferred, take back what is not committed."""
+        """Step down: resign, fail the deferred requests and roll back uncommitted changes."""
         epoch = self.controller_epoch
         self.resign_from_quorum(epoch)
         self.controller_epoch = NOT_ACTIVE
@@ -409,19 +406,18 @@ class QuorumController:
         self._node.observe("controller-renounced", value=value, controller_epoch=epoch)
 
     def resign_from_quorum(self, epoch: int) -> None:
-        """The quorum's leader and the active controller are one node, so both offices end together (KAFKA-13104)."""
+        """Resign as Raft leader too, because the leader and the active controller must be one node (KAFKA-13104)."""
         self._raft.resign(epoch)
 
     def is_state_kept_after(self, batch: RaftBatch) -> bool:
-        """Whether the controller can go back to its state after this committed batch: after a control batch, which
-        changes nothing of it, that is the one before (KAFKA-17608)."""
+        """Return True: a rollback to this committed batch is possible, also if it is a control batch (KAFKA-17608)."""
         return True
 
     def take_back_uncommitted(self) -> None:
-        """What a successor may never have had must not stay in this controller's state (KAFKA-13114)."""
+        """Roll back uncommitted changes, because the next leader may not have them (KAFKA-13114)."""
         self._state.revert()
 
-    # --- what is committed ------------------------------------------------------------------------------------------
+    # --- committed batches ------------------------------------------------------------------------------------------
 
     def _on_commit(self, batches: tuple[RaftBatch, ...]) -> None:
         for batch in batches:
@@ -473,7 +469,7 @@ class QuorumController:
         self._raft.freeze_snapshot(snapshot_id, self._state.committed_entries(), self._state.committed_digest)
 
     def snapshot_end(self, batch: RaftBatch) -> int:
-        """The end offset in the name of a snapshot that holds everything up to this batch: exclusive (KAFKA-14618)."""
+        """Return the end offset in the id of a snapshot that includes this batch. It is exclusive (KAFKA-14618)."""
         return batch.end_offset
 
     def _on_load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:
@@ -488,7 +484,7 @@ class QuorumController:
             self._halt(f"it is active and was given {snapshot_id} to load")
 
     def _halt(self, reason: str) -> None:
-        """A fatal fault: Kafka's fault handler ends the process."""
+        """Stop the process after a fatal fault, as Kafka's fault handler does."""
         self._node.observe("controller-fatal", value={"reason": reason}, leader_epoch=self._raft.epoch)
         self._node.kill()
 

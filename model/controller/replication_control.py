@@ -1,13 +1,11 @@
-"""Leaders and ISRs of partitions (ReplicationControlManager): fencing's consequences, AlterPartition, elections,
-reassignment.
+"""Leaders and ISRs (ReplicationControlManager): effects of fencing, AlterPartition, elections, reassignment.
 
-AlterPartition's checks come in Kafka's order: broker epoch, topic and partition, epochs ahead, leader epoch, sender,
-partition epoch, the ISR itself, leader recovery, eligibility of the members. There is no idempotent success: a retry
-after a lost answer gets INVALID_UPDATE_VERSION. A change that completes a reassignment may replace the sender as
-leader, which it is told by NEW_LEADER_ELECTED although the record is written.
+AlterPartition is checked in Kafka's order: broker epoch, topic and partition, epochs newer than the controller's,
+leader epoch, sender, partition epoch, the ISR itself, leader recovery, eligibility of the members. It is not
+idempotent: a retry after a lost response gets INVALID_UPDATE_VERSION. A change that completes a reassignment may
+replace the sender as leader. The record is then written, and the sender gets NEW_LEADER_ELECTED.
 
-Left out: the limit on elections in one periodic round (1,000). Where a reassignment replaces one in progress,
-the replicas being added are worked out afresh, so that none is forgotten.
+Not modelled: the limit of 1,000 elections in one periodic round.
 """
 
 from typing import Any
@@ -39,14 +37,14 @@ PartitionKey = tuple[str, int]
 
 
 class ReplicationControl:
-    """Decides from the optimistic image; every method returns records or a `Result` and changes nothing."""
+    """Reads the optimistic image. Every method returns records or a `Result`, and changes nothing."""
 
     def __init__(self, image: MetadataImage, configuration: ConfigurationControl, composer: Composer) -> None:
         self._image = image
         self._configuration = configuration
         self._composer = composer
 
-    # --- which partitions -------------------------------------------------------------------------------------------
+    # --- finding partitions -----------------------------------------------------------------------------------------
 
     def partitions_with_isr_member(self, broker_id: int) -> list[PartitionKey]:
         """Partitions whose ISR holds the broker, in a stable order."""
@@ -71,12 +69,12 @@ class ReplicationControl:
         return [f"{names[topic_id]}-{index}" for (topic_id, index), partition in sorted(self._image.partitions.items())
                 if partition.leader == broker_id]
 
-    # --- changes that follow from a broker's ------------------------------------------------------------------------
+    # --- partition changes caused by a broker's state ---------------------------------------------------------------
 
     def changes_for_lost_broker(self, broker_id: int) -> list[Any]:
-        """Take a broker that is fenced, shuts down or comes back as a new incarnation out of every ISR.
+        """Remove a broker from every ISR, because it is fenced, shuts down or has a new incarnation.
 
-        Where it is the last member the ISR stays (without eligible leader replicas), and nobody leads.
+        Without eligible leader replicas, the last member stays in the ISR and the partition has no leader.
         """
         keys = self.partitions_with_isr_member(broker_id)
         return self._leader_and_isr_updates(keys, remove=broker_id)
@@ -87,8 +85,7 @@ class ReplicationControl:
         return self._leader_and_isr_updates(keys, unclean=broker_id)
 
     def changes_for_offline_replicas(self, request: BrokerHeartbeatRequest) -> list[Any]:
-        """Take the replicas in a broker's failed log directories out of their ISRs (handleDirectoriesOffline); nothing
-        if they are known."""
+        """Remove the newly reported replicas of failed log directories from their ISRs (handleDirectoriesOffline)."""
         broker_id = request.broker_id
         known = self._image.offline_replicas.get(broker_id, ())
         new = [key for key in request.offline_replicas if key not in known]
@@ -98,13 +95,15 @@ class ReplicationControl:
         return [*self._leader_and_isr_updates(keys, remove=broker_id), OfflineReplicasRecord(broker_id, (*known, *new))]
 
     def changes_for_unfenced_broker(self, broker_id: int) -> list[Any]:
-        """Let a broker that is about to be unfenced lead where there is no leader."""
+        """Elect a broker that is about to be unfenced in the partitions that have no leader."""
         return self._leader_and_isr_updates(self.partitions_without_leader(), add=broker_id)
 
     def _leader_and_isr_updates(
         self, keys: list[PartitionKey], remove: int = NOBODY, add: int = NOBODY, unclean: int = NOBODY,
     ) -> list[Any]:
-        """Records for the partitions; `add` counts as active although the image has it fenced, the others as lost."""
+        """Return the change records. Broker `add` counts as active although it is still fenced in the image; brokers
+        `remove` and `unclean` count as inactive.
+        """
         acceptable = (self._active_brokers() - {remove, unclean}) | ({add} if add != NOBODY else frozenset())
         records = []
         for key in keys:
@@ -165,36 +164,35 @@ class ReplicationControl:
         return None
 
     def is_stale_broker_epoch(self, broker_id: int, broker_epoch: int) -> bool:
-        """The sender is not registered, or not in this epoch (KIP-380, KIP-631)."""
+        """Return whether the sender is unregistered or registered with another epoch (KIP-380, KIP-631)."""
         registration = self._image.brokers.get(broker_id)
         return registration is None or registration.broker_epoch != broker_epoch
 
     def error_for_epochs_ahead(self, request: AlterPartitionRequest, partition: PartitionRegistration) -> str | None:
-        """A leader that knows newer epochs shows that this controller is probably deposed (KAFKA-14154)."""
+        """Return NOT_CONTROLLER if the leader has newer epochs: this controller is probably deposed (KAFKA-14154)."""
         ahead = request.leader_epoch > partition.leader_epoch or request.partition_epoch > partition.partition_epoch
         return errors.NOT_CONTROLLER if ahead else None
 
     def is_stale_leader_epoch(self, request: AlterPartitionRequest, partition: PartitionRegistration) -> bool:
-        """The sender leads in an older epoch."""
         return request.leader_epoch < partition.leader_epoch
 
     def is_stale_partition_epoch(self, request: AlterPartitionRequest, partition: PartitionRegistration) -> bool:
-        """The sender decided from an older state of the partition (compare and set)."""
+        """Return whether the request is based on an older state of the partition (compare-and-set)."""
         return request.partition_epoch < partition.partition_epoch
 
     def is_valid_isr(self, request: AlterPartitionRequest, partition: PartitionRegistration) -> bool:
-        """The new ISR consists of different replicas, the leader among them."""
+        """Return whether the new ISR has only replicas, has no duplicates and includes the leader."""
         isr = [broker_id for broker_id, _ in request.new_isr]
         return len(isr) == len(set(isr)) and set(isr) <= set(partition.replicas) and partition.leader in isr
 
     def is_valid_recovery_state(self, request: AlterPartitionRequest, partition: PartitionRegistration) -> bool:
-        """A recovering leader is alone in the ISR, and a recovered one does not recover again (KIP-704)."""
+        """Check that a recovering leader is alone in the ISR, and was not already recovered (KIP-704)."""
         if request.leader_recovery_state != RECOVERING:
             return True
         return len(request.new_isr) == 1 and partition.leader_recovery_state != RECOVERED
 
     def is_ineligible_member(self, broker_id: int, broker_epoch: int) -> bool:
-        """The member may not be in an ISR; the leader itself is no exception."""
+        """Return whether the broker must not be in an ISR. This applies to the leader too."""
         registration = self._image.brokers.get(broker_id)
         return (
             registration is None
@@ -203,11 +201,11 @@ class ReplicationControl:
         )
 
     def is_fenced_or_shutting_down(self, registration: BrokerRegistration) -> bool:
-        """The broker is not active (KIP-841)."""
+        """Return whether the broker is inactive (KIP-841)."""
         return not registration.active
 
     def is_other_incarnation(self, broker_epoch: int, registration: BrokerRegistration) -> bool:
-        """The leader saw another incarnation of the broker than the registered one; -1 is not checked (KIP-903)."""
+        """Return whether the leader saw another incarnation than the registered one; -1 is not checked (KIP-903)."""
         return broker_epoch not in (-1, registration.broker_epoch)
 
     def _alter_partition_evidence(self, request: AlterPartitionRequest) -> Evidence:
@@ -231,7 +229,7 @@ class ReplicationControl:
     # --- elections ------------------------------------------------------------------------------------------------
 
     def elect_leader(self, arguments: dict[str, Any]) -> Result:
-        """elect-leader (KIP-460): refuses what is not needed or not possible."""
+        """Handle elect-leader (KIP-460). Refuses an election that is not needed or not possible."""
         key = self._find(arguments)
         if key is None:
             return refused(errors.UNKNOWN_TOPIC_OR_PARTITION)
@@ -247,13 +245,13 @@ class ReplicationControl:
         return Result([record], AdminResponse(None, {"topic_id": key[0], "leader": record.leader}))
 
     def balance_leaders(self) -> Result:
-        """Periodic: let preferred leaders lead again (auto.leader.rebalance.enable)."""
+        """Elect the preferred leaders (periodic task, auto.leader.rebalance.enable)."""
         partitions = self._image.partitions
         keys = sorted(key for key, partition in partitions.items() if partition.leader != partition.replicas[0])
         return Result(self._elect_each(keys, PREFERRED), response=False)
 
     def elect_unclean_leaders(self) -> Result:
-        """Periodic: elect uncleanly where there is no leader and the configuration allows it."""
+        """Elect leaders uncleanly for leaderless partitions whose configuration allows it (periodic task)."""
         keys = [key for key in self.partitions_without_leader() if self._may_elect_uncleanly(key)]
         return Result(self._elect_each(keys, UNCLEAN), response=False)
 
@@ -265,7 +263,7 @@ class ReplicationControl:
     # --- reassignment ---------------------------------------------------------------------------------------------
 
     def reassign(self, arguments: dict[str, Any]) -> Result:
-        """reassign (KIP-455): to these replicas, or back with None."""
+        """Handle reassign (KIP-455). If `replicas` is None, cancel the reassignment in progress."""
         key = self._find(arguments)
         if key is None:
             return refused(errors.UNKNOWN_TOPIC_OR_PARTITION)
@@ -283,12 +281,12 @@ class ReplicationControl:
         return Result([] if record is None else [record], AdminResponse(None, {"topic_id": key[0]}))
 
     def assignment_error(self, replicas: tuple[int, ...]) -> str | None:
-        """Why these brokers cannot be a partition's replicas, if so."""
+        """Return the error if these brokers cannot be the replicas of a partition, else None."""
         valid = replicas and len(set(replicas)) == len(replicas) and all(r in self._image.brokers for r in replicas)
         return None if valid else errors.INVALID_REPLICA_ASSIGNMENT
 
     def _revert_reassignment(self, key: PartitionKey, builder: PartitionChangeBuilder) -> str | None:
-        """Back to the replicas before; if no ISR member is among them, only with unclean elections allowed."""
+        """Restore the previous replicas. If none of them is in the ISR, unclean election must be enabled."""
         partition = self._image.partitions[key]
         if not partition.adding_replicas and not partition.removing_replicas:
             return errors.NO_REASSIGNMENT_IN_PROGRESS
@@ -304,7 +302,7 @@ class ReplicationControl:
     # --- shared -----------------------------------------------------------------------------------------------------
 
     def minimum_isr_changes(self, topic: str, minimum: int) -> list[Any]:
-        """With eligible leader replicas: what a new min.insync.replicas of the topic changes."""
+        """Return the ELR changes that a new min.insync.replicas of the topic causes."""
         topic_id = self._image.topics.get(topic)
         if topic_id is None or not self._configuration.is_elr_enabled():
             return []
@@ -321,7 +319,7 @@ class ReplicationControl:
     def _builder(
         self, key: PartitionKey, acceptable: frozenset[int], election: str | None = None,
     ) -> PartitionChangeBuilder:
-        """A builder with the topic's settings; without `election`, unclean where the configuration allows it."""
+        """Return a builder with the topic's settings. By default it elects uncleanly if the topic allows that."""
         partition = self._image.partitions[key]
         topic = self._image.topic_names[key[0]]
         if election is None:
@@ -334,7 +332,7 @@ class ReplicationControl:
         return builder
 
     def _online(self, brokers: frozenset[int], key: PartitionKey) -> frozenset[int]:
-        """Those of the brokers whose replica of the partition is in no failed log directory (LeaderAcceptor)."""
+        """Return the brokers whose replica of the partition is not in a failed log directory (LeaderAcceptor)."""
         offline = self._image.offline_replicas
         return brokers - {broker for broker, keys in offline.items() if key in keys} if offline else brokers
 
@@ -350,8 +348,11 @@ class ReplicationControl:
 
 
 def _retarget(builder: PartitionChangeBuilder, partition: PartitionRegistration, wanted: tuple[int, ...]) -> None:
-    """What a reassignment under way adds or removes stays as it is where the new one adds or removes nothing, even if
-    its target says otherwise (ReplicationControlManager.changePartitionReassignment; PartitionReassignmentReplicas)."""
+    """Set the targets of a reassignment (changePartitionReassignment, PartitionReassignmentReplicas).
+
+    As in Kafka, if the new reassignment adds no replica, the adding list of the one in progress is kept. The same holds
+    for the removing list.
+    """
     leaving = tuple(sorted(replica for replica in partition.replicas if replica not in wanted))
     added = tuple(sorted(replica for replica in wanted if replica not in partition.replicas))
     builder.target_replicas = wanted + leaving

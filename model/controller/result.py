@@ -1,9 +1,8 @@
-"""What an operation of the controller comes to: records to append, an answer, and evidence.
+"""The result of a controller operation: records to append, a response, and evidence for the history.
 
-An operation only reads the image and returns a `Result`; the controller appends the records, applies them to its
-optimistic state and answers once they are committed. An operation that fails as a whole raises `ApiError`, which is
-answered at once; a refusal of what was asked about one thing (a topic, a partition) is an ordinary answer without
-records and waits for what is pending, as in Kafka.
+An operation only reads the image and returns a `Result`. The controller appends the records, applies them and answers
+when they are committed. An operation that fails as a whole raises `ApiError`, which is answered at once. An error for
+one topic or partition is a normal response without records, and waits for pending batches, as in Kafka.
 """
 
 from collections.abc import Callable
@@ -14,7 +13,7 @@ from fencepost.model.protocol.controller import AdminResponse
 
 
 class Evidence(NamedTuple):
-    """An observation that is recorded once the operation has had its effect."""
+    """An observation that is recorded after the operation has taken effect."""
 
     f: str
     key: str | None
@@ -34,12 +33,12 @@ class ApiError(Exception):
 
 @dataclass(slots=True)
 class Result:
-    """What an operation decided.
+    """The result of one operation.
 
-    records: to be appended in one batch; none for a read or a refusal.
-    response: the answer, sent when the records are committed; of periodic tasks, whether there is more to do at once.
-    after_append: called with the offset of the last record (without records, of the last one appended before).
-    points: named points that are passed by the append.
+    records: appended as one batch; empty for a read or a refusal.
+    response: sent when the records are committed. For a periodic task: whether it has more work to do at once.
+    after_append: called with the last offset that the controller has appended.
+    points: the failpoints that are hit after the append.
     """
 
     records: list[Any] = field(default_factory=list)
@@ -50,7 +49,7 @@ class Result:
 
 
 def refused(error: str) -> Result:
-    """The result of an administration request that is refused."""
+    """Return the result of a refused admin request."""
     return Result(response=AdminResponse(error))
 
 

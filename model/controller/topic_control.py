@@ -1,10 +1,10 @@
-"""Topics: creation, deletion, more partitions, and where replicas go (ReplicationControlManager, StripedReplicaPlacer).
+"""Topics: creation, deletion, added partitions and placement (ReplicationControlManager, StripedReplicaPlacer).
 
-Replicas are striped over the unfenced brokers from a drawn start, so that leaderships spread evenly; fenced brokers
-that do not shut down are used last and never lead. The first ISR is the active brokers among the replicas.
-With racks, see `fencepost.model.metadata.placement`.
+Replicas are striped over the unfenced brokers from a random start, so that leaders spread evenly. Fenced brokers that
+are not shutting down are used last and never lead. The first ISR consists of the replicas on active brokers. For racks,
+see `fencepost.model.metadata.placement`.
 
-Left out: topic policies and the limit of 10,000 partitions a request.
+Not modelled: topic policies, and the limit of 10,000 partitions per request.
 """
 
 from typing import Any
@@ -23,7 +23,7 @@ from fencepost.model.protocol.controller import AdminResponse
 
 
 class TopicControl:
-    """Decides from the optimistic image. `stream` draws topic ids and placements."""
+    """Reads the optimistic image. `stream` is the random source of topic ids and placements."""
 
     def __init__(
         self, config: KafkaConfig, image: MetadataImage, replication: ReplicationControl, stream: Stream,
@@ -38,7 +38,7 @@ class TopicControl:
     # --- operations -------------------------------------------------------------------------------------------------
 
     def create(self, arguments: dict[str, Any], heartbeats: HeartbeatManager) -> Result:
-        """create-topic: the topic, its configuration, then its partitions."""
+        """Handle create-topic. The records are the topic, its configuration, then its partitions."""
         name, configs = arguments["name"], arguments.get("configs") or {}
         if not is_legal_topic_name(name):
             return refused(errors.INVALID_TOPIC_EXCEPTION)
@@ -59,16 +59,17 @@ class TopicControl:
         return Result(records, AdminResponse(None, {"topic_id": topic_id}))
 
     def delete(self, arguments: dict[str, Any]) -> Result:
-        """delete-topic; the record removes partitions and configuration with it."""
+        """Handle delete-topic. The one record also removes the partitions and the configuration."""
         topic_id = self._image.topics.get(arguments["name"])
         if topic_id is None:
             return refused(errors.UNKNOWN_TOPIC_OR_PARTITION)
         return Result([RemoveTopicRecord(topic_id)], AdminResponse(None, {"topic_id": topic_id}))
 
     def create_partitions(self, arguments: dict[str, Any], heartbeats: HeartbeatManager) -> Result:
-        """create-partitions: raise the number of partitions to `count`, with the replication factor of partition 0.
+        """Handle create-partitions: raise the number of partitions to `count`.
 
-        Assignments by hand are as many as partitions are added, each of that factor.
+        New partitions get the replication factor of partition 0. Manual assignments must list one entry per new
+        partition.
         """
         topic_id = self._image.topics.get(arguments["name"])
         if topic_id is None:
@@ -92,7 +93,7 @@ class TopicControl:
     # --- placement ------------------------------------------------------------------------------------------------
 
     def _check_manual(self, assignments: list[list[int]], factor: int) -> Assignments | str:
-        """The assignments, or what is wrong with them; each has `factor` replicas."""
+        """Return the assignments, or an error if one is invalid or does not have `factor` replicas."""
         chosen = [tuple(replicas) for replicas in assignments]
         for replicas in chosen:
             error = self._replication.assignment_error(replicas)
@@ -101,7 +102,7 @@ class TopicControl:
         return chosen if all(len(replicas) == factor for replicas in chosen) else errors.INVALID_REPLICA_ASSIGNMENT
 
     def _place(self, arguments: dict[str, Any], heartbeats: HeartbeatManager) -> Assignments | str:
-        """The assignments, or why there are none; -1 and absence stand for the defaults."""
+        """Return the assignments or an error. An argument that is -1 or missing takes its default."""
         partitions = arguments.get("partitions", -1)
         factor = arguments.get("replication_factor", -1)
         if factor < -1 or factor == 0:

@@ -1,1 +1,1 @@
-"""Clusters that start with topics already there: put on their disks before the first process starts, in either mode."""
+"""Topics that exist when a cluster starts. They are written to the disks before the first process runs."""

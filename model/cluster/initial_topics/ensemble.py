@@ -1,7 +1,7 @@
-"""Standing topics in ZooKeeper mode: Kafka's znodes in the snapshot with which every server starts.
+"""Initial topics in ZooKeeper mode: Kafka's znodes in the snapshot that every server starts from.
 
-The controller that left them is gone, but its session has yet to run out: whoever starts meanwhile registers, and the
-race for the office begins when all are there.
+The previous controller is gone, but its session has not expired yet. So all brokers can register before the controller
+election starts.
 """
 
 from collections.abc import Iterator
@@ -14,13 +14,13 @@ from fencepost.model.zk_controller import znodes
 from fencepost.model.zookeeper.data_tree import Snapshot
 from fencepost.model.zookeeper.preload import synthesise, write_to_disk
 
-#: Who was controller before; no broker has this id.
+#: The id of the previous controller; no broker has this id.
 _FORMER_CONTROLLER = 0
 _FORMER_EPOCH = 1
 
 
 def plant_in_ensemble(cluster: ZkCluster, topics: tuple[InitialTopic, ...]) -> None:
-    """Put the topics on the disks of a cluster that has not started: servers' and brokers'."""
+    """Write the topics to the disks of the ZooKeeper servers and brokers, before the cluster starts."""
     snapshot = _snapshot(topics, cluster.config.zookeeper_session_timeout_us)
     for server in cluster.ensemble.values():
         write_to_disk(server.disk, snapshot)
@@ -35,7 +35,7 @@ def _snapshot(topics: tuple[InitialTopic, ...], session_timeout_us: int) -> Snap
 
 
 def _persistent(topics: tuple[InitialTopic, ...]) -> Iterator[tuple[str, Any]]:
-    """(path, data), parents first, as the creation of each topic leaves them."""
+    """Yield (path, data) of the znodes that creating the topics would leave, parents first."""
     for path in znodes.PERSISTENT_PATHS:
         yield path, None
     yield znodes.FEATURE, znodes.FeatureZnode()

@@ -1,4 +1,4 @@
-"""Standing topics in KRaft mode: a snapshot of the metadata on every node's disk, at which the log begins."""
+"""Initial topics in KRaft mode: every node's disk gets a metadata snapshot, and the log starts at its end."""
 
 from functools import lru_cache
 
@@ -15,9 +15,9 @@ _EPOCH = 1
 
 
 def plant_in_quorum(cluster: KRaftCluster, topics: tuple[InitialTopic, ...]) -> None:
-    """Put the topics on the disks of a cluster that has not started: controllers' and brokers' alike.
+    """Write the topics to the disks of the controllers and brokers, before the cluster starts.
 
-    No broker is registered: each registers when it starts, as ever, and leaves no ISR by that.
+    The snapshot registers no broker. Each broker registers when it starts, and stays in its ISRs.
     """
     snapshot = _snapshot(topics)
     for node_id, node in cluster.nodes.items():
@@ -27,13 +27,13 @@ def plant_in_quorum(cluster: KRaftCluster, topics: tuple[InitialTopic, ...]) -> 
 
 
 def plant_snapshot(disk: Disk, snapshot: Snapshot) -> None:
-    """Put a snapshot of the metadata on an empty disk, durable."""
+    """Write a durable metadata snapshot to an empty disk."""
     disk.cell(file_name(snapshot.snapshot_id), snapshot)
 
 
 @lru_cache(maxsize=1)
 def _snapshot(topics: tuple[InitialTopic, ...]) -> Snapshot:
-    """The metadata as the records that create the topics leave it."""
+    """Return a snapshot of the metadata after the topics have been created."""
     image = MetadataImage()
     image.apply(FeatureLevelRecord("metadata.version", METADATA_VERSION_LEVEL), image.next_offset)
     for topic in topics:

@@ -1,7 +1,7 @@
-"""Topics that exist before a cluster's first start: their shape, and their replicas' logs on the brokers' disks.
+"""The layout of the initial topics, and the logs of their replicas.
 
-Every partition is led by its first replica, in leader epoch 0 and partition epoch 0, with all replicas in the ISR. Each
-replica's log holds the same one record, committed: an idle partition as one finds it in a cluster that has run before.
+Every partition is led by its first replica, with leader epoch 0, partition epoch 0 and all replicas in the ISR. Each
+log holds the same single committed record, like an idle partition of a cluster that has run before.
 """
 
 from collections.abc import Mapping
@@ -17,7 +17,7 @@ _RECORD = Record(0, LEADER_EPOCH, None, "standing")
 
 
 class InitialTopic(NamedTuple):
-    """A topic. replicas: of each partition, the leader first."""
+    """A topic. replicas: the broker ids of each partition, leader first."""
 
     name: str
     topic_id: str
@@ -28,10 +28,11 @@ def striped_topics(
     partitions: int, partitions_per_topic: int, broker_ids: tuple[int, ...], replication_factor: int,
     racks: Mapping[int, str] | None = None,
 ) -> tuple[InitialTopic, ...]:
-    """Topics with so many partitions in all, whose replicas go round the brokers, so that each leads and follows
-    equally many (give or take one); the pairs of leader and follower are spread as well (as in AdminUtils).
+    """Return topics with `partitions` partitions in total, striped over the brokers as in AdminUtils.
 
-    racks: broker -> rack. With racks each partition is spread over them; brokers without one count as one more rack.
+    Each broker leads and follows the same number of partitions, plus or minus one. Leader-follower pairs are spread
+    too.
+    racks: broker -> rack. Each partition is spread over the racks; brokers without a rack count as one more rack.
     """
     factor = min(replication_factor, len(broker_ids))
     if racks:
@@ -55,7 +56,7 @@ def _replicas(index: int, broker_ids: tuple[int, ...], replication_factor: int) 
 
 
 def plant_logs(disk: Disk, broker_id: int, topics: tuple[InitialTopic, ...]) -> None:
-    """Put the logs of the broker's replicas on its empty disk, durable, with what is checkpointed of them."""
+    """Write the durable logs and checkpoints of the broker's replicas to its empty disk."""
     high_watermarks = {}
     for topic in topics:
         for index, replicas in enumerate(topic.replicas):
