@@ -1,11 +1,11 @@
-"""Fetching as a follower did before 2.7: it asks where its last epoch ends in the leader's log, cuts its own, and then
-fetches (KIP-101, KIP-279; AbstractFetcherThread.maybeTruncate).
+"""The replica fetcher before Kafka 2.7 (KIP-101, KIP-279; AbstractFetcherThread.maybeTruncate).
 
-A leader that does not know the epoch answers with the largest one below it. If that is one that the follower does not
-know either, the follower cuts down to what it knows and asks again. Fetches do not say the last epoch, so what this
-does not find is never found.
+The follower asks the leader for the end offset of its last epoch (OffsetsForLeaderEpoch), truncates, and then fetches.
+A leader that does not know the epoch answers with the next lower one that it knows. If the follower does not know that
+one, it truncates to an epoch that it knows and asks again. Fetches do not carry the last epoch, so a divergence that
+this step misses is never found.
 
-Left out: log formats without leader epochs, for which the high watermark decided.
+Not modelled: log formats without leader epochs, which truncate to the high watermark.
 """
 
 from typing import Any
@@ -19,34 +19,34 @@ from fencepost.model.protocol.data import OffsetsForLeaderEpochRequest, OffsetsF
 
 
 class AskingFetcher(ReplicaFetcher):
-    """The loop towards one leader; partitions are fetched once their logs are cut."""
+    """Fetches from one leader. A partition is fetched only after its log has been truncated."""
 
     def __init__(self, node: Node, config: KafkaConfig, manager: Any, leader_id: int) -> None:
         super().__init__(node, config, manager, leader_id)
         self._uncut: dict[str, Partition] = {}
 
     def add(self, partition: Partition, last_leader_id: int) -> None:
-        """See `ReplicaFetcher`."""
         if partition.log.latest_epoch >= 0 and self.must_cut_first(last_leader_id):
             self._uncut[partition.name] = partition
         super().add(partition, last_leader_id)
 
     def remove(self, partition: Partition) -> None:
-        """See `ReplicaFetcher`."""
         self._uncut.pop(partition.name, None)
         super().remove(partition)
 
     def must_cut_first(self, last_leader_id: int) -> bool:
-        """Whether the logs may have parted: in every new epoch, also of the leader that was followed before, for
-        another one may have led in between (KAFKA-7164)."""
+        """Return True: logs may diverge in every new epoch, even under the same leader (KAFKA-7164).
+
+        Another broker may have led in between.
+        """
         return True
 
     def last_fetched_epoch(self, partition: Partition) -> int:
-        """Unknown to fetches of that time."""
+        """Return -1: fetch requests had no such field."""
         return -1
 
     def _fetch(self) -> None:
-        """Ask for one partition after the other, then fetch."""
+        """Truncate the partitions one at a time, then fetch."""
         for name, partition in self._uncut.items():
             if not partition.fetching_stopped and self._delayed.get(name, 0) <= self._node.now_us:
                 request = OffsetsForLeaderEpochRequest(
@@ -78,8 +78,10 @@ class AskingFetcher(ReplicaFetcher):
         self._fetch()
 
     def place_to_cut(self, partition: Partition, epoch: int, end_offset: int) -> tuple[int, bool]:
-        """Where to cut the log, given where an epoch ends in the leader's, and whether the logs are alike up to there;
-        else the leader has to be asked again (KIP-279, AbstractFetcherThread.getOffsetTruncationState)."""
+        """Return the truncation offset, given the end offset of an epoch in the leader's log, and whether it is final.
+
+        If it is not, the follower must ask again (KIP-279, AbstractFetcherThread.getOffsetTruncationState).
+        """
         if end_offset < 0:
             return partition.high_watermark, True
         own_epoch, own_end_offset = partition.log.end_offset_for_epoch(epoch)

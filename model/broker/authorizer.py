@@ -1,8 +1,9 @@
-"""Authorisation by the ACLs of the broker's applied image (StandardAuthorizer, KIP-801).
+"""Authorisation with the ACLs in the broker's metadata image (StandardAuthorizer, KIP-801).
 
-A matching DENY wins over any ALLOW; READ, WRITE, DELETE and ALTER imply DESCRIBE when allowed; a resource without any
-ACL is open iff
-allow.everyone.if.no.acl.found. Super users pass. Left out: hosts and prefixed patterns, which decide by the same rule.
+A matching DENY wins over any ALLOW. An allowed READ, WRITE, DELETE or ALTER implies DESCRIBE. A resource without ACLs
+is open only with allow.everyone.if.no.acl.found. Super users are always allowed.
+
+Not modelled: hosts and prefixed patterns.
 """
 
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -13,7 +14,7 @@ _IMPLY_DESCRIBE = ("READ", "WRITE", "DELETE", "ALTER", "DESCRIBE", "ALL")
 
 
 class Authorizer:
-    """Decides about requests of principals; without authorizer.class.name everything is allowed."""
+    """Authorises requests. Without authorizer.class.name, everything is allowed."""
 
     def __init__(self, node: Node, config: KafkaConfig, image: MetadataImage) -> None:
         self._node = node
@@ -23,7 +24,7 @@ class Authorizer:
         self._super_users = config.super_user_names
 
     def authorise(self, principal: str, operation: str, resource_type: str, resource_name: str) -> bool:
-        """Decide, and leave evidence wherever an ACL speaks about the resource."""
+        """Return whether the operation is allowed. The decision is recorded if the resource has an ACL."""
         if not self._enabled or principal in self._super_users:
             return True
         if not self._image.acls:
@@ -36,7 +37,7 @@ class Authorizer:
         return allowed
 
     def is_allowed(self, principal: str, operation: str, resource_type: str, resource_name: str) -> bool:
-        """The decision of the ACLs alone."""
+        """Return the decision of the ACLs, ignoring super users."""
         entries = self._matching(resource_type, resource_name)
         if not entries:
             return self._open_without_acl

@@ -1,8 +1,9 @@
-"""What consumers ask of a broker: records, offsets, and where epochs end (ReplicaManager.fetchMessages, fetchOffset,
-lastOffsetForLeaderEpoch).
+"""Handles Fetch from consumers, ListOffsets and OffsetsForLeaderEpoch.
 
-A consumer reads below the high watermark. A fetch that finds nothing waits until the high watermark has passed its
-offset, the role changes or its time is over; several fetches may wait for one partition.
+A consumer reads only below the high watermark. A fetch that finds nothing waits until the high watermark passes its
+offset, the replica's role changes, or it times out. Several fetches may wait for one partition.
+
+Source: ReplicaManager.fetchMessages, fetchOffset, lastOffsetForLeaderEpoch.
 """
 
 from typing import TYPE_CHECKING
@@ -40,7 +41,7 @@ class ConsumerRequests:
         self._waiting: dict[str, list[tuple[FetchRequest, Reply, Timer]]] = {}
 
     def handle_fetch(self, request: FetchRequest, reply: Reply) -> None:
-        """A consumer's fetch: below the high watermark, waiting when there is nothing yet."""
+        """Answer a consumer's fetch, or make it wait if there are no records yet."""
         name = request.name
         partition = self._manager.partitions.get(name)
         if partition is None:
@@ -54,7 +55,7 @@ class ConsumerRequests:
             self._waiting.setdefault(name, []).append((request, reply, timer))
 
     def complete(self, partition: Partition, everyone: bool) -> None:
-        """Answer the fetches that the high watermark has passed; `everyone`: all of them, for the role changed."""
+        """Answer the fetches that the high watermark has passed, or all of them if the role changed."""
         still = []
         for request, reply, timer in self._waiting.pop(partition.name, ()):
             if everyone or partition.high_watermark > request.fetch_offset:
@@ -76,8 +77,10 @@ class ConsumerRequests:
                 return
 
     def handle_list_offsets(self, request: ListOffsetsRequest, reply: Reply) -> None:
-        """The earliest offset, with its epoch; or the high watermark, with the leader's, once it has reached the
-        beginning of that."""
+        """Answer with the earliest offset and its epoch, or with the high watermark and the current leader epoch.
+
+        The latter is not available until the high watermark reaches the start of the leader's epoch.
+        """
         partition = self._manager.partitions.get(f"{request.topic}-{request.partition}")
         if partition is None:
             reply.send(ListOffsetsResponse(self._manager.missing_error(request.topic, request.partition)))
@@ -96,7 +99,7 @@ class ConsumerRequests:
             reply.send(ListOffsetsResponse(None, partition.log.start_offset, partition.log.start_epoch))
 
     def handle_offsets_for_leader_epoch(self, request: OffsetsForLeaderEpochRequest, reply: Reply) -> None:
-        """Where an epoch ends in the leader's log."""
+        """Answer with the end offset of an epoch in the leader's log."""
         partition = self._manager.partitions.get(f"{request.topic}-{request.partition}")
         if partition is None:
             reply.send(OffsetsForLeaderEpochResponse(self._manager.missing_error(request.topic, request.partition)))

@@ -1,14 +1,14 @@
-"""The broker's way to the active controller (NodeToControllerChannelManager).
+"""A broker's connection to the active controller (NodeToControllerChannelManager).
 
-The active controller is whoever the broker's own Raft observer believes to lead the quorum, and with ZooKeeper whoever
-last updated the broker's metadata. The channel stays with the one that it has found until that one answers
-NOT_CONTROLLER or the connection breaks, even if another is known by then.
+In KRaft mode the controller is the leader that the broker's Raft observer knows. In ZooKeeper mode it is the controller
+that last updated the broker's metadata. The channel keeps its controller until that answers NOT_CONTROLLER or the
+connection breaks, even if a newer one is known.
 
-After either, and after a time-out, which breaks the connection too, it sends the request again: the first copy may have
-done its work, and only its answer is lost. So a creation can succeed and be answered TOPIC_ALREADY_EXISTS.
+In both cases, and after a timeout, the channel resends the request. The first copy may already have taken effect, so a
+successful creation can be answered TOPIC_ALREADY_EXISTS.
 
-Left out: Kafka has one request under way at a time; AlterPartition and AllocateProducerIds, which it sends for many
-partitions or ids at once, are one request each here, and would wait for one another.
+Not modelled: Kafka's limit of one request in flight. Kafka batches AlterPartition and AllocateProducerIds; the model
+sends single requests, and with that limit they would wait for each other.
 """
 
 from collections.abc import Callable
@@ -20,10 +20,10 @@ from fencepost.model.protocol import errors
 
 
 class RequestChannel(Protocol):
-    """Where a component sends what somebody in control is to decide."""
+    """Sends requests to the controller."""
 
     def send(self, request: Any, callback: Callable[..., None], *context: Any) -> None:
-        """Send the request; `callback(response or None, *context)` follows once."""
+        """Send the request, then call `callback(response or None, *context)` once."""
 
 
 class ControllerLocator(Protocol):
@@ -31,7 +31,7 @@ class ControllerLocator(Protocol):
 
     @property
     def leader_id(self) -> int | None:
-        """Its node id, None while nobody is known."""
+        """The controller's node id, or None if it is unknown."""
 
 
 class _Sending(NamedTuple):
@@ -42,9 +42,9 @@ class _Sending(NamedTuple):
 
 
 class ControllerChannel:
-    """One ordered connection to the active controller, for one purpose (`name`), as each of Kafka's channels has.
+    """One ordered connection to the active controller. As in Kafka, each purpose (`name`) has its own.
 
-    retry_timeout_us: how long a request is sent again; None: for ever.
+    retry_timeout_us: for how long a request is retried; None for no limit.
     """
 
     __slots__ = ("_backoff_us", "_controller_id", "_locator", "_name", "_node", "_request_timeout_us",
@@ -63,8 +63,7 @@ class ControllerChannel:
         self._controller_id: int | None = None
 
     def send(self, request: Any, callback: Callable[..., None], *context: Any) -> None:
-        """Send the request, again if need be; `callback(response or None, *context)` follows once: None when the time
-        for that is over."""
+        """Send the request with retries, then call `callback(response, *context)` once; with None on a timeout."""
         self._send(_Sending(request, callback, context, self._node.now_us))
 
     def _send(self, sending: _Sending) -> None:
@@ -87,12 +86,12 @@ class ControllerChannel:
         if self._controller_id == controller_id:
             self._controller_id = None
         same = self._locator.leader_id == controller_id
-        # reconnect.backoff.ms of a broker's clients is half of what they wait while no controller is known.
+        # A broker's reconnect.backoff.ms is half of its backoff for an unknown controller.
         self._node.schedule(self._backoff_us // 2 if same else 0, self._send, sending)
 
 
 class SingleAttempts:
-    """For who sends a request once, as a broker of ZooKeeper mode does that asks for its controlled shutdown."""
+    """A channel without retries. A ZooKeeper-mode broker uses it for ControlledShutdown."""
 
     __slots__ = ("_config", "_locator", "_name", "_node")
 
@@ -103,7 +102,7 @@ class SingleAttempts:
         self._name = name
 
     def send(self, request: Any, callback: Callable[..., None], *context: Any) -> None:
-        """See `RequestChannel`: None stands for a disconnect, a time-out or an unknown controller."""
+        """Send the request once. The response is None after a disconnect or timeout, or if no controller is known."""
         controller_id = self._locator.leader_id
         if controller_id is None:
             self._node.schedule(self._config.controller_channel_retry_backoff_us, callback, None, *context)

@@ -1,8 +1,8 @@
-"""A coordinator's way to its log: appending in its epoch, and reading what it loads (CoordinatorPartitionWriter).
+"""A coordinator's access to its log: it appends in its epoch, and reads to load (CoordinatorPartitionWriter).
 
-Appends are as those with acks=all; the role and the leader epoch are looked at first, so that a coordinator of an
-earlier epoch writes nothing. Kafka's does not look at the epoch: it takes elections, resignations and commits of a
-partition from one queue, in their order. Reads look at no checksums and wait for nothing.
+Appends use acks=all. They check the role and the leader epoch first, so a coordinator of an older epoch writes nothing.
+Kafka does not check the epoch here, because it handles a partition's elections, resignations and commits in order from
+one queue. Reads do not verify checksums and never wait.
 """
 
 from typing import TYPE_CHECKING, Any
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class CoordinatorLog:
-    """The logs of the partitions that the manager's broker leads, as its coordinators see them."""
+    """Gives coordinators access to the logs of the partitions that this broker leads."""
 
     __slots__ = ("_manager",)
 
@@ -27,8 +27,10 @@ class CoordinatorLog:
         self, topic: str, partition: int, records: list[tuple[object, object]], required_leader_epoch: int | None,
         timeout_us: int, callback: Any, *context: Any,
     ) -> int:
-        """Append (key, value) pairs with acks=all for a coordinator; `callback(error or None, base offset,
-        *context)`. Returns the base offset, -1 (as to the callback, which has then been called) if refused."""
+        """Append (key, value) pairs with acks=all, then call `callback(error or None, base offset, *context)`.
+
+        Returns the base offset. If the append is refused, the offset is -1 and the callback has already been called.
+        """
         hosted = self._manager.partitions.get(f"{topic}-{partition}")
         if hosted is None or hosted.role != LEADER or (
             required_leader_epoch is not None and hosted.leader_epoch != required_leader_epoch
@@ -49,7 +51,7 @@ class CoordinatorLog:
         self, topic: str, partition: int, from_offset: int, max_records: int, isolation: str = "log_end",
         required_leader_epoch: int | None = None,
     ) -> tuple[str | None, tuple[Record, ...], int]:
-        """(error, records, end offset) of a partition that this broker leads, for a coordinator that loads."""
+        """Return (error, records, end offset) of a partition that this broker leads."""
         hosted = self._manager.partitions.get(f"{topic}-{partition}")
         if hosted is None or hosted.role != LEADER or required_leader_epoch not in (None, hosted.leader_epoch):
             return errors.NOT_LEADER_OR_FOLLOWER, (), -1

@@ -1,9 +1,9 @@
-"""Several log directories on one broker (log.dirs, JBOD): which log is in which, and which have failed.
+"""Several log directories on one broker (log.dirs, JBOD): the directory of each log, and failed directories.
 
 A new log goes to the working directory with the fewest logs (LogManager.nextLogDirs). A failed directory stays offline
 until it is repaired, which needs a restart of the broker (KIP-112). A broker with one directory keeps no table.
 
-Left out: moving a replica between directories (KIP-113).
+Not modelled: moving a replica between directories (KIP-113).
 """
 
 from fencepost.model.kernel.disk import LogFile
@@ -11,7 +11,7 @@ from fencepost.model.kernel.node import Node
 
 #: The file with the table: log name -> index of its directory.
 _TABLE = "log-directories"
-#: What each directory has its own part of.
+#: Files that exist in every directory, and so survive the loss of one.
 _IN_EVERY_DIRECTORY = (_TABLE, "replication-offset-checkpoint")
 _EPOCH_CHECKPOINT = "leader-epoch-checkpoint/"
 
@@ -47,7 +47,7 @@ class Directories:
             self._store({**table, log: min(self.working(), key=used.count, default=0)})
 
     def forget(self, log: str) -> None:
-        """The log is deleted."""
+        """Remove a deleted log from the table."""
         if log in (table := self._table()):
             self._store({name: index for name, index in table.items() if name != log})
 
@@ -59,7 +59,7 @@ class Directories:
         return sorted(name for name, place in self._table().items() if place == index)
 
     def offline_logs(self) -> list[str]:
-        """The logs in failed directories, those whose data is lost too."""
+        """Return the logs in failed directories, including those whose data is lost."""
         return [log for index in sorted(self._node.disk.failed_directories) for log in self.logs_in(index)]
 
     def is_offline(self, log: str) -> bool:
@@ -68,9 +68,9 @@ class Directories:
         return bool(failed) and self._table().get(log) in failed
 
     def wipe_lost(self, metadata_directory: int) -> None:
-        """Remove the files of the directories that failed with their data. Nothing may have them open.
+        """Remove the files of the directories that failed with data loss. The files must not be open.
 
-        metadata_directory: the one with all files that belong to no partition.
+        metadata_directory: the directory of all files that belong to no partition.
         """
         disk = self._node.disk
         for index in [index for index, is_lost in disk.failed_directories.items() if is_lost]:
@@ -81,7 +81,7 @@ class Directories:
                     self._count == 1 or table.get(name.removeprefix(_EPOCH_CHECKPOINT), metadata_directory) == index)])
 
     def repair(self, index: int) -> None:
-        """The directory works again. A log that was lost with it is placed like a new one."""
+        """Mark the directory as working. A log that was lost with it will be placed like a new one."""
         self._node.disk.failed_directories.pop(index, None)
         for log in self.logs_in(index):
             if log not in self._node.disk.files:

@@ -1,8 +1,8 @@
-"""Fetching as a follower: one loop for each leader broker, over all partitions that it leads (ReplicaFetcherThread).
+"""The replica fetcher: one loop per leader broker, for all partitions that it leads (ReplicaFetcherThread).
 
-A response that carries a diverging epoch makes the follower cut its log, before anything is appended and before its
-high watermark is touched (KAFKA-14704). What arrives for an epoch that is over is dropped. A partition that was fenced
-in its current epoch is left alone until metadata brings a new one.
+If a response has a diverging epoch, the follower truncates its log before it appends anything or updates its high
+watermark (KAFKA-14704). A response for an old leader epoch is dropped. A partition that got FENCED_LEADER_EPOCH is not
+fetched until metadata brings a new epoch.
 """
 
 from typing import Any
@@ -21,7 +21,7 @@ from fencepost.model.protocol.data import (
 
 
 class ReplicaFetcher:
-    """The loop towards one leader. Idle while there is nothing to fetch."""
+    """Fetches from one leader. The loop stops while there is nothing to fetch."""
 
     def __init__(self, node: Node, config: KafkaConfig, manager: Any, leader_id: int) -> None:
         self._node = node
@@ -35,7 +35,7 @@ class ReplicaFetcher:
         self._max_records = max(1, config.replica_fetch_max_bytes // BYTES_PER_RECORD)
 
     def add(self, partition: Partition, last_leader_id: int) -> None:
-        """Fetch this partition, with the next fetch; until now that leader was followed, -1 for none."""
+        """Include the partition in the next fetch. last_leader_id: its previous leader, or -1."""
         self.wake()
         self._partitions[partition.name] = partition
         self._delayed.pop(partition.name, None)
@@ -44,17 +44,17 @@ class ReplicaFetcher:
             self._node.schedule(0, self._fetch)
 
     def remove(self, partition: Partition) -> None:
-        """Do not fetch this partition any more."""
+        """Stop fetching the partition."""
         self.wake()
         self._partitions.pop(partition.name, None)
         self._sent.pop(partition.name, None)
 
     def wake(self) -> None:
-        """The next fetch will be another one."""
+        """Wake the idle long poll, because the next fetch request will differ (see `kernel.long_poll`)."""
         self._node.network.wake(self._node, self._leader_id, "fetch")
 
     def _on_idle_end(self, answered_us: int) -> None:
-        """Nothing here depends on when the last answer came."""
+        """Do nothing: the fetcher does not depend on the time of the last response."""
 
     def _fetch(self) -> None:
         now_us = self._node.now_us
@@ -74,7 +74,7 @@ class ReplicaFetcher:
             self._running = False
 
     def request_for(self, partition: Partition) -> FetchRequest:
-        """The partition's part of a fetch: most often the same as the last time."""
+        """Return the partition's part of a fetch request; the last one is reused if nothing has changed."""
         log, broker_epoch, last_epoch = partition.log, self._manager.broker_epoch, self.last_fetched_epoch(partition)
         sent = self._sent.get(partition.name)
         if (
@@ -89,7 +89,7 @@ class ReplicaFetcher:
         return request
 
     def last_fetched_epoch(self, partition: Partition) -> int:
-        """The epoch by which the leader finds a divergence (KIP-595, from 2.7 on)."""
+        """Return the epoch with which the leader detects a divergence (KIP-595, since 2.7)."""
         return partition.log.latest_epoch
 
     def _on_response(self, response: FollowerFetchResponse | None) -> None:
@@ -103,7 +103,7 @@ class ReplicaFetcher:
         self._fetch()
 
     def is_current(self, partition: Partition, request: FetchRequest) -> bool:
-        """Whether an answer still concerns the epoch and the place from which the follower fetches now."""
+        """Return whether the request still matches the follower's topic id, leader epoch and log end offset."""
         return (
             partition.role == FOLLOWER and partition.leader_epoch == request.current_leader_epoch
             and partition.topic_id == request.topic_id and partition.log.end_offset == request.fetch_offset)
@@ -128,7 +128,7 @@ class ReplicaFetcher:
                 self._manager.tell_high_watermark(partition)
 
     def truncate(self, partition: Partition, epoch: int, end_offset: int) -> None:
-        """Cut to where the leader's log and this one part (AbstractFetcherThread.getOffsetTruncationState)."""
+        """Truncate to where this log diverges from the leader's (AbstractFetcherThread.getOffsetTruncationState)."""
         own_epoch, own_end_offset = partition.log.end_offset_for_epoch(epoch)
         if own_epoch != epoch:
             partition.truncate_to(max(own_end_offset, partition.log.start_offset))

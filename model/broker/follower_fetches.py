@@ -1,13 +1,15 @@
-"""Followers' fetches: answered at once when there is news, else parked until there is some or their time is over
-(ReplicaManager.fetchMessages, DelayedFetch).
+"""Handles fetches from followers (ReplicaManager.fetchMessages, DelayedFetch).
 
-Of each follower one fetch is parked at most: its next one takes the place of the last. One that arrives late, over a
-connection that the follower has given up, counts like any other, but nobody waits for its answer. A fetch names many
-partitions, most of which are idle; the answer leaves out those without news, as incremental fetch sessions do
-(KIP-227). A high watermark is news to a follower that was not told it over this connection, but worth no answer of its
-own. A role that is taken or lost is told to all who wait for the partition.
+A fetch is answered at once if it finds records, an error or a divergence. Otherwise it is parked until one of these
+appears, the partition's role changes, or it times out. Each follower has at most one parked fetch; a new one replaces
+it. A late fetch, from a connection that the follower has abandoned, still updates the follower's state but gets no
+answer.
 
-A fetch that finds nothing, of a follower that is in every ISR, rests until something changes (`kernel.long_poll`).
+A response omits unchanged partitions, as incremental fetch sessions do (KIP-227). It includes a high watermark that was
+not yet sent on this connection, but that alone does not end the wait.
+
+To save simulation time, the empty fetches of a follower that is in every ISR are not simulated one by one until
+something changes (`kernel.long_poll`).
 """
 
 from typing import TYPE_CHECKING
@@ -22,13 +24,15 @@ from fencepost.model.protocol.data import FetchRequest, FetchResponse, FollowerF
 if TYPE_CHECKING:
     from fencepost.model.broker.replica_manager import ReplicaManager
 
-#: What a follower is told: its request's parts and their answers; parts without news are left out.
+#: The request and response for each partition that has changed.
 Answers = list[tuple[FetchRequest, FetchResponse]]
 
 
 class ParkedFetch:
-    """A fetch without news, waiting for some. `changes` is what `FollowerFetches.changes` was when nothing at all was
-    to be told, or -1 if the answer will carry something even if nothing happens. It waits for its timer, or rests."""
+    """A fetch that waits for new data: on its `timer`, or as an idle long poll.
+
+    changes: the value of `FollowerFetches.changes` when it was parked; -1 if its response already has content.
+    """
 
     __slots__ = ("_names", "changes", "idle_poll", "reply", "request", "timer")
 
@@ -48,9 +52,9 @@ class ParkedFetch:
 
 
 class FollowerFetches:
-    """Serves the followers of the partitions that the manager's broker leads.
+    """Serves the followers of the partitions that this broker leads.
 
-    changes: counts what may matter to a fetch that waits: roles taken, records appended, high watermarks moved.
+    changes: counts the events that can affect a parked fetch: role changes, appends, high watermark updates.
     """
 
     __slots__ = ("_manager", "_node", "_parked", "changes")
@@ -58,12 +62,12 @@ class FollowerFetches:
     def __init__(self, node: Node, manager: "ReplicaManager") -> None:
         self._node = node
         self._manager = manager
-        #: follower's broker id -> its fetch that waits
+        #: follower's broker id -> its parked fetch
         self._parked: dict[int, ParkedFetch] = {}
         self.changes = 0
 
     def handle(self, request: FollowerFetchRequest, reply: Reply) -> None:
-        """Answer with what is new, or wait for it up to the request's time."""
+        """Answer the fetch, or park it for up to its maximum wait."""
         if reply.is_abandoned:
             self._take_late(request, reply)
             return
@@ -81,46 +85,52 @@ class FollowerFetches:
             parked.timer = self._node.schedule(request.max_wait_us, self._expire, request.replica_id)
 
     def _take_late(self, request: FollowerFetchRequest, reply: Reply) -> None:
-        """What the follower has fetched since is not forgotten: that fetch goes on waiting."""
+        """Apply a fetch from an abandoned connection. The follower's newer fetch stays parked."""
         parked = self._parked.get(request.replica_id)
         if parked is not None and parked.idle_poll is not None:
             parked.idle_poll.wake()
         self._look_for_news(request, reply, True)
 
     def _is_in_sync(self, request: FollowerFetchRequest) -> bool:
-        """Whether the follower is in the ISR of all that it fetches: otherwise its next fetch may let it in."""
+        """Return whether the follower is in the ISR of every partition that it fetches.
+
+        If not, each fetch must be simulated, because it could add the follower to an ISR.
+        """
         partitions = self._manager.partitions
         return all(request.replica_id in partitions[part.name].isr for part in request.partitions)
 
     def _on_wake(self, arrived_us: int, left_us: int, parked: ParkedFetch) -> None:
-        """A fetch that rested waits by its timer again."""
+        """Turn an idle long poll back into a parked fetch with a timer."""
         parked.idle_poll = None
         self._note_rounds(parked, arrived_us)
         parked.timer = self._node.schedule(left_us, self._expire, parked.request.replica_id)
 
     def _wake_up(self, parked: ParkedFetch) -> None:
-        """The fetch waits no more."""
+        """End the wait of a parked fetch."""
         cancel(parked.timer)
         if parked.idle_poll is not None:
             idle_poll, parked.idle_poll = parked.idle_poll, None
             self._note_rounds(parked, idle_poll.end())
 
     def _note_rounds(self, parked: ParkedFetch, arrived_us: int) -> None:
-        """The follower has fetched all the time, the last time then."""
+        """Account for the fetches that an idle long poll skipped; the last one arrived at `arrived_us`."""
         for part in parked.request.partitions:
             partition = self._manager.partitions.get(part.name)
             if partition is not None:
                 partition.note_repeated_fetch(part.replica_id, arrived_us)
 
     def note_change(self) -> None:
-        """A role was taken or lost, or a high watermark moved: followers may have to be told in their next round."""
+        """Wake the idle long polls after a change of a role or a high watermark."""
         self.changes += 1
         for parked in self._parked.values():
             if parked.idle_poll is not None:
                 parked.idle_poll.wake()
 
     def _look_for_news(self, request: FollowerFetchRequest, reply: Reply, count: bool) -> tuple[Answers, bool]:
-        """What a follower is to be told now, and whether it is worth an answer before the fetch's time is over."""
+        """Return the responses for the changed partitions, and whether they must be sent at once.
+
+        count: also update the follower's state from the request.
+        """
         answers: Answers = []
         urgent = False
         partitions = self._manager.partitions
@@ -152,7 +162,7 @@ class FollowerFetches:
 
     @staticmethod
     def _is_news(partition: Partition, part: FetchRequest, reply: Reply) -> bool:
-        """Whether the follower has not been told this high watermark over this connection."""
+        """Return whether the current high watermark has not been sent to the follower on this connection."""
         follower = partition.followers.get(part.replica_id)
         return follower is None or follower.told is None or (
             follower.told[0] is not reply.connection or follower.told[1] != partition.high_watermark)
@@ -168,7 +178,7 @@ class FollowerFetches:
         self._answer(reply, answers)
 
     def complete(self, partition: Partition) -> None:
-        """Records were appended: followers that wait for them get them."""
+        """Answer the parked fetches after an append."""
         self.changes += 1
         for replica_id in partition.followers:
             parked = self._parked.get(replica_id)
@@ -181,7 +191,7 @@ class FollowerFetches:
                 del self._parked[replica_id]
 
     def wake(self, partition: Partition) -> None:
-        """The role changed: every follower that waits for the partition learns it now."""
+        """Answer every parked fetch for the partition after a role change."""
         for replica_id in list(self._parked):
             parked = self._parked[replica_id]
             if parked.waits_for(partition.name):

@@ -1,7 +1,7 @@
-"""The group coordinator: the groups whose partition of __consumer_offsets this broker leads, and the requests about
-them. What it owns and loads: `GroupLoader`; offsets: `GroupOffsets`; members and generations: `GroupMembership`.
+"""The group coordinator: handles requests for the groups whose __consumer_offsets partition this broker leads.
 
-Requests come from the broker's server, authorised. Before a group is looked at, its partition must be served here.
+`GroupLoader` loads the partitions, `GroupOffsets` handles offsets, and `GroupMembership` handles members and
+generations. The broker has already authorised each request. A group is served only after its partition is loaded.
 """
 
 from typing import Any
@@ -54,11 +54,11 @@ class GroupCoordinator(OffsetExpiry):
         }
 
     def served(self) -> list[tuple[GroupPartition, Group]]:
-        """The groups that are served here, each with its part of the offsets topic."""
+        """Return (offsets partition, group) for every loaded group."""
         return [(home, group) for home in self._homes.values() if home.loaded for group in home.groups.values()]
 
     def handle_find_coordinator(self, request: FindCoordinatorRequest, reply: Reply) -> None:
-        """FindCoordinator (10): who leads the group's partition, by this broker's image."""
+        """Handle FindCoordinator: answer with the leader of the group's partition in this broker's image."""
         topic_id = self._image.topics.get(OFFSETS_TOPIC, "")
         state = self._image.partitions.get((topic_id, self.partition_of(request.group)))
         if state is None or state.leader < 0:
@@ -67,7 +67,6 @@ class GroupCoordinator(OffsetExpiry):
             reply.send(FindCoordinatorResponse(None, state.leader))
 
     def handle_join_group(self, request: JoinGroupRequest, reply: Reply) -> None:
-        """JoinGroup (11)."""
         home, error = self.home_of(request.group)
         if home is None:
             reply.send(JoinGroupResponse(error))
@@ -75,7 +74,7 @@ class GroupCoordinator(OffsetExpiry):
             self.membership.join(home, request, reply)
 
     def handle_sync_group(self, request: SyncGroupRequest, reply: Reply) -> None:
-        """SyncGroup (14). While the group loads the member is sent back to joining."""
+        """Handle SyncGroup. While the partition loads, the member is asked to rejoin."""
         home, error = self.home_of(request.group)
         if home is None:
             loading = error == errors.COORDINATOR_LOAD_IN_PROGRESS
@@ -84,7 +83,7 @@ class GroupCoordinator(OffsetExpiry):
             self.membership.sync(home, request, reply)
 
     def handle_heartbeat(self, request: GroupHeartbeatRequest, reply: Reply) -> None:
-        """Heartbeat (12). While the group loads every member is taken to be alive."""
+        """Handle Heartbeat. While the partition loads, every heartbeat succeeds."""
         home, error = self.home_of(request.group)
         if home is None:
             reply.send(GroupResponse(None if error == errors.COORDINATOR_LOAD_IN_PROGRESS else error))
@@ -92,7 +91,6 @@ class GroupCoordinator(OffsetExpiry):
             self.membership.heartbeat(home, request, reply)
 
     def handle_leave_group(self, request: LeaveGroupRequest, reply: Reply) -> None:
-        """LeaveGroup (13)."""
         home, error = self.home_of(request.group)
         if home is None:
             reply.send(GroupResponse(error))
@@ -100,15 +98,12 @@ class GroupCoordinator(OffsetExpiry):
             self.membership.leave(home, request, reply)
 
     def on_loaded(self, home: GroupPartition) -> None:
-        """See `GroupLoader`."""
         self.membership.on_loaded(home)
         super().on_loaded(home)
 
     def on_unloaded(self, home: GroupPartition) -> None:
-        """See `GroupLoader`."""
         self.membership.on_unloaded(home)
         super().on_unloaded(home)
 
     def on_heard_of(self, home: GroupPartition, group: Group, member: Member) -> None:
-        """See `GroupOffsets`."""
         self.membership.begin_session(home, group, member)

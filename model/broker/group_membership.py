@@ -1,13 +1,12 @@
-"""Requests about membership: JoinGroup, SyncGroup, Heartbeat, LeaveGroup (GroupCoordinator of 3.9, classic protocol).
+"""Handles JoinGroup, SyncGroup, Heartbeat and LeaveGroup (GroupCoordinator of 3.9, classic protocol).
 
-A member that rejoins with nothing new while the group is stable, or has just completed a join, is told the present
-generation. A static member that comes back without its member id takes its instance's place under a new one, and the
-old id is fenced from then on; in a stable group that is written to the log and changes neither the generation nor the
-assignment (KIP-345).
+A member that rejoins unchanged while the group is Stable or CompletingRebalance gets the current generation. A static
+member that returns without its member id gets a new one, and the old id is fenced. In a stable group this is written to
+the log, and changes neither the generation nor the assignment (KIP-345). As in Kafka, its changed subscription takes
+effect at the next rebalance.
 
-Left out: the round trip that gives a dynamic member its id before it joins (KIP-394): a JoinGroup whose answer is lost
-leaves a member behind that ends with its session. Changed topics of a static member that comes back wait for the next
-rebalance, as in Kafka.
+Not modelled: the round trip that gives a dynamic member its id before it joins (KIP-394). If a JoinGroup response is
+lost, the member stays in the group until its session expires.
 """
 
 from fencepost.model.broker.group_partition import GroupPartition
@@ -39,14 +38,14 @@ from fencepost.model.protocol.group import (
 
 
 class GroupMembership(GroupRebalance):
-    """Answers members' requests; `home` is the group's partition, which is served."""
+    """Handles the requests of members. Callers pass the group's offsets partition, which must be loaded."""
 
     def __init__(self, node: Node, config: KafkaConfig, log: GroupLog) -> None:
         super().__init__(node, config, log)
         self._stream = node.simulation.streams(f"group members {node.node_id}")
 
     def member_error(self, group: Group, member_id: str, instance_id: str | None) -> str | None:
-        """Why a request is not the group's member's: its instance first, then its member id."""
+        """Return the error if the sender is not a current member. The instance id is checked before the member id."""
         if instance_id is not None:
             holder = group.static_members.get(instance_id)
             if holder is None:
@@ -58,19 +57,19 @@ class GroupMembership(GroupRebalance):
     def _refusal(
         self, group: Group, request: str, member_id: str, instance_id: str | None, reply: Reply
     ) -> str | None:
-        """The error of a request that is not a member's. A handler that misses its member fails, as Kafka's do."""
+        """Return `member_error`. If a bug lets an unknown member pass, the handler fails, as in Kafka."""
         error = self.member_error(group, member_id, instance_id)
         observe_unfenced(self._node, group, request, member_id, instance_id, error, reply)
         return errors.UNKNOWN_SERVER_ERROR if error is None and member_id not in group.members else error
 
     def is_other_generation(self, group: Group, generation: int) -> bool:
-        """Whether a member is not of the present generation: it has to join again."""
+        """Return whether the member has another generation than the group, and so must rejoin."""
         return generation != group.generation
 
     # --- JoinGroup ------------------------------------------------------------------------------------------------
 
     def join(self, home: GroupPartition, request: JoinGroupRequest, reply: Reply) -> None:
-        """JoinGroup (11); the answer waits for the group's next generation, or tells the present one."""
+        """Handle JoinGroup. The response has the current generation, or waits for the next one."""
         low_us, high_us = self._config.group_min_session_timeout_us, self._config.group_max_session_timeout_us
         group = home.groups.get(request.group)
         if not low_us <= request.session_timeout_us <= high_us:
@@ -111,9 +110,9 @@ class GroupMembership(GroupRebalance):
         self._await_join(home, group, member, reply)
 
     def is_told_present_generation(self, group: Group, member: Member, request: JoinGroupRequest) -> bool:
-        """Whether a JoinGroup changes nothing: its first answer was lost, or a follower of a stable group asks again.
+        """Return whether a JoinGroup needs no rebalance: it is a retry, or comes from a follower of a stable group.
 
-        A leader that rejoins a stable group wants to assign anew.
+        If the leader rejoins a stable group, it wants a new assignment.
         """
         if member.topics != request.topics:
             return False
@@ -128,7 +127,7 @@ class GroupMembership(GroupRebalance):
         self.complete_join_if_all_joined(home, group)
 
     def _replace(self, home: GroupPartition, group: Group, old: Member, new: Member, reply: Reply) -> None:
-        """A static member is back under a new member id."""
+        """Replace a static member with its new member id."""
         new.assignment = old.assignment
         leader_before = group.leader_id
         write = None
@@ -158,7 +157,7 @@ class GroupMembership(GroupRebalance):
     def _on_replacement_stored(
         self, error: str | None, home: GroupPartition, group: Group, member: Member, leader_before: str
     ) -> None:
-        """The leader's name is the old one on purpose: who is not told to lead does not assign anew."""
+        """Answer the JoinGroup. It names the old leader id, so that the member does not compute a new assignment."""
         if group.state != DEAD and group.members.get(member.member_id) is member:
             self.begin_session(home, group, member)
             self.answer_join(member, JoinGroupResponse(error) if error is not None else JoinGroupResponse(
@@ -167,7 +166,7 @@ class GroupMembership(GroupRebalance):
     # --- SyncGroup ------------------------------------------------------------------------------------------------
 
     def sync(self, home: GroupPartition, request: SyncGroupRequest, reply: Reply) -> None:
-        """SyncGroup (14); the leader brings everybody's partitions, the others wait for them."""
+        """Handle SyncGroup. The leader sends the assignment; the other members wait for it."""
         group = home.groups.get(request.group)
         error = self._sync_error(group, request, reply)
         if error is not None or group is None:
@@ -198,7 +197,7 @@ class GroupMembership(GroupRebalance):
     # --- Heartbeat and LeaveGroup ---------------------------------------------------------------------------------
 
     def heartbeat(self, home: GroupPartition, request: GroupHeartbeatRequest, reply: Reply) -> None:
-        """Heartbeat (12): the member lives; it is told when it must rejoin."""
+        """Handle Heartbeat: renew the session, or answer that the member must rejoin."""
         group = home.groups.get(request.group)
         error: str | None = errors.UNKNOWN_MEMBER_ID
         if group is not None and group.state != EMPTY:
@@ -212,7 +211,7 @@ class GroupMembership(GroupRebalance):
         reply.send(GroupResponse(error))
 
     def leave(self, home: GroupPartition, request: LeaveGroupRequest, reply: Reply) -> None:
-        """LeaveGroup (13). An instance without a member id is whoever holds it now (an administrator's, KIP-345)."""
+        """Handle LeaveGroup. An admin request has only an instance id, and removes its current member (KIP-345)."""
         group = home.groups.get(request.group)
         error: str | None = errors.UNKNOWN_MEMBER_ID
         if group is not None:
@@ -227,7 +226,7 @@ class GroupMembership(GroupRebalance):
     def _observe_other_generation(
         self, home: GroupPartition, group: Group, request: str, generation: int, reply: Reply
     ) -> None:
-        """Leave evidence of a member that was heard though it is of another generation."""
+        """Record it if a request with a wrong generation was accepted."""
         if generation != group.generation:
             value = {"request": request, "from": reply.peer, "local_generation": group.generation}
             self._node.observe(

@@ -4,7 +4,7 @@ A commit is appended with acks=all and answered when it is committed. It shows t
 append on: these wait until the high watermark covers what they saw. Other fetches read what is committed. An error
 after the append says nothing about the commit's fate: the record is in the log, and so is the offset in memory.
 
-Left out: transactional commits, metadata strings, OffsetDelete.
+Not modelled: transactional commits, metadata strings, OffsetDelete.
 """
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC

@@ -1,8 +1,8 @@
-"""One partition of __consumer_offsets on its coordinator: the groups and offsets that its log adds up to.
+"""The coordinator's state for one partition of __consumer_offsets: its groups and offsets.
 
-Offsets are kept twice. `latest` is the log up to its end: a commit shows there as soon as it is appended, and is never
-taken back, because its record stays in the log whatever its writer is told. `stable` is the log up to the high
-watermark, which just after a fail-over trails behind what was loaded (4.0's CoordinatorRuntime and its snapshots).
+Offsets are kept twice. `latest` reflects the log up to its end. A commit appears there when it is appended and is never
+undone, because its record stays in the log even if the client gets an error. `stable` reflects the log up to the high
+watermark, which lags behind the loaded state just after a failover (CoordinatorRuntime of 4.0 and its snapshots).
 """
 
 from collections import deque
@@ -21,9 +21,10 @@ Offsets = dict[tuple[str, TopicPartition], OffsetValue]
 
 
 class Write:
-    """An append under way. base_offset: -1 if it was refused before anything was written.
+    """An append in progress.
 
-    settled: its outcome is known: `error`, or None when it is committed. `callback(error, *context)` then follows once.
+    base_offset: -1 if it was refused before anything was written.
+    settled: its outcome is known, and `callback(error, *context)` has been called. `error` is None if it is committed.
     """
 
     __slots__ = ("base_offset", "callback", "context", "end_offset", "error", "settled")
@@ -42,14 +43,14 @@ class Write:
         return self.base_offset < 0
 
     def settle(self, error: str | None) -> None:
-        """The outcome is known; a second one is ignored."""
+        """Set the outcome. Later calls are ignored."""
         if not self.settled:
             self.settled, self.error = True, error
             if self.callback is not None:
                 self.callback(error, *self.context)
 
     def then(self, callback: Callable[..., None], *context: Any) -> None:
-        """Call back once the outcome is known, at once if it is."""
+        """Call `callback(error, *context)` when the outcome is known, which may be now."""
         if self.settled:
             callback(self.error, *context)
         else:
@@ -57,7 +58,7 @@ class Write:
 
 
 class WaitingFetch(NamedTuple):
-    """A fetch with requireStable, answered with what it saw once the high watermark reaches `end_offset`."""
+    """An OffsetFetch with requireStable. Its response is sent when the high watermark reaches `end_offset`."""
 
     end_offset: int
     reply: Reply
@@ -66,10 +67,11 @@ class WaitingFetch(NamedTuple):
 
 
 class GroupPartition:
-    """What a coordinator holds of one partition, while it loads and while it serves it.
+    """The state of one partition while the coordinator loads or serves it.
 
     epoch: the coordinator epoch, which is the leader epoch of the partition.
-    end_offset: of the log, as far as it was read or written here; `high_watermark` as far as it was heard of.
+    end_offset: the offset after the last record that the coordinator read or wrote.
+    high_watermark: the highest one that the coordinator has seen.
     """
 
     __slots__ = (
@@ -92,14 +94,14 @@ class GroupPartition:
         self.fetches: list[WaitingFetch] = []
 
     def group(self, group_id: str) -> Group:
-        """The group, made if it is new."""
+        """Return the group, and create it if it is new."""
         group = self.groups.get(group_id)
         if group is None:
             group = self.groups[group_id] = Group(group_id)
         return group
 
     def replay(self, record_offset: int, key: Any, value: Any) -> None:
-        """Take a record that was read from the log."""
+        """Apply a record that was read from the log."""
         if isinstance(key, OffsetKey):
             self.take_offset(record_offset, key, value)
         elif isinstance(key, GroupKey):
@@ -110,7 +112,7 @@ class GroupPartition:
         self.end_offset = record_offset + 1
 
     def take_offset(self, record_offset: int, key: OffsetKey, value: OffsetValue | None) -> None:
-        """Let a commit, or a tombstone (None), take effect."""
+        """Apply a commit, or a tombstone (None), to `latest`."""
         place = (key.group, key.partition)
         if value is None:
             self.latest.pop(place, None)
@@ -120,7 +122,7 @@ class GroupPartition:
         self.unsettled.append((record_offset, place, value))
 
     def settle(self, high_watermark: int) -> None:
-        """Everything below the high watermark is committed: let it be seen, answer who waited for it."""
+        """Apply the records below the high watermark to `stable`."""
         self.high_watermark = max(self.high_watermark, high_watermark)
         while self.unsettled and self.unsettled[0][0] < self.high_watermark:
             _, place, value = self.unsettled.popleft()

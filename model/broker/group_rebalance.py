@@ -1,12 +1,12 @@
-"""How a group goes from one generation to the next, and how it loses members (GroupCoordinator of 3.9).
+"""Rebalances and member sessions of a group (GroupCoordinator of 3.9).
 
-An empty group's first members wait together for group.initial.rebalance.delay.ms, prolonged while more arrive. Any
-other rebalance ends when all members have rejoined, or at the longest of their rebalance time-outs: dynamic members
-that have not rejoined by then are removed, static ones stay until their session ends, and if none has rejoined it waits
-on. A generation is persisted only when its leader has assigned the partitions, so numbers recur after a fail-over.
+The first members of an empty group wait for group.initial.rebalance.delay.ms; new members extend the wait. Any other
+rebalance ends when all members have rejoined, or after the longest of their rebalance timeouts. Dynamic members that
+have not rejoined are then removed; static ones stay until their session expires. If only such static members are left,
+the group keeps waiting. A generation is persisted only with its assignment, so its number can repeat after a failover.
 
-Left out: the longer session of a member that has not been in a generation yet (a member that waits for its JoinGroup or
-SyncGroup is alive), and the time-out of members that never synchronise (they still end with their session).
+Not modelled: the longer session of a new member (a member that waits for JoinGroup or SyncGroup counts as alive), and
+the timeout for members that never send SyncGroup (their session still expires).
 """
 
 from typing import Protocol
@@ -37,7 +37,7 @@ class GroupLog(Protocol):
 
 
 class GroupRebalance:
-    """Works on groups whose partition is served."""
+    """Runs the rebalances of the groups in loaded partitions."""
 
     def __init__(self, node: Node, config: KafkaConfig, log: GroupLog) -> None:
         self._node = node
@@ -47,7 +47,7 @@ class GroupRebalance:
     # --- sessions -------------------------------------------------------------------------------------------------
 
     def begin_session(self, home: GroupPartition, group: Group, member: Member) -> None:
-        """The member was heard of: it is removed after its session time-out unless it is heard of again."""
+        """Start or renew the member's session. The member is removed when the session times out."""
         member.deadline_us = self._node.now_us + member.session_timeout_us
         if member.timer is None:
             member.timer = self._node.schedule(member.session_timeout_us, self._check_session, home, group, member)
@@ -65,11 +65,11 @@ class GroupRebalance:
             self.remove_member(home, group, member, "session-timeout")
 
     def is_awaited(self, member: Member) -> bool:
-        """Whether the member has a request here that is not answered: then it is alive without heartbeats."""
+        """Return whether the member waits for a JoinGroup or SyncGroup response; it needs no heartbeats then."""
         return member.awaiting_join is not None or member.awaiting_sync is not None
 
     def remove_member(self, home: GroupPartition, group: Group, member: Member, why: str) -> None:
-        """It left or its session ended; the others rebalance."""
+        """Remove a member that left or timed out, and rebalance the group."""
         self.answer_join(member, JoinGroupResponse(errors.UNKNOWN_MEMBER_ID))
         self.answer_sync(member, SyncGroupResponse(errors.UNKNOWN_MEMBER_ID))
         group.remove(member)
@@ -80,7 +80,7 @@ class GroupRebalance:
             self.prepare_rebalance(home, group)
 
     def observe_removal(self, home: GroupPartition, group: Group, member: Member, why: str) -> None:
-        """Leave evidence that the member may not commit any more."""
+        """Record that the member was removed, and so may no longer commit."""
         value = {"member": member.member_id, "instance": member.instance_id, "why": why}
         self._node.observe(
             "group-member-removed", key=group.group_id, value=value, generation=group.generation,
@@ -105,7 +105,7 @@ class GroupRebalance:
     # --- from one generation to the next --------------------------------------------------------------------------
 
     def prepare_rebalance(self, home: GroupPartition, group: Group) -> None:
-        """Ask everybody to rejoin, unless that has been asked already."""
+        """Start a rebalance, unless one has already started."""
         if group.state in (PREPARING_REBALANCE, DEAD):
             return
         if group.state == COMPLETING_REBALANCE:
@@ -123,7 +123,7 @@ class GroupRebalance:
 
     @staticmethod
     def reset_assignment(group: Group, error: str) -> None:
-        """The assignment of this generation will not come: whoever waits for it is told."""
+        """Discard this generation's assignment, and answer waiting SyncGroup requests with the error."""
         for member in group.members.values():
             member.assignment = ()
             GroupRebalance.answer_sync(member, SyncGroupResponse(error))
@@ -143,7 +143,7 @@ class GroupRebalance:
             self._complete_join(home, group)
 
     def complete_join_if_all_joined(self, home: GroupPartition, group: Group) -> None:
-        """End the wait early, except an empty group's first."""
+        """Complete the join early if all members have joined, except during the initial delay."""
         if group.state == PREPARING_REBALANCE and not group.initial_delay and group.have_all_joined():
             self._complete_join(home, group)
 
@@ -167,7 +167,7 @@ class GroupRebalance:
         else:
             self._observe_expelled(home, group, replaced)
             group.state, group.emptied_us = EMPTY, self._node.wall_us
-            # The record may be refused or lost: the members that it forgets would expire again after a fail-over.
+            # The write may fail. That is harmless: after a failover the removed members would expire again.
             self._log.append(home, [(GroupKey(group.group_id), group.persisted({}))])
         self._node.at_point("coordinator.rebalanced")
 
@@ -190,7 +190,7 @@ class GroupRebalance:
 
     @staticmethod
     def join_response(home: GroupPartition, group: Group, member: Member) -> JoinGroupResponse:
-        """The present generation, with everybody's topics for the leader."""
+        """Return the response for the current generation. The leader also gets every member's topics."""
         everybody: tuple[tuple[str, tuple[str, ...]], ...] = ()
         if member.member_id == group.leader_id:
             everybody = tuple((each.member_id, each.topics) for each in group.members.values())
@@ -200,7 +200,7 @@ class GroupRebalance:
     # --- the assignment -------------------------------------------------------------------------------------------
 
     def store_assignment(self, home: GroupPartition, group: Group, value: GroupValue) -> None:
-        """Persist what the leader assigned; the group is stable when that is committed."""
+        """Persist the leader's assignment. The group becomes stable when it is committed."""
         write = self._log.append(home, [(GroupKey(group.group_id), value)])
         write.then(self._on_assignment_stored, home, group, value)
 
@@ -232,13 +232,13 @@ class GroupRebalance:
     # --- loading and unloading ------------------------------------------------------------------------------------
 
     def on_loaded(self, home: GroupPartition) -> None:
-        """The groups are served from now on: their members' sessions begin."""
+        """Start the sessions of the loaded members."""
         for group in home.groups.values():
             for member in group.members.values():
                 self.begin_session(home, group, member)
 
     def on_unloaded(self, home: GroupPartition) -> None:
-        """The groups are not served any more: their members look for the coordinator."""
+        """Mark the groups as dead, and answer waiting members with NOT_COORDINATOR."""
         for group in home.groups.values():
             group.state = DEAD
             cancel(group.join_timer)

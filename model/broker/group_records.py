@@ -1,9 +1,9 @@
-"""What the group coordinator writes to __consumer_offsets, and which of its partitions a group belongs to.
+"""The records that the group coordinator writes to __consumer_offsets.
 
-A record's key names an offset or a group; its value is the latest state, or None, a tombstone. Keys and values print as
-short words, because a record's name in a history is `key=value`.
+A key identifies an offset or a group. The value is its latest state, or None for a tombstone. Keys and values print in
+a short form, because a history names a record as `key=value`.
 
-Left out: compaction. It would keep the last record of each key, which is all that loading looks at.
+Not modelled: compaction. It keeps the last record of each key, and only that one matters for loading.
 """
 
 from typing import NamedTuple
@@ -22,9 +22,9 @@ class OffsetKey(NamedTuple):
 
 
 class OffsetValue(NamedTuple):
-    """A committed offset, the leader epoch that the consumer read it in (-1 for unknown), and who committed it.
+    """A committed offset, the leader epoch of the last record read (-1 if unknown), and the committing member.
 
-    commit_us: the coordinator's wall clock.
+    commit_us: the time of the commit, by the coordinator's wall clock.
     """
 
     offset: int
@@ -60,7 +60,7 @@ class MemberValue(NamedTuple):
 class GroupValue(NamedTuple):
     """A group as it is persisted: its generation, leader and members with their assignments.
 
-    emptied_us: when it last lost its last member, by its coordinator's wall clock.
+    emptied_us: when it last became empty, by the coordinator's wall clock.
     """
 
     generation: int

@@ -1,11 +1,11 @@
-"""A consumer group of the classic protocol, as its coordinator holds it: members, generation, state (GroupMetadata).
+"""The coordinator's state of a consumer group in the classic protocol (GroupMetadata).
 
-Empty -> PreparingRebalance -> CompletingRebalance -> Stable, back to PreparingRebalance when the membership changes,
-and to Empty when the last member has gone. Dead: the coordinator has unloaded the group; timers that find it so do
-nothing. Nothing here decides or answers anything: `GroupMembership` does.
+Empty -> PreparingRebalance -> CompletingRebalance -> Stable. A membership change leads back to PreparingRebalance, and
+the removal of the last member to Empty. Dead means that the group was unloaded; its timers then do nothing. This module
+only holds state; `GroupMembership` handles the requests.
 
-Left out: protocols to choose from (all members share one, so it never forces a rebalance), group.max.size, and the
-deletion of groups: no checked property speaks of them.
+Not modelled, because no rule depends on them: the choice of a protocol (all members use the same one), group.max.size,
+and the deletion of groups.
 """
 
 from fencepost.model.broker.group_records import GroupValue, MemberValue
@@ -23,8 +23,8 @@ DEAD = "Dead"
 class Member:
     """A member of a group.
 
-    awaiting_join, awaiting_sync: where the answer to its parked JoinGroup or SyncGroup goes.
-    deadline_us: when it is removed unless it is heard of; `timer`, if there is one, is due by then.
+    awaiting_join, awaiting_sync: the reply to its parked JoinGroup or SyncGroup.
+    deadline_us: when its session expires. `timer`, if set, fires no later than that.
     """
 
     __slots__ = (
@@ -55,11 +55,11 @@ class Member:
 
 
 class Group:
-    """A group's volatile state.
+    """A group's in-memory state.
 
-    static_members: instance id -> the member id that holds it now.
-    join_timer: ends the wait for members to rejoin; `initial_delay` says that it is an empty group's first wait, which
-    new members may prolong by up to `initial_delay_left_us`.
+    static_members: instance id -> its current member id.
+    join_timer: ends the wait for members to rejoin.
+    initial_delay: that wait is the first one of an empty group. New members extend it by up to `initial_delay_left_us`.
     """
 
     __slots__ = (
@@ -81,7 +81,7 @@ class Group:
         self.new_member_added = False
 
     def add(self, member: Member) -> None:
-        """Take a member in; the first one leads."""
+        """Add a member. The first member becomes the leader."""
         self.members[member.member_id] = member
         if member.instance_id is not None:
             self.static_members[member.instance_id] = member.member_id
@@ -89,7 +89,7 @@ class Group:
             self.leader_id = member.member_id
 
     def remove(self, member: Member) -> None:
-        """Forget a member; the longest-serving other one leads if it led."""
+        """Remove a member. If it was the leader, the oldest remaining member takes over."""
         del self.members[member.member_id]
         if member.instance_id is not None and self.static_members.get(member.instance_id) == member.member_id:
             del self.static_members[member.instance_id]
@@ -98,7 +98,7 @@ class Group:
             self.leader_id = next(iter(self.members), None)
 
     def replace_static_member(self, old: Member, new: Member) -> None:
-        """Give an instance's place and leadership to a new member id; the old one is fenced from now on."""
+        """Move an instance id, and its leadership, to a new member id. The old member id is fenced from now on."""
         was_leader = self.leader_id == old.member_id
         self.remove(old)
         self.add(new)
@@ -106,11 +106,10 @@ class Group:
             self.leader_id = new.member_id
 
     def have_all_joined(self) -> bool:
-        """Whether nobody is waited for any more."""
         return all(member.awaiting_join is not None for member in self.members.values())
 
     def elect_joined_leader(self) -> bool:
-        """Make a member that has rejoined the leader, the present one if possible; False if none has."""
+        """Choose a leader among the rejoined members, preferably the current one. Returns False if there are none."""
         leader = None if self.leader_id is None else self.members.get(self.leader_id)
         if leader is not None and leader.awaiting_join is not None:
             return True
@@ -121,7 +120,7 @@ class Group:
         return False
 
     def rebalance_timeout_us(self) -> int:
-        """How long members may take to rejoin: the longest that any of them asked for."""
+        """Return the longest rebalance timeout of any member."""
         return max((member.rebalance_timeout_us for member in self.members.values()), default=0)
 
     def persisted(self, assignment: dict[str, tuple[TopicPartition, ...]]) -> GroupValue:
@@ -131,7 +130,7 @@ class Group:
             self.emptied_us)
 
     def restore(self, value: GroupValue) -> None:
-        """Become what was persisted: stable, or empty when it has no members."""
+        """Load the persisted state. The group is then Stable, or Empty if it has no members."""
         self.generation = value.generation
         self.emptied_us = value.emptied_us
         self.leader_id = None

@@ -1,7 +1,7 @@
-"""How far a broker knows its logs to be committed, across restarts (OffsetCheckpointFile).
+"""The checkpoint that keeps a broker's high watermarks across restarts (OffsetCheckpointFile).
 
-The high watermarks of all replicas are written down together from time to time. A replica that is hosted again begins
-with what was written last, which may be behind.
+The high watermarks of all replicas are written together, periodically. A reopened replica starts with the checkpointed
+value, which may be stale.
 """
 
 from collections.abc import Iterable
@@ -24,12 +24,12 @@ class HighWatermarkCheckpoint:
         self._cell = node.disk.cell(CHECKPOINT, {})
 
     def high_watermark(self, log: ReplicaLog) -> int:
-        """What the log's replica begins with: within the log, and its beginning if nothing was written."""
+        """Return the checkpointed high watermark, clamped to the log's offsets; the log start if there is none."""
         known: int = self._cell.value.get(log.name, 0)
         return max(log.start_offset, min(known, log.end_offset))
 
     def write(self, partitions: Iterable[Partition], offline: Iterable[str] = ()) -> bool:
-        """Write down, durably, how far each log is committed; False if the disk fails. `offline` logs keep theirs."""
+        """Write and sync the high watermarks; `offline` logs keep their old ones. Returns False if the disk fails."""
         if self._disk.write_fails(CHECKPOINT):
             return False
         kept = {name: self._cell.value.get(name, 0) for name in offline}

@@ -1,7 +1,7 @@
-"""What a coordinator leaves behind when it does not fence a static member whose place another one has taken (KIP-345).
+"""Records it when a coordinator fails to fence a static member that was replaced (KIP-345).
 
-Only FENCED_INSTANCE_ID tells the old member to stop for good. One that hears anything else joins again and takes the
-place back, so that two processes under one instance id throw each other out for ever.
+Only FENCED_INSTANCE_ID stops the old member for good. After any other error it rejoins and takes the instance id back,
+so two processes with one instance id keep evicting each other.
 """
 
 from fencepost.model.broker.group_state import Group
@@ -13,10 +13,10 @@ from fencepost.model.protocol import errors
 def observe_unfenced(
     node: Node, group: Group, request: str, member_id: str, instance_id: str | None, error: str | None, reply: Reply
 ) -> None:
-    """Tell of a request that was not answered FENCED_INSTANCE_ID though its instance is another member by now.
+    """Record a request from a replaced static member that did not get FENCED_INSTANCE_ID.
 
-    error: how it is answered; None if it was let pass. A coordinator that is none any more (COORDINATOR_NOT_AVAILABLE)
-    decides nothing.
+    error: the error that it got, or None if it was accepted. COORDINATOR_NOT_AVAILABLE is not recorded, because then
+    the broker is no longer the coordinator.
     """
     holder = None if instance_id is None else group.static_members.get(instance_id)
     if holder not in (None, member_id) and error not in (errors.FENCED_INSTANCE_ID, errors.COORDINATOR_NOT_AVAILABLE):

@@ -1,7 +1,6 @@
-"""What a broker does with each request, in either mode: it is authorised and handed on (Kafka's KafkaApis).
+"""Authorises and dispatches the requests of a broker, in either mode (KafkaApis).
 
-What differs between the modes is in subclasses: where the image comes from, who is in control, and how administration
-is done.
+A subclass for each mode supplies the metadata image, the controller's id and the handling of admin requests.
 """
 
 from collections.abc import Callable
@@ -42,7 +41,7 @@ _ADMIN_RIGHTS: dict[str, tuple[str, str, str | None]] = {
 
 
 class _PartlyRefused(Reply):
-    """Adds to the coordinator's answer to a commit what it was not asked to commit."""
+    """A reply that adds the topics that the broker refused to the coordinator's OffsetCommit response."""
 
     __slots__ = ("_refused",)
 
@@ -51,14 +50,13 @@ class _PartlyRefused(Reply):
         self._refused = refused
 
     def send(self, response: group.OffsetCommitResponse) -> None:
-        """See `Reply`."""
         super().send(replace(response, refused=self._refused))
 
 
 class KafkaApis:
-    """The data plane, the groups and the authoriser of one broker, and the listener that leads to them.
+    """One broker's replica manager, group coordinator and authoriser, and the listener for their requests.
 
-    isr_channel: where proposed ISRs go. producer_id_channel: where blocks of producer ids come from.
+    isr_channel, producer_id_channel: the channels for AlterPartition and AllocateProducerIds.
     """
 
     def __init__(
@@ -79,21 +77,21 @@ class KafkaApis:
     # --- what differs by mode -----------------------------------------------------------------------------------------
 
     def controller_id(self) -> int:
-        """Who controls the cluster, as far as this broker knows; -1 for nobody."""
+        """Return the id of the controller that this broker knows, or -1."""
         raise NotImplementedError
 
     def metadata_offset(self) -> int:
-        """The last applied metadata offset; -1 for none, and where metadata has no offsets."""
+        """Return the last applied metadata offset; -1 if there is none, or the mode has no offsets."""
         raise NotImplementedError
 
     def administer(self, request: AdminRequest, callback: Callable[..., None], *context: Any) -> None:
-        """Do what was authorised; `callback(response or None, *context)` follows once, with None when nobody knows."""
+        """Run an authorised admin request, then call `callback(response, *context)`; with None if indeterminate."""
         raise NotImplementedError
 
     # --- the listener ---------------------------------------------------------------------------------------------
 
     def open_listener(self) -> None:
-        """From now on clients and other brokers are served."""
+        """Start serving clients and other brokers."""
         self._requests = {
             data.ProduceRequest: self._handle_produce,
             data.FetchRequest: self._handle_fetch,
@@ -115,7 +113,7 @@ class KafkaApis:
         self._node.handlers.update(self._requests)
 
     def close_listener(self) -> None:
-        """Clients and other brokers are refused from now on."""
+        """Stop serving clients and other brokers."""
         for request in self._requests:
             self._node.handlers.pop(request, None)
 
@@ -138,7 +136,7 @@ class KafkaApis:
             reply.send(data.ListOffsetsResponse(errors.TOPIC_AUTHORIZATION_FAILED))
 
     def _handle_init_producer_id(self, request: data.InitProducerIdRequest, reply: Reply) -> None:
-        """For who may write at all (KIP-679)."""
+        """Give an id to a principal with IDEMPOTENT_WRITE, or with WRITE on any topic (KIP-679)."""
         if self.authorizer.authorise(request.principal, "IDEMPOTENT_WRITE", "cluster", CLUSTER_NAME) or any(
             self.authorizer.authorise(request.principal, "WRITE", "topic", topic) for topic in self.image.topics
         ):
@@ -214,7 +212,7 @@ class KafkaApis:
             reply.send(group.GroupResponse(errors.GROUP_AUTHORIZATION_FAILED))
 
     def _handle_offset_commit(self, request: group.OffsetCommitRequest, reply: Reply) -> None:
-        """The offsets of topics that may be read and are known here go to the coordinator, whatever the others are."""
+        """Pass the offsets of known, readable topics to the coordinator, even if other topics are refused."""
         if not self._may_read_group(request.principal, request.group):
             reply.send(group.OffsetCommitResponse(errors.GROUP_AUTHORIZATION_FAILED))
             return
@@ -236,7 +234,7 @@ class KafkaApis:
         return None if topic in self.image.topics else errors.UNKNOWN_TOPIC_OR_PARTITION
 
     def _handle_offset_fetch(self, request: group.OffsetFetchRequest, reply: Reply) -> None:
-        """In Kafka the error of a topic is its own; a consumer makes nothing of the others then."""
+        """Fail the whole request if one topic is denied. Kafka fails only that topic, but its consumer then throws."""
         authorise, principal = self.authorizer.authorise, request.principal
         if not authorise(principal, "DESCRIBE", "group", request.group):
             reply.send(group.OffsetFetchResponse(errors.GROUP_AUTHORIZATION_FAILED))
@@ -246,7 +244,7 @@ class KafkaApis:
             reply.send(group.OffsetFetchResponse(errors.TOPIC_AUTHORIZATION_FAILED))
 
     def on_log_directory_failure(self) -> None:
-        """A log directory has failed; each mode adds how it informs the controller."""
+        """Stop the replicas of a failed log directory. Each mode also informs its controller."""
         self.replica_manager.stop_offline_replicas()
 
     def _create_offsets_topic(self) -> None:

@@ -1,14 +1,15 @@
-"""A broker's life in KRaft mode (BrokerLifecycleManager, KIP-631).
+"""The life cycle of a KRaft broker (BrokerLifecycleManager, KIP-631).
 
-STARTING: registers its incarnation and heartbeats until the controller says that it has caught up with its own
-registration. RECOVERY: it publishes metadata to its components and asks to be unfenced. RUNNING: unfenced once; a later
-fencing does not stop it, for safety comes from epochs and ISRs. PENDING_CONTROLLED_SHUTDOWN: asks to shut down until
-the controller agrees, or for five minutes. SHUTTING_DOWN: the process is about to end.
+- STARTING: it registers, and sends heartbeats until the controller reports that it has caught up with its registration.
+- RECOVERY: it publishes metadata to its components and asks to be unfenced.
+- RUNNING: it has been unfenced. A later fencing does not stop it, because epochs and ISRs keep the data safe.
+- PENDING_CONTROLLED_SHUTDOWN: it asks to shut down until the controller agrees, or for five minutes.
+- SHUTTING_DOWN: the process is about to stop.
 
-A broker whose id the metadata has under another incarnation registers again: that one died before, and its registration
-arrived late. Kafka's does not (LATE-REGISTRATION), nor does the model's after any other STALE_BROKER_EPOCH: only a
-restart helps. A broker whose first registration does not succeed in initial.broker.registration.timeout.ms ends, and
-its supervisor starts it again.
+A broker registers again if the metadata shows that a late registration of a dead incarnation has replaced its own.
+Kafka's broker does not (LATE-REGISTRATION). After any other STALE_BROKER_EPOCH only a restart helps, as in Kafka. If
+the first registration does not succeed within initial.broker.registration.timeout.ms, the broker exits and its
+supervisor restarts it.
 """
 
 from collections.abc import Callable
@@ -37,7 +38,7 @@ CLEAN_SHUTDOWN = "clean-shutdown"
 
 
 class LifecycleOwner(Protocol):
-    """What the life cycle tells its broker."""
+    """The callbacks from the life cycle to its broker."""
 
     def on_registered(self, broker_epoch: int) -> None:
         """The controller gave this incarnation its broker epoch."""
@@ -46,13 +47,13 @@ class LifecycleOwner(Protocol):
         """The broker has applied its own registration: it may publish metadata and open its listeners."""
 
     def on_shut_down(self) -> None:
-        """The life cycle is over: the controlled shutdown is granted, not wanted, or takes too long."""
+        """The broker must stop: its controlled shutdown is complete, disabled or timed out."""
 
     def on_registration_timeout(self) -> None:
-        """No controller has taken the registration in time."""
+        """The first registration has timed out."""
 
     def registered_epoch(self) -> int:
-        """Which epoch of this broker the applied metadata has; -1 for none."""
+        """Return this broker's epoch in the applied metadata, or -1."""
 
 
 class BrokerLifecycle:
@@ -70,7 +71,7 @@ class BrokerLifecycle:
         self._failures = 0
         self._timer: Timer | None = None
         self._in_flight = False
-        #: The next heartbeat was wanted while one was under way: it follows at once.
+        #: A heartbeat became due while another was in flight; it is sent right after the response.
         self._is_overdue = False
         self._got_shutdown_answer = False
         self._clean_shutdown = node.disk.cell(CLEAN_SHUTDOWN, -1)
@@ -83,7 +84,7 @@ class BrokerLifecycle:
         self.offline_replicas: tuple[tuple[str, int], ...] = ()
 
     def start(self) -> None:
-        """Begin to register."""
+        """Start the registration."""
         self._observe_state()
         self._previous_broker_epoch = self._clean_shutdown.value
         self._clean_shutdown.write(-1)
@@ -95,21 +96,23 @@ class BrokerLifecycle:
             self._owner.on_registration_timeout()
 
     def begin_controlled_shutdown(self) -> None:
-        """Ask the controller to move the leaderships away; harmless before the broker is unfenced or when repeated."""
+        """Ask the controller to move the leaderships away. Does nothing unless the state is RUNNING."""
         if self.state == RUNNING:
             self._enter(PENDING_CONTROLLED_SHUTDOWN)
             self._node.schedule(self._config.broker_shutdown_timeout_us, self.begin_shutdown)
             self._schedule(0)
 
     def begin_shutdown(self) -> None:
-        """End without the controller's leave."""
+        """Shut down without waiting for the controller any longer."""
         if self.state != SHUTTING_DOWN:
             self._enter(SHUTTING_DOWN)
             self._owner.on_shut_down()
 
     def write_clean_shutdown(self) -> None:
-        """Leave the clean-shutdown file, which names the broker epoch that ended cleanly. It counts only if every
-        log directory has it (LogManager.readBrokerEpochFromCleanShutdownFiles)."""
+        """Write the clean-shutdown file with the broker epoch.
+
+        It is valid only if every log directory has it (LogManager.readBrokerEpochFromCleanShutdownFiles).
+        """
         if not self._node.disk.failed_directories:
             self._clean_shutdown.write(self.broker_epoch)
 
@@ -125,7 +128,6 @@ class BrokerLifecycle:
         self._channel.send(self.make_request(), self._on_registration)
 
     def make_request(self) -> BrokerRegistrationRequest:
-        """How this incarnation registers."""
         return BrokerRegistrationRequest(self._node.node_id, self.incarnation_id, self._previous_broker_epoch)
 
     def _on_registration(self, response: BrokerRegistrationResponse | None) -> None:
@@ -179,12 +181,15 @@ class BrokerLifecycle:
             self._schedule(self._interval_us())
 
     def must_register_again(self) -> bool:
-        """A late registration has taken this one's place: of another incarnation, and perhaps its own after that."""
+        """Return whether a late registration has replaced this one, and so the metadata has a newer broker epoch."""
         return self._owner.registered_epoch() > self.broker_epoch
 
     def _interval_us(self) -> int:
-        """10 ms while starting, 50 ms after the first answer to a controlled shutdown: of the 100 ms that profiles
-        scale, a tenth and a half."""
+        """Return the delay before the next heartbeat.
+
+        Kafka uses 10 ms while starting, and 50 ms after the first response in a controlled shutdown. They are fractions
+        of the 100 ms backoff here, so that they scale with the timing profile.
+        """
         backoff_us = self._config.controller_channel_retry_backoff_us
         if self.state == STARTING:
             return backoff_us // 10
@@ -194,7 +199,7 @@ class BrokerLifecycle:
         return self._config.broker_heartbeat_interval_us
 
     def _next_backoff_us(self) -> int:
-        """Exponential, from 100 ms up to half the session time-out."""
+        """Return an exponential backoff, from 100 ms up to half the session timeout."""
         backoff_us = self._config.controller_channel_retry_backoff_us << min(self._failures, 16)
         self._failures += 1
         return min(backoff_us, self._config.broker_session_timeout_us // 2)

@@ -1,7 +1,7 @@
-"""The replicas' logs on one broker's disk, by topic-partition.
+"""The replica logs on one broker's disk, by topic-partition.
 
-A log's name is `<topic>-<partition>/<topic id>`. The directory is read once, when it is first asked for; afterwards it
-is kept up to date, so that looking one log up costs the same however many there are.
+A log's name is `<topic>-<partition>/<topic id>`. The disk is scanned once, on first use. After that an index makes each
+lookup take constant time.
 """
 
 from fencepost.model.broker.directories import Directories
@@ -11,8 +11,7 @@ from fencepost.model.kernel.node import Node
 
 
 class LogDirectory:
-    """Opens, finds and deletes logs. There is at most one log of a name; a topic-partition may have several, of topics
-    that bore its name one after the other."""
+    """Opens, finds and deletes logs. A topic-partition can have several logs if its topic was re-created."""
 
     __slots__ = ("_known", "_node", "directories")
 
@@ -27,11 +26,11 @@ class LogDirectory:
         return sorted(f"{partition}/{topic_id}" for partition, ids in self._index().items() for topic_id in ids)
 
     def topic_id(self, partition: str) -> str | None:
-        """The topic id of the topic-partition's log, the first in the order of the ids; None without a log."""
+        """Return the lowest topic id among the logs of the topic-partition, or None if it has no log."""
         return min(self._index().get(partition, ()), default=None)
 
     def open(self, partition: str, topic_id: str) -> ReplicaLog:
-        """The log, made when there is none."""
+        """Open the log, and create it if it does not exist."""
         if self._known is not None:
             self._known.setdefault(partition, {})[topic_id] = None
         self.directories.place(f"{partition}/{topic_id}")

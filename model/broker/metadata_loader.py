@@ -1,8 +1,8 @@
-"""The broker's metadata loader (MetadataLoader, BrokerMetadataPublisher): committed batches in, published deltas out.
+"""Applies committed metadata to the broker's image and publishes the changes (MetadataLoader, BrokerMetadataPublisher).
 
-Batches are applied in offset order on the loader's own thread. Nothing is published to the broker's components until
-the controller has said that the broker caught up with its own registration: the first delta then covers everything.
-From then on the broker also writes snapshots, unless the controller of the same process does.
+Batches are applied in offset order on the loader's own thread. Nothing is published until the controller reports that
+the broker has caught up with its registration; the first delta then covers everything. From then on the broker also
+writes snapshots, unless a controller in the same process does.
 """
 
 from collections.abc import Callable
@@ -18,7 +18,7 @@ from fencepost.model.raft.replica import RaftReplica
 
 
 class MetadataPublisher(Protocol):
-    """Learns what changed, after the image has changed."""
+    """Receives the changes after they have been applied to the image."""
 
     def publish(self, changes: list[tuple[str, Any]]) -> None:
         """`changes` are the (table, key) pairs of `MetadataImage` that differ since the last call."""
@@ -50,15 +50,13 @@ class MetadataLoader:
     # --- on the Raft thread ---------------------------------------------------------------------------------------
 
     def handle_commit(self, batches: tuple[RaftBatch, ...]) -> None:
-        """See `RaftListener`."""
         self._enqueue(self._apply_all, batches)
 
     def handle_load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:
-        """See `RaftListener`."""
         self._enqueue(self._load_snapshot, snapshot_id, entries)
 
     def handle_leader_change(self, leader_id: int | None, epoch: int) -> None:
-        """Brokers ask their Raft replica for the leader when they need it."""
+        """Do nothing: a broker asks its Raft replica for the leader when it needs it."""
 
     def _enqueue(self, work: Callable[..., None], *args: Any) -> None:
         self._queue.append((work, args))
@@ -72,7 +70,7 @@ class MetadataLoader:
     # --- on the loader's thread -----------------------------------------------------------------------------------
 
     def _run(self) -> None:
-        """Do what is queued, once the time that it takes has passed."""
+        """Run the queued work after its simulated processing time."""
         queue, self._queue = self._queue, []
         work_us = sum(self._work_us(args) for _, args in queue) if self._metadata_work_us or self._role_work_us else 0
         if work_us:
@@ -82,13 +80,13 @@ class MetadataLoader:
             self._do(queue)
 
     def _work_us(self, args: tuple[Any, ...]) -> int:
-        """A snapshot's load takes nothing: it is of the start alone."""
+        """Return the processing time of one queue entry. Loading a snapshot counts as free."""
         batches = args[0] if len(args) == 1 else ()
         records = [record for batch in batches for record in batch.records]
         return self._metadata_work_us * len(records) + self._role_work_us * sum(map(self._is_new_role, records))
 
     def _is_new_role(self, record: Any) -> bool:
-        """Whether a replica here begins to lead or to follow by the record, judged by its replicas so far."""
+        """Return whether the record starts a new leader or follower role for a replica on this broker."""
         if isinstance(record, PartitionRecord):
             return self._node.node_id in record.replicas
         if not isinstance(record, PartitionChangeRecord) or record.leader == NO_LEADER_CHANGE:
@@ -117,8 +115,7 @@ class MetadataLoader:
                 self._raft.freeze_snapshot(snapshot_id, self.image.entries(), self.image.digest)
 
     def is_snapshot_due(self, batch: RaftBatch) -> bool:
-        """Whether to write a snapshot that ends with this batch: not before the broker has published what it knows
-        (KAFKA-13968)."""
+        """Return whether to write a snapshot after this batch; never before the first publication (KAFKA-13968)."""
         return self._snapshots.is_due_after(batch) and self._publishing
 
     def _apply(self, batch: RaftBatch) -> None:
@@ -134,7 +131,7 @@ class MetadataLoader:
             self.tell_applied(offset, batch.epoch)
 
     def tell_applied(self, end_offset: int, epoch: int) -> None:
-        """Leave evidence of what the broker knows."""
+        """Record the offset and digest of the broker's image in the history."""
         value = {"end_offset": end_offset, "digest": self.image.digest, "role": "broker"}
         self._node.observe("metadata-applied", value=value, leader_epoch=epoch)
 

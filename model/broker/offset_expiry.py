@@ -3,7 +3,7 @@
 A group's offsets go when it has been empty for `offsets.retention.minutes`. Where a group never had members, or none of
 them reads the topic, that time counts from each commit. It is the coordinator's wall clock that counts.
 
-Left out: the deletion of an empty group with its last offset, after which its generations would begin anew.
+Not modelled: the deletion of an empty group with its last offset, after which its generations would begin anew.
 """
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC

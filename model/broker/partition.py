@@ -1,13 +1,14 @@
-"""One partition on one broker: leader or follower, and what others fetch from it (Partition.scala, UnifiedLog.scala).
+"""One partition on one broker: its role, and fetches from it (Partition.scala, UnifiedLog.scala).
 
-Metadata that carries the partition epoch that the leader already has leaves a pending change of the ISR pending (3.9
-wipes it out). The other layers are in `partition_core`, `partition_isr` and `partition_log`.
+The base classes are in `partition_core`, `partition_isr` and `partition_log`.
 
-A damaged batch is found by who fetches it, follower or consumer, for a leader sends what lies on its disk unlooked at;
-here the leader says CORRUPT_MESSAGE for them, and both ask again until the leader has recovered its log or another one
-leads (AbstractFetcherThread.processFetchRequest). A coordinator that loads looks at no checksums.
+Metadata with the partition epoch that the leader already has does not clear a pending ISR change (in 3.9 it does).
 
-Left out: transactions (the last stable offset is the high watermark), the leader recovery state, log segments.
+In Kafka a leader sends a corrupt batch unchecked, and the follower or consumer detects it. Here the leader answers
+CORRUPT_MESSAGE instead. Both retry until the leader has recovered its log or another broker leads
+(AbstractFetcherThread.processFetchRequest). A loading coordinator does not verify checksums.
+
+Not modelled: transactions (the last stable offset is the high watermark), the leader recovery state, log segments.
 """
 
 from fencepost.model.broker.partition_core import FOLLOWER, LEADER, NEVER_US, FollowerState
@@ -24,7 +25,7 @@ class Partition(PartitionLog):
     # --- roles ----------------------------------------------------------------------------------------------------
 
     def become_leader(self, state: PartitionRegistration) -> None:
-        """Lead, or take over what metadata says of the own ISR."""
+        """Become the leader or, in the same leader epoch, update the ISR from metadata."""
         new_epoch = state.leader_epoch > self.leader_epoch
         if not new_epoch and state.partition_epoch < self.partition_epoch:
             return
@@ -43,17 +44,17 @@ class Partition(PartitionLog):
         self.maybe_advance_high_watermark()
 
     def followed_by(self) -> tuple[int, ...]:
-        """Whom a leader keeps account of: the other replicas, and others of the ISR, from which they may be elected."""
+        """Return the followers that the leader tracks: the other replicas, and ISR members, which can be elected."""
         return tuple(replica for replica in self.replicas_and_isr() if replica != self._node.node_id)
 
     def metadata_replaces_isr(self, partition_epoch: int) -> bool:
-        """Whether metadata of the epoch already led in says anything new: an equal partition epoch does not, and
-        leaves a pending change pending."""
+        """Return whether metadata of the current leader epoch is newer. If not, a pending ISR change stays pending."""
         return partition_epoch > self.partition_epoch
 
     def follower_at_epoch_start(self, replica: int, caught_up_us: int, was_leader: bool) -> FollowerState:
-        """What is known of a follower as an epoch begins: nothing of its log, before it fetches. A leader of Kafka's
-        that led already keeps what it knew, even of an epoch before those that it missed; to forget is the safe side.
+        """Return a follower's state at the start of an epoch: its log end offset is unknown until it fetches.
+
+        A re-elected Kafka leader keeps the old state, even if it missed epochs in between. Resetting it is safer.
         """
         return FollowerState(caught_up_us)
 
@@ -75,7 +76,7 @@ class Partition(PartitionLog):
         self._node.at_point("broker.became-leader")
 
     def become_follower(self, state: PartitionRegistration) -> bool:
-        """Follow; True if the fetcher must start anew (a new leader epoch, even if the leader's id is the same)."""
+        """Become a follower. Returns True if the leader epoch is new, because the fetcher must then restart."""
         if state.leader_epoch < self.leader_epoch or state.partition_epoch < self.partition_epoch:
             return False
         new_epoch = state.leader_epoch > self.leader_epoch
@@ -98,7 +99,7 @@ class Partition(PartitionLog):
         return True
 
     def truncation_before_asking(self) -> int | None:
-        """Where a new follower cuts its log before its first fetch: nowhere, the leader's epochs decide (KIP-101)."""
+        """Return the offset to truncate to before the first fetch. None: leader epochs decide later (KIP-101)."""
         return None
 
     def _adopt(self, state: PartitionRegistration, role: str) -> None:
@@ -111,7 +112,7 @@ class Partition(PartitionLog):
     # --- being fetched from ---------------------------------------------------------------------------------------
 
     def epoch_error(self, current_leader_epoch: int) -> str | None:
-        """FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH for a request of another epoch; -1 asks for no check."""
+        """Return FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH for another epoch; -1 skips the check."""
         if current_leader_epoch == -1 or current_leader_epoch == self.leader_epoch:
             return None
         if current_leader_epoch < self.leader_epoch:
@@ -119,8 +120,10 @@ class Partition(PartitionLog):
         return errors.UNKNOWN_LEADER_EPOCH
 
     def fetch_error(self, request: FetchRequest) -> str | None:
-        """Why a fetch cannot be served: the topic id is looked at first, for an epoch of another topic says nothing;
-        then the epoch, then the leadership (ReplicaManager.readFromLog, Partition.fetchRecords)."""
+        """Return the error for a fetch, or None (ReplicaManager.readFromLog, Partition.fetchRecords).
+
+        The topic id is checked first, because the epoch of another topic is meaningless; then the epoch and the role.
+        """
         if request.topic_id is not None and request.topic_id != self.topic_id:
             known = request.topic_id in self._manager.image.topic_names
             return errors.INCONSISTENT_TOPIC_ID if known else errors.UNKNOWN_TOPIC_ID
@@ -128,14 +131,16 @@ class Partition(PartitionLog):
         if error is None and self.role != LEADER:
             error = errors.NOT_LEADER_OR_FOLLOWER
         if error is None and request.replica_id >= 0 and request.replica_id not in self.followers:
-            # The right epoch of somebody who is no replica: one of the two has metadata that the other has not yet.
+            # The sender has the right epoch but is not a replica here, so one side has newer metadata.
             told = request.current_leader_epoch != -1
             error = errors.UNKNOWN_LEADER_EPOCH if told else errors.NOT_LEADER_OR_FOLLOWER
         return error
 
     def is_idle(self, request: FetchRequest) -> bool:
-        """Whether a follower's fetch is right, finds nothing and can commit nothing. Most are such: it is found out
-        first, and nothing is built."""
+        """Return whether a follower's fetch is valid, finds no records and commits nothing.
+
+        Most fetches are like this, and this fast path avoids building a response.
+        """
         log = self.log
         return (
             request.fetch_offset == log.end_offset == self.high_watermark
@@ -145,10 +150,10 @@ class Partition(PartitionLog):
             and not self._manager.image.is_stale_incarnation(request.replica_id, request.replica_epoch))
 
     def fetch(self, request: FetchRequest, count: bool = True) -> FetchResponse:
-        """Serve a fetch: divergence, or records; a follower's position is noted if `count`.
+        """Answer a fetch with a diverging epoch or with records. If `count`, also update the follower's state.
 
-        With OFFSET_OUT_OF_RANGE the end offset is told too, for which Kafka's follower asks in a second request. The
-        high watermark told is the one from before this fetch was noted, even if it moves it (Partition.readRecords).
+        OFFSET_OUT_OF_RANGE includes the end offset; Kafka's follower needs a second request for that. The response has
+        the high watermark from before this fetch, even if the fetch advances it (Partition.readRecords).
         """
         error = self.fetch_error(request)
         if error is not None:
@@ -182,7 +187,7 @@ class Partition(PartitionLog):
             None, high_watermark, self.log.start_offset, records, leader_epoch=self.leader_epoch)
 
     def divergence(self, request: FetchRequest) -> tuple[int, int] | None:
-        """(epoch, end offset) where the asker's log leaves this one, `UNDEFINED` for an unknown epoch, or None."""
+        """Return (epoch, end offset) where the sender's log diverges; `UNDEFINED` for an unknown epoch; else None."""
         if request.last_fetched_epoch < 0:
             return None
         epoch, end_offset = self.log.end_offset_for_epoch(request.last_fetched_epoch)
@@ -193,11 +198,11 @@ class Partition(PartitionLog):
         return None
 
     def may_count_fetch(self, diverging: tuple[int, int] | None) -> bool:
-        """Whether a fetch's offset says what the follower has: not if its log diverges (KAFKA-13141)."""
+        """Return whether the fetch offset proves what the follower has. It does not if logs diverge (KAFKA-13141)."""
         return diverging is None
 
     def note_repeated_fetch(self, replica: int, at_us: int) -> None:
-        """The replica fetched again at that (monotonic) time, and still had everything."""
+        """Record that the follower fetched again at `at_us` (monotonic) and was still caught up."""
         follower = self.followers.get(replica)
         if follower is not None:
             wall_us = at_us + self._node.wall_offset_us
@@ -205,12 +210,12 @@ class Partition(PartitionLog):
             follower.last_caught_up_us = max(follower.last_caught_up_us, wall_us)
 
     def note_fetch(self, request: FetchRequest) -> None:
-        """A fetch says what the follower has; that may let it join the ISR, and records be committed."""
+        """Update the follower's state from its fetch. This may expand the ISR and advance the high watermark."""
         replica, end_offset = request.replica_id, self.log.end_offset
         follower = self.followers.get(replica)
         if follower is None:
             return
-        # Evidence. Not by `is_stale_incarnation`, the guard, which a bug may have changed.
+        # The evidence must not use `is_stale_incarnation`, because a bug may override that check.
         registered = self._manager.image.brokers.get(replica)
         if registered is not None and not registered.fenced and -1 < request.replica_epoch < registered.broker_epoch:
             self._observe("request-accepted", {

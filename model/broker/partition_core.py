@@ -1,7 +1,7 @@
-"""What is known of one partition on one broker: its role and epochs, its ISR, its log, its followers.
+"""The state of one partition on one broker: role, epochs, ISR, log and followers.
 
-The partition is built up in layers, one file each: this state; the ISR and the high watermark (`partition_isr`);
-appending, truncating and waiting for commits (`partition_log`); roles and being fetched from (`partition`).
+The partition class has four layers, one per file: this state; the ISR and high watermark (`partition_isr`); appends,
+truncation and delayed produces (`partition_log`); roles and fetches (`partition`).
 """
 
 from typing import Any, NamedTuple
@@ -15,13 +15,12 @@ from fencepost.model.protocol.data import Record
 LEADER = "leader"
 FOLLOWER = "follower"
 
-#: Kafka's 0 for what has not been is 1970; the simulated wall clock begins at 0, so this is long before.
+#: The time of an event that has not happened. Kafka uses 0 (1970), but the simulated wall clock starts at 0.
 NEVER_US = -(1 << 62)
 
 
 class FollowerState:
-    """What the leader knows of a follower; `end_offset` -1 until it has fetched in this epoch. Times are the wall
-    clock's, `NEVER_US` for what has not been."""
+    """The leader's view of a follower. `end_offset` is -1 until it fetches in this epoch. Times are wall clock."""
 
     __slots__ = (
         "broker_epoch", "end_offset", "last_caught_up_us", "last_fetch_leader_end_offset", "last_fetch_us", "told",
@@ -33,12 +32,12 @@ class FollowerState:
         self.last_fetch_leader_end_offset = 0
         self.last_caught_up_us = caught_up_us
         self.broker_epoch = -1
-        #: (connection, high watermark) of the last response: what the incremental fetch session has told it.
+        #: (connection, high watermark) of the last response in the incremental fetch session.
         self.told: tuple[Any, int] | None = None
 
 
 class PendingIsr(NamedTuple):
-    """A change of the ISR on its way to the controller."""
+    """An ISR change that the controller has not confirmed yet."""
 
     isr: tuple[int, ...]
     maximal: tuple[int, ...]
@@ -57,7 +56,7 @@ class Waiting(NamedTuple):
 
 
 class PartitionCore:
-    """The fields of a partition. `manager` sends its requests and wakes its waiters."""
+    """The fields of a partition. `manager` sends its requests and completes its delayed fetches."""
 
     def __init__(
         self, node: Node, config: KafkaConfig, manager: Any, topic: str, topic_id: str, index: int, log: ReplicaLog
@@ -91,12 +90,12 @@ class PartitionCore:
         return min(wanted, max(1, len(self.replicas)))
 
     def flush_messages(self) -> int:
-        """With so many unsynced records the log is synced (the topic's flush.messages, or the broker's own)."""
+        """Return the number of unsynced records that triggers a sync: flush.messages, or the broker's default."""
         configured = self._manager.image.config("topic", self.topic, "flush.messages")
         return self._config.log_flush_interval_messages if configured is None else int(configured)
 
     def flush_us(self) -> int:
-        """So long after its last sync the log is synced, when the broker looks (flush.ms, or the broker's own)."""
+        """Return the time after the last sync at which a periodic sync is due: flush.ms, or the broker's default."""
         configured = self._manager.image.config("topic", self.topic, "flush.ms")
         if configured is not None:
             return int(configured) * 1000
@@ -109,8 +108,10 @@ class PartitionCore:
         return self.isr if self.pending is None else self.pending.maximal
 
     def replicas_and_isr(self) -> tuple[int, ...]:
-        """The replicas, and who is in the ISR and no replica any more: at the end of a reassignment ZooKeeper's
-        controller tells the leader of its new replicas before it takes the old ones out of the ISR."""
+        """Return the replicas, and the ISR members that are no longer replicas.
+
+        At the end of a reassignment, the ZooKeeper-mode controller sends the new replicas before it shrinks the ISR.
+        """
         return (*self.replicas, *(member for member in self.isr if member not in self.replicas))
 
     def _observe(self, f: str, value: dict[str, Any], **epochs: int) -> None:

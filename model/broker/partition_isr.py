@@ -1,8 +1,8 @@
-"""The ISR of a leader and its high watermark.
+"""A leader's ISR and high watermark.
 
-The ISR is committed or has one change pending. While an expansion is pending the maximal ISR already counts the new
-member, while a shrink is pending it still counts the old ones (KIP-497): whatever the controller decides, every record
-below the high watermark is on all members.
+At most one ISR change is pending. The maximal ISR already includes a member that is being added, and still includes the
+members that are being removed (KIP-497). So all members have every record below the high watermark, whatever the
+controller decides.
 """
 
 from fencepost.model.broker.partition_core import FOLLOWER, LEADER, FollowerState, PartitionCore, PendingIsr
@@ -15,12 +15,12 @@ _WAIT_FOR_METADATA = (
 )
 
 
-#: The broker epoch of a broker of which metadata only says that it is alive.
+#: The broker epoch if metadata says only that the broker is alive.
 UNKNOWN_EPOCH = -1
 
 
 class PartitionIsr(PartitionCore):
-    """Proposing changes of the ISR, and moving the high watermark."""
+    """Proposes ISR changes and advances the high watermark."""
 
     def complete_waiting(self) -> None:
         """Answer every produce that the high watermark has passed."""
@@ -29,20 +29,26 @@ class PartitionIsr(PartitionCore):
     # --- the ISR --------------------------------------------------------------------------------------------------
 
     def is_eligible(self, replica: int) -> bool:
-        """Whether the replica's broker may be in an ISR: registered, neither fenced nor shutting down (KIP-841), and
-        fetching as its current incarnation, where metadata tells it (KIP-903; it does not with ZooKeeper)."""
+        """Return whether the replica's broker may join the ISR.
+
+        It must be registered, unfenced and not shutting down (KIP-841). It must fetch with its current broker epoch, if
+        metadata has that (KIP-903; not in ZooKeeper mode).
+        """
         broker = self._manager.image.brokers.get(replica)
         if broker is None or not broker.active:
             return False
         return self.followers[replica].broker_epoch in (-1, broker.broker_epoch) or broker.broker_epoch == UNKNOWN_EPOCH
 
     def is_in_sync(self, follower: FollowerState) -> bool:
-        """Whether a follower has everything that may be committed: up to the high watermark, and past the beginning of
-        this leader's epoch, below which the high watermark may be stale (KAFKA-7128)."""
+        """Return whether a follower has every record that may be committed.
+
+        It must have reached the high watermark, and also the start of this epoch, because a new leader's high watermark
+        may be stale (KAFKA-7128).
+        """
         return follower.end_offset >= self.high_watermark and follower.end_offset >= self.epoch_start_offset
 
     def maybe_expand_isr(self, replica: int) -> None:
-        """Ask for the replica to join, if it may."""
+        """Propose to add the replica to the ISR if it is in sync and eligible."""
         follower = self.followers[replica]
         if replica in self.isr or self.pending is not None:
             return
@@ -51,7 +57,7 @@ class PartitionIsr(PartitionCore):
             self._propose(isr, isr)
 
     def maybe_shrink_isr(self) -> None:
-        """Ask for every member to leave that has not caught up for replica.lag.time.max.ms (wall clock)."""
+        """Propose to remove the members that have not caught up for replica.lag.time.max.ms (wall clock)."""
         if self.role != LEADER or self.pending is not None:
             return
         late = [
@@ -93,7 +99,7 @@ class PartitionIsr(PartitionCore):
         self, response: AlterPartitionResponse | None, pending: PendingIsr, leader_epoch: int,
         epochs: tuple[tuple[int, int], ...],
     ) -> None:
-        """The controller answered, or the request is lost. What no longer concerns the pending change is ignored."""
+        """Handle the response, or None for a lost request. It is ignored if the change is no longer pending."""
         if self.pending is not pending or self.leader_epoch != leader_epoch or self.role != LEADER:
             return
         if response is not None and response.error is None:
@@ -107,8 +113,11 @@ class PartitionIsr(PartitionCore):
             self._node.schedule(backoff_us, self._retry_alter_partition, pending, leader_epoch, epochs)
 
     def waits_for_metadata(self, error: str | None) -> bool:
-        """Whether a refusal can only be resolved by newer metadata. Who does not know the topic may have slept while it
-        was created, and Kafka's leader waits for news that never come."""
+        """Return whether only newer metadata can resolve the error; other errors are retried.
+
+        Kafka also waits after an unknown topic. That error can come from a stale controller, and then no update
+        follows.
+        """
         return error in _WAIT_FOR_METADATA
 
     def _retry_alter_partition(
@@ -121,7 +130,7 @@ class PartitionIsr(PartitionCore):
         if response.leader_epoch != self.leader_epoch or response.partition_epoch < self.partition_epoch:
             return
         self.pending = None
-        self._manager.follower_fetches.note_change()  # who is outside now must fetch anew to come back
+        self._manager.follower_fetches.note_change()  # a removed follower rejoins only by a new fetch
         self.isr = response.isr
         self.partition_epoch = response.partition_epoch
         self.observe_isr("answer")
@@ -129,11 +138,11 @@ class PartitionIsr(PartitionCore):
         self.on_isr_committed()
 
     def on_isr_committed(self) -> None:
-        """Who has left the ISR is waited for no longer, which may commit records at once (KAFKA-13091)."""
+        """Advance the high watermark, which no longer waits for the removed members (KAFKA-13091)."""
         self.maybe_advance_high_watermark()
 
     def observe_isr(self, why: str) -> None:
-        """Leave evidence of the ISR as this leader sees it."""
+        """Record the leader's view of the ISR in the history."""
         value = {
             "topic_id": self.topic_id, "isr": list(self.isr), "maximal_isr": list(self.maximal_isr), "why": why}
         self._observe("isr-changed", value, leader_epoch=self.leader_epoch, partition_epoch=self.partition_epoch)
@@ -145,22 +154,24 @@ class PartitionIsr(PartitionCore):
         return replica in self.maximal_isr or self.may_join_soon(replica)
 
     def may_join_soon(self, replica: int) -> bool:
-        """Whether a follower outside of the ISR was caught up lately, and may join it: one that shuts down may not, and
-        nobody would hear of it again (KAFKA-15021)."""
+        """Return whether a follower outside the ISR was caught up recently and is eligible.
+
+        A follower that is shutting down is not eligible, and must not hold the high watermark back (KAFKA-15021).
+        """
         return self.was_caught_up_lately(replica) and self.is_eligible(replica)
 
     def was_caught_up_lately(self, replica: int) -> bool:
-        """Whether a follower had everything within replica.lag.time.max.ms."""
+        """Return whether a follower was caught up within the last replica.lag.time.max.ms."""
         follower = self.followers[replica]
         caught_up = self._node.wall_us - follower.last_caught_up_us <= self._config.replica_lag_time_max_us
         return caught_up and follower.end_offset >= 0
 
     def has_enough_replicas(self) -> bool:
-        """Whether the committed ISR suffices for the high watermark to move and for acks=all (KAFKA-15583)."""
+        """Return whether the committed ISR is large enough for acks=all and to commit records (KAFKA-15583)."""
         return len(self.isr) >= self.effective_min_isr()
 
     def maybe_advance_high_watermark(self) -> None:
-        """Move it to what every counted replica has."""
+        """Advance the high watermark to the lowest end offset among the replicas that it waits for."""
         candidate = self.log.end_offset
         if self.high_watermark >= candidate or self.role != LEADER or not self.has_enough_replicas():
             return
@@ -179,12 +190,14 @@ class PartitionIsr(PartitionCore):
             self._manager.on_high_watermark(self)
 
     def look_at_high_watermark(self) -> None:
-        """Every half replica.lag.time.max.ms: whoever was about to join the ISR may have been gone for too long. Kafka
-        looks only when a follower has got on, or somebody writes."""
+        """Recheck the high watermark periodically, because a follower that was about to join may have stopped.
+
+        This runs every half replica.lag.time.max.ms. Kafka rechecks only after a write or a follower's progress.
+        """
         self.maybe_advance_high_watermark()
 
     def set_follower_high_watermark(self, leader_high_watermark: int) -> None:
-        """A follower's is the leader's, within its own log: it is set, not raised."""
+        """Set a follower's high watermark to the leader's, clamped to its own log. It can decrease."""
         high_watermark = max(self.log.start_offset, min(leader_high_watermark, self.log.end_offset))
         if high_watermark != self.high_watermark:
             self.high_watermark = high_watermark

@@ -1,4 +1,4 @@
-"""Writing a partition's log, as leader or follower, and the produces that wait until their records are committed."""
+"""Appends to a partition's log as leader or follower, truncation, and produces that wait for their commit."""
 
 from typing import Any
 
@@ -9,10 +9,8 @@ from fencepost.model.protocol.data import ProduceRequest, Record
 
 
 class PartitionLog(PartitionIsr):
-    """Appending, truncating, waiting."""
-
     def observe_producer(self, request: ProduceRequest, sender: int) -> None:
-        """Evidence, if a batch is accepted although its producer has begun a newer epoch here."""
+        """Record it if a batch is accepted although this log has a newer epoch of its producer."""
         latest = self.producers.epoch(request.producer_id)
         if request.producer_epoch < latest:
             value = {"topic_id": self.topic_id, "request": "Produce", "from": sender, "local_producer_epoch": latest}
@@ -22,7 +20,7 @@ class PartitionLog(PartitionIsr):
         self, values: tuple[object, ...], keys: tuple[object, ...] | None, producer_id: int = -1,
         producer_epoch: int = -1, base_sequence: int = -1,
     ) -> tuple[Record, ...]:
-        """Write records in this leader's epoch; the high watermark may move at once (a lone replica)."""
+        """Append records in the leader's epoch. With a single replica, the high watermark advances at once."""
         base_offset = self.log.end_offset
         records = tuple(
             Record(
@@ -40,8 +38,8 @@ class PartitionLog(PartitionIsr):
         return records
 
     def append_as_follower(self, records: tuple[Record, ...]) -> None:
-        """Write what the leader sent; it must follow the log's end."""
-        assert not records or records[0].offset == self.log.end_offset, f"{self.name}: a gap"
+        """Append fetched records, which must start at the log end offset."""
+        assert not records or records[0].offset == self.log.end_offset, f"{self.name}: gap before the fetched records"
         begin = 0
         for place, record in enumerate(records):
             self.log.append(record)
@@ -54,12 +52,12 @@ class PartitionLog(PartitionIsr):
             self._node.at_point("broker.follower-appended")
 
     def _flush_if_due(self) -> None:
-        """An append that makes it enough syncs the log before anybody is answered (UnifiedLog.append)."""
+        """Sync the log before any response if flush.messages is reached (UnifiedLog.append)."""
         if self.log.unflushed >= self.flush_messages():
             self.log.flush()
 
     def truncate_to(self, end_offset: int) -> None:
-        """Cut the log, and with it the high watermark."""
+        """Truncate the log, and lower the high watermark if necessary."""
         old_end_offset = self.log.end_offset
         self.log.truncate_to(end_offset)
         if end_offset >= old_end_offset:
@@ -76,7 +74,7 @@ class PartitionLog(PartitionIsr):
     def wait_for_commit(
         self, records: tuple[Record, ...], required_offset: int, timeout_us: int, answer: Any, *context: Any
     ) -> None:
-        """`answer(error or None, *context)` once everything below `required_offset` is committed, or it failed."""
+        """Call `answer(error or None, *context)` when the high watermark reaches `required_offset`, or on failure."""
         self.waiting.append(Waiting(
             required_offset, self.leader_epoch, answer, context, self._node.now_us + timeout_us, records))
         self._node.schedule(timeout_us, self._expire_waiting)

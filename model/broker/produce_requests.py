@@ -1,7 +1,7 @@
-"""Produce requests: what a broker appends for clients, and when it says so (ReplicaManager.appendRecords).
+"""Handles Produce (ReplicaManager.appendRecords).
 
-With acks=all the answer waits in the partition until the high watermark has passed the records; otherwise it is given
-at once. A batch that an idempotent producer sends again is not appended again, but answered as the first time.
+With acks=all the response waits until the high watermark has passed the records; with acks=1 it is sent at once. A
+duplicate batch of an idempotent producer is not appended again, and gets the offset of the first copy.
 """
 
 from typing import TYPE_CHECKING
@@ -25,7 +25,7 @@ class ProduceRequests:
         self._manager = manager
 
     def handle(self, request: ProduceRequest, reply: Reply) -> None:
-        """Append and answer by the acks that were asked for. Produces carry no leader epoch."""
+        """Append the records and answer as `acks` requires. A produce request has no leader epoch."""
         partition = self._manager.partitions.get(f"{request.topic}-{request.partition}")
         error = self._refusal(partition, request)
         if error is not None or partition is None:

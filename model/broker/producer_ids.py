@@ -9,7 +9,7 @@ from fencepost.model.protocol.data import InitProducerIdResponse
 
 
 class ProducerIdManager:
-    """Hands out each id once; while no block is at hand, requests are answered COORDINATOR_LOAD_IN_PROGRESS."""
+    """Hands out each id once. While it has no block of ids, it answers COORDINATOR_LOAD_IN_PROGRESS."""
 
     def __init__(self, node: Node, channel: RequestChannel) -> None:
         self._node = node

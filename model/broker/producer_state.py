@@ -1,14 +1,14 @@
-"""What a leader remembers of idempotent producers (ProducerStateManager, KIP-98), rebuilt from the log when need be.
+"""A leader's state of idempotent producers (ProducerStateManager, KIP-98). A new leader rebuilds it from the log.
 
-Kafka remembers the last five batches of a producer; here the records of about as many, and any run of them is a
-duplicate, for producers resend batches whole. An entry that expired or was truncated away is unknown, and any sequence
-is accepted from an unknown producer.
+Kafka remembers the last five batches of a producer. The model remembers about that many records. Any run of these
+counts as a duplicate, because producers resend whole batches. A producer whose records are no longer in the log is
+unknown, and any sequence number is accepted from it.
 """
 
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import ProduceRequest, Record
 
-#: As many records as five of our largest batches.
+#: The number of records in five of the workload's largest batches.
 RETAINED_RECORDS = 20
 MAX_SEQUENCE = 0x7FFFFFFF
 
@@ -22,13 +22,13 @@ class ProducerState:
         self._producers: dict[int, tuple[int, list[tuple[int, int]]]] = {}
 
     def rebuild(self, records: list[Record]) -> None:
-        """Forget everything and learn it again from the log."""
+        """Rebuild the state from the records of the log."""
         self._producers.clear()
         for record in records:
             self.learn(record)
 
     def learn(self, record: Record) -> None:
-        """Note a record that was appended."""
+        """Update the state from an appended record."""
         if record.producer_id < 0:
             return
         epoch, latest = self._producers.get(record.producer_id, (record.producer_epoch, []))
@@ -39,7 +39,7 @@ class ProducerState:
         self._producers[record.producer_id] = (epoch, latest)
 
     def duplicate_of(self, request: ProduceRequest) -> int | None:
-        """The base offset at which this very batch was appended before, or None."""
+        """Return the base offset of an earlier copy of this batch, or None."""
         known = self._producers.get(request.producer_id)
         if known is None or known[0] != request.producer_epoch:
             return None
@@ -50,11 +50,11 @@ class ProducerState:
         return None
 
     def epoch(self, producer_id: int) -> int:
-        """The producer's latest epoch here; -1 if nothing is known of it."""
+        """Return the producer's latest epoch, or -1 if the producer is unknown."""
         return self._producers.get(producer_id, (-1, []))[0]
 
     def refusal(self, request: ProduceRequest) -> str | None:
-        """The error for an epoch or sequence that does not follow, or None."""
+        """Return the error for a stale epoch or an out-of-order sequence, or None."""
         known = self._producers.get(request.producer_id)
         if known is None:
             return None

@@ -1,8 +1,8 @@
-"""One replica's log: records by offset, each with its leader epoch, and the leader epoch cache over them.
+"""One replica's log and its leader epoch cache.
 
-The log lies in the page cache: appends are not synced (durability is replication) unless flush.messages or flush.ms
-ask for it, so a power cut costs the unsynced tail and a process death nothing. The epoch cache is checkpointed, and
-cut to the log's end when it is opened.
+Appends go to the page cache, and are synced only if flush.messages or flush.ms require it; durability comes from
+replication. So a power loss drops the unsynced tail, and a process crash drops nothing. The epoch cache is
+checkpointed, and is truncated to the log end when the log is opened.
 """
 
 
@@ -24,7 +24,7 @@ class ReplicaLog:
         self._checkpoint_name = f"leader-epoch-checkpoint/{name}"
         self._checkpoint = node.disk.cell(self._checkpoint_name, ())
         self.epochs: list[tuple[int, int]] = []
-        #: When the broker last synced it, by the wall clock; opening it counts.
+        #: The wall clock time of the last sync, or of opening the log.
         self.flushed_us = node.wall_us
         for epoch, start in self._checkpoint.value:
             if start < self.end_offset or (start == self.end_offset == 0):
@@ -33,7 +33,7 @@ class ReplicaLog:
             if not self.epochs or record.leader_epoch > self.epochs[-1][0]:
                 self.epochs.append((record.leader_epoch, offset))
         if tuple(self.epochs) != self._checkpoint.value:
-            # What was cut off must not come back once the log is longer (LogLoader, truncateFromEndAsyncFlush).
+            # Removed epochs must not reappear when the log grows again (LogLoader, truncateFromEndAsyncFlush).
             self._write_checkpoint()
 
     @property
@@ -60,33 +60,31 @@ class ReplicaLog:
     # --- writing --------------------------------------------------------------------------------------------------
 
     def write_fails(self) -> bool:
-        """Whether the disk takes nothing more; then the broker is about to halt, its only log directory being gone
-        (LogManager.handleLogDirFailure)."""
+        """Return whether the disk refuses writes. The broker then halts soon (LogManager.handleLogDirFailure)."""
         return self._node.disk.write_fails(self.name)
 
     def append(self, record: Record) -> None:
-        """Write one record at the log's end, and note its epoch if it is another one."""
+        """Append one record, and add its epoch to the cache if the epoch has changed."""
         if record.leader_epoch != self.latest_epoch:
             self.assign_epoch(record.leader_epoch, self.end_offset)
         self._file.append(self._node.now_us, record)
 
     @property
     def unflushed(self) -> int:
-        """How many records a power cut could take."""
+        """The number of records that a power loss could drop."""
         return self.end_offset - self._file.synced_end_offset
 
     def flush(self) -> None:
-        """Sync all that is written, before anything else happens, as Kafka answers nobody meanwhile. Left out: the time
-        that it takes."""
+        """Sync the log at once; Kafka sends no response during a flush. The time that it takes is not modelled."""
         self._file.synced(self._file.written())
         self.flushed_us = self._node.wall_us
 
     def assign_epoch(self, epoch: int, start_offset: int) -> None:
-        """Note that `epoch` begins at `start_offset`, even if nothing is written in it (KAFKA-7415).
+        """Record that `epoch` starts at `start_offset`, even if it has no records (KAFKA-7415).
 
-        The cache stays ascending: whatever says otherwise gives way (LeaderEpochFileCache.assign,
-        maybeTruncateNonMonotonicEntries). That is an epoch without a record of its own, or, where a leader lost its
-        tail unseen and followers' epochs go back, more.
+        Entries that would break the ascending order are removed (LeaderEpochFileCache.assign,
+        maybeTruncateNonMonotonicEntries). Usually that is one empty epoch. It can be more if a leader lost the end of
+        its log undetected, and the epochs of its followers go back.
         """
         if epoch != self.latest_epoch or start_offset < self.epochs[-1][1]:
             while self.epochs and (self.epochs[-1][1] >= start_offset or self.epochs[-1][0] >= epoch):
@@ -95,10 +93,10 @@ class ReplicaLog:
             self._write_checkpoint()
 
     def truncate_to(self, end_offset: int) -> None:
-        """Drop everything from `end_offset` on, and every epoch that began there.
+        """Remove the records from `end_offset` on, and the epochs that start there or later.
 
-        Where the log is shorter already, an epoch without a record at its end still goes: a leader of another epoch
-        would find a divergence in it for ever.
+        An empty epoch at the log end is removed even if the log is already short enough. Otherwise a leader that does
+        not know that epoch would report a divergence for ever.
         """
         end_offset = min(end_offset, self.end_offset)
         self._file.truncate_to(end_offset)
@@ -107,7 +105,7 @@ class ReplicaLog:
         self._write_checkpoint()
 
     def reset(self, start_offset: int) -> None:
-        """Begin anew, empty, at `start_offset`."""
+        """Empty the log and restart it at `start_offset`."""
         self._file.reset(start_offset)
         self.epochs.clear()
         self._write_checkpoint()
@@ -118,7 +116,7 @@ class ReplicaLog:
         self._node.disk.delete(self._checkpoint_name)
 
     def _write_checkpoint(self) -> None:
-        """The checkpoint file is synced as it is written."""
+        """Write and sync the epoch checkpoint."""
         self._checkpoint.write(tuple(self.epochs))
         self._checkpoint.synced(self._checkpoint.written())
 
@@ -131,7 +129,7 @@ class ReplicaLog:
         return tuple(self._file.entries[begin:end]) if end > begin else ()
 
     def sound_end(self, from_offset: int, end_offset: int) -> int:
-        """How far a reader from `from_offset` gets that looks at checksums; `end_offset` where nothing is damaged."""
+        """Return the first corrupt offset that a reader from `from_offset` reaches, or `end_offset` if none."""
         damaged = self._file.damaged_from
         return end_offset if damaged is None or from_offset > damaged else min(end_offset, damaged)
 

@@ -1,9 +1,8 @@
-"""All replicas of one broker: which there are, and what metadata makes of them (ReplicaManager.scala).
+"""All replicas of one broker (ReplicaManager.scala).
 
-The manager has the partitions that the broker hosts, gives them their logs and takes these away, turns metadata into
-roles, runs the fetchers of those that follow, and tells listeners of leaderships. What is asked of the partitions has a
-place of its own for each kind of asker: `follower_fetches`, `consumer_requests`, `produce_requests` and, for the
-broker's own coordinators, `coordinator_log`.
+The manager opens and deletes logs, makes replicas leaders or followers as metadata says, runs the fetchers, and
+notifies listeners of role changes. Requests are handled in `follower_fetches`, `consumer_requests`, `produce_requests`
+and, for the broker's own coordinators, `coordinator_log`.
 """
 
 from typing import Any, Protocol
@@ -27,7 +26,7 @@ from fencepost.model.protocol import errors
 
 
 class PartitionListener(Protocol):
-    """Learns of leaderships, after the partition has taken its role."""
+    """Is notified after a partition has changed its role or its high watermark."""
 
     def on_become_leader(self, topic: str, partition: int, leader_epoch: int) -> None:
         """This broker leads the partition in a new epoch."""
@@ -54,7 +53,7 @@ class ReplicaManager:
         self.broker_epoch = -1
         self.partition_listeners: list[PartitionListener] = []
         self.partitions: dict[str, Partition] = {}
-        #: (topic id, partition) -> name, of what is hosted
+        #: (topic id, partition) -> name, for the hosted replicas
         self._hosted: dict[tuple[str, int], str] = {}
         self._logs = LogDirectory(node, config.log_directories)
         self.directories = self._logs.directories
@@ -66,8 +65,10 @@ class ReplicaManager:
         self.coordinator_log = CoordinatorLog(self)
 
     def delete_stray_logs(self) -> None:
-        """Delete the logs that the metadata loaded so far does not place here, before any is opened: a new topic may
-        have taken the name of one of them (KAFKA-14616)."""
+        """Delete the logs that metadata does not assign to this broker, before any log is opened.
+
+        A new topic may have the name of a stray log (KAFKA-14616).
+        """
         for name in self.stray_logs():
             self._logs.delete(name)
 
@@ -76,7 +77,7 @@ class ReplicaManager:
         return self._logs.names()
 
     def stray_logs(self) -> list[str]:
-        """The names of those logs."""
+        """Return the names of the logs that metadata does not assign to this broker."""
         found = []
         for name in self.log_names():
             partition, _, topic_id = name.partition("/")
@@ -111,12 +112,12 @@ class ReplicaManager:
         }
 
     def is_leader(self, name: str) -> bool:
-        """Whether this broker believes to lead the topic-partition."""
+        """Return whether this broker believes that it leads the topic-partition."""
         partition = self.partitions.get(name)
         return partition is not None and partition.role == LEADER
 
     def missing_error(self, topic: str, partition: int, topic_id: str | None = None) -> str:
-        """The answer for a topic-partition that this broker does not host: by metadata, others do or nobody does."""
+        """Return the error for a topic-partition that this broker does not host."""
         if topic_id is not None and topic_id not in self.image.topic_names:
             return errors.UNKNOWN_TOPIC_ID
         topic_id = self.image.topics.get(topic, "")
@@ -126,7 +127,7 @@ class ReplicaManager:
         return errors.NOT_LEADER_OR_FOLLOWER if known else errors.UNKNOWN_TOPIC_OR_PARTITION
 
     def on_registered(self, broker_epoch: int) -> None:
-        """The broker is registered: what it asks from now on names this epoch."""
+        """Use this broker epoch in all further requests."""
         self.broker_epoch = broker_epoch
         for fetcher in self._fetchers.values():
             fetcher.wake()
@@ -143,7 +144,7 @@ class ReplicaManager:
                 self.take_role(image.topic_names[topic_id], topic_id, index, state)
 
     def take_role(self, topic: str, topic_id: str, index: int, state: PartitionRegistration) -> None:
-        """Lead or follow as the state says; what is older than the partition's own epochs changes nothing."""
+        """Become leader or follower as the state says. A state with older epochs is ignored."""
         if self._node.disk.failed_directories and self.directories.is_offline(f"{topic}-{index}/{topic_id}"):
             return
         self.follower_fetches.note_change()
@@ -195,7 +196,7 @@ class ReplicaManager:
         self.directories.wipe_lost(self._config.metadata_log_directory)
 
     def stop(self, topic_id: str, index: int) -> None:
-        """Host the replica no longer, and delete its log unless that is in a failed directory."""
+        """Stop the replica, and delete its log unless that is in a failed directory."""
         name = self._hosted.pop((topic_id, index), None)
         if name is None:
             return
@@ -217,7 +218,7 @@ class ReplicaManager:
         return self._logs.topic_id(f"{topic}-{index}") if partition is None else partition.topic_id
 
     def delete_log(self, topic: str, topic_id: str, index: int, leader_epoch: int) -> None:
-        """Delete a log that is on disk and not hosted (any more, or not yet since the process started)."""
+        """Delete a log that is on disk but has no running replica."""
         name = f"{topic}-{index}"
         self._logs.delete(f"{name}/{topic_id}")
         value = {"topic_id": topic_id, "deleted": True}
@@ -236,21 +237,21 @@ class ReplicaManager:
         if fetcher is not None:
             fetcher.remove(partition)
 
-    # --- what others are told -------------------------------------------------------------------------------------
+    # --- notifications --------------------------------------------------------------------------------------------
 
     def _drop_waiting_fetches(self, partition: Partition) -> None:
-        """The role changed: everybody who waits learns it now."""
+        """Answer all waiting fetches after a role change."""
         self.follower_fetches.wake(partition)
         self.consumer_requests.complete(partition, everyone=True)
 
     def on_high_watermark(self, partition: Partition) -> None:
-        """The high watermark moved: consumers may read on."""
+        """Wake the fetches and listeners after the leader's high watermark has advanced."""
         self.follower_fetches.note_change()
         self.consumer_requests.complete(partition, everyone=False)
         self.tell_high_watermark(partition)
 
     def tell_high_watermark(self, partition: Partition) -> None:
-        """Let the listeners know, leader or follower."""
+        """Notify the listeners of the high watermark of a leader or follower."""
         for listener in self.partition_listeners:
             listener.on_high_watermark(
                 partition.topic, partition.index, partition.leader_epoch, partition.high_watermark)
@@ -264,8 +265,11 @@ class ReplicaManager:
         self._node.schedule(self._config.replica_lag_time_max_us // 2, self._shrink_isrs)
 
     def _flush_logs(self) -> None:
-        """Sync every log whose time has come (LogManager.flushDirtyLogs). Without log.flush.scheduler.interval.ms
-        nobody looks, whatever log.flush.interval.ms says. Left out: Kafka looks once, soon after a broker's start."""
+        """Sync every log that is due (LogManager.flushDirtyLogs).
+
+        Without log.flush.scheduler.interval.ms this never runs, and log.flush.interval.ms has no effect. Not modelled:
+        Kafka runs it once soon after the broker starts.
+        """
         for partition in self.partitions.values():
             if self._node.wall_us - partition.log.flushed_us >= partition.flush_us():
                 partition.log.flush()

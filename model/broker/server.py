@@ -18,12 +18,13 @@ from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol.controller import AdminRequest, EnvelopeRequest
 from fencepost.model.raft.replica import RaftReplica
 
-#: How a broker ends: after its shutdown; as by a crash, for it had not started; or because it could not register.
+#: How a broker ends: by a clean shutdown; like a crash, because it had not finished starting; by a registration
+#: timeout.
 IN_ORDER, AT_ONCE, UNREGISTERED = "in order", "at once", "unregistered"
 
 
 class BrokerServer(KafkaApis):
-    """One broker. `on_end(how)` follows when it has ended, and its process should."""
+    """One broker. It calls `on_end(how)` when it has stopped and its process should exit."""
 
     def __init__(
         self, node: Node, config: KafkaConfig, composer: Composer, raft: RaftReplica, on_end: Callable[[str], None],
@@ -40,7 +41,6 @@ class BrokerServer(KafkaApis):
         self.lifecycle = composer(BrokerLifecycle)(node, config, raft, self, self.metadata_offset)
 
     def start(self) -> None:
-        """Begin the broker's life."""
         self.lifecycle.offline_replicas = self.replica_manager.offline_replicas()
         self.lifecycle.start()
 
@@ -50,8 +50,10 @@ class BrokerServer(KafkaApis):
         self.lifecycle.report_offline(self.replica_manager.offline_replicas())
 
     def begin_shut_down(self) -> None:
-        """Ask the controller to move the leaderships away, with controlled.shutdown.enable; harmless when repeated. A
-        broker that was never unfenced has not started, and ends as it is."""
+        """Start a shutdown, a controlled one if controlled.shutdown.enable is set. Repeated calls do nothing.
+
+        A broker that was never unfenced stops at once.
+        """
         if self.lifecycle.state in (STARTING, RECOVERY):
             self._end(AT_ONCE)
         elif self._config.controlled_shutdown_enable:
@@ -90,36 +92,31 @@ class BrokerServer(KafkaApis):
         """Forward it to the active controller."""
         self._admin_channel.send(EnvelopeRequest(self._node.node_id, request), callback, *context)
 
-    # --- what the life cycle and the loader tell --------------------------------------------------------------------
+    # --- LifecycleOwner and MetadataPublisher -----------------------------------------------------------------------
 
     def on_registered(self, broker_epoch: int) -> None:
-        """See `LifecycleOwner`."""
         self.replica_manager.on_registered(broker_epoch)
         self.producer_ids.broker_epoch = broker_epoch
 
     def on_caught_up(self) -> None:
-        """See `LifecycleOwner`: publish the metadata, start the replicas, open the listener."""
+        """Publish the metadata, start the replicas and open the listener."""
         self.replica_manager.delete_stray_logs()
         self.loader.start_publishing()
         self.replica_manager.start()
         self.open_listener()
 
     def on_shut_down(self) -> None:
-        """See `LifecycleOwner`."""
         self.lifecycle.write_clean_shutdown()
         self._end(IN_ORDER)
 
     def on_registration_timeout(self) -> None:
-        """See `LifecycleOwner`."""
         self._end(UNREGISTERED)
 
     def registered_epoch(self) -> int:
-        """See `LifecycleOwner`."""
         registration = self.image.brokers.get(self._node.node_id)
         return -1 if registration is None else registration.broker_epoch
 
     def publish(self, changes: list[tuple[str, Any]]) -> None:
-        """See `MetadataPublisher`."""
         partitions = [key for table, key in changes if table == "partitions"]
         brokers = [key for table, key in changes if table == "brokers"]
         topics = [key for table, key in changes if table == "topics" and key not in self.image.topics]
