@@ -1,17 +1,16 @@
-"""Which partitions of __consumer_offsets a broker coordinates: elections, resignations, loading, appending
-(GroupMetadataManager, CoordinatorRuntime).
+"""Loads, unloads and appends to the partitions of __consumer_offsets (GroupMetadataManager, CoordinatorRuntime).
 
-A broker that becomes the leader of a partition reads it from its log start to its log end, which is looked up anew at
-each step, and serves its groups only when it has reached the end; a load that stops early leaves the partition unserved
-(KAFKA-16030; 3.9 serves what it has got). Elections and resignations are handled by a pool of background threads of
-which some are busy, so they may be overtaken by later ones: an older epoch never undoes a newer one (KAFKA-10614).
+A new leader of a partition reads it from the log start to the log end, and looks up the end again at each step. It
+serves the groups only after it has reached the end. A load that stops early leaves the partition unserved (KAFKA-16030;
+3.9 serves the partial state).
 
-An election in the epoch after the one that is served leaves the cache alone: nobody else has led in between. After a
-gap it is loaded anew, because the resignation in between may have been overtaken. Kafka, whose threads keep the order
-of one partition, leaves the cache alone in both cases.
+Elections and resignations run on background threads, which are sometimes busy, so they can be reordered. An event of an
+older epoch never undoes a newer one (KAFKA-10614). An election in the very next epoch keeps the cache, because no other
+broker can have led in between. After a gap in the epochs the partition is reloaded, because the resignation may still
+be queued. Kafka keeps the events of one partition in order, and keeps the cache in both cases.
 
-Appends are made in the coordinator's epoch. One that the log has taken stays pending until the high watermark passes
-it, it times out, or the partition is unloaded; what it changed is in the log and is not taken back.
+Appends use the coordinator's epoch. An append is pending until the high watermark passes it, it times out, or the
+partition is unloaded. Its effect is never undone, because the record stays in the log.
 """
 
 from collections.abc import Callable
@@ -26,13 +25,13 @@ from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol import errors
 
-#: How often a background thread is busy with something else, one in so many, and for how long at most.
+#: A background thread is busy for one event in BUSY_ONE_IN, for at most BUSY_US.
 BUSY_ONE_IN = 4
 BUSY_US = 1_000_000
 
-#: What the log's errors are to a group's client; all others are COORDINATOR_NOT_AVAILABLE.
+#: Append errors that the client sees as NOT_COORDINATOR. All others become COORDINATOR_NOT_AVAILABLE.
 _NOT_COORDINATOR = (errors.NOT_LEADER_OR_FOLLOWER, errors.KAFKA_STORAGE_ERROR)
-#: The role was lost after the append: the fate of the record is no longer this log's to tell.
+#: Errors that mean that leadership was lost after the append, so the outcome of the write is unknown.
 _ROLE_LOST = (errors.NOT_LEADER_OR_FOLLOWER, errors.UNKNOWN_TOPIC_OR_PARTITION)
 
 
@@ -47,29 +46,27 @@ class GroupLoader:
         self._log = log
         self._image = image
         self._homes: dict[int, GroupPartition] = {}
-        #: The newest coordinator epoch that was handled, and that was told, for each partition.
+        #: For each partition: the newest coordinator epoch that was handled, and the newest that was announced.
         self._epochs: dict[int, int] = {}
         self._told: dict[int, int] = {}
         self._stream = node.simulation.streams(f"group threads {node.node_id}")
         self._load_records = max(1, config.offsets_load_buffer_size // BYTES_PER_RECORD)
 
-    # --- what the replica manager tells ---------------------------------------------------------------------------
+    # --- PartitionListener ----------------------------------------------------------------------------------------
 
     def on_become_leader(self, topic: str, partition: int, leader_epoch: int) -> None:
-        """See `PartitionListener`."""
         if topic == OFFSETS_TOPIC:
             self._told[partition] = leader_epoch
             self._on_background_thread(self._elected, partition, leader_epoch)
 
     def on_resign(self, topic: str, partition: int, leader_epoch: int | None) -> None:
-        """See `PartitionListener`. Without an epoch, the replica is gone: in the last epoch that was told."""
+        """Queue the resignation. Without an epoch the replica was removed; the last announced epoch is used."""
         if topic == OFFSETS_TOPIC:
             epoch = self._told.get(partition, -1) if leader_epoch is None else leader_epoch
             self._told[partition] = epoch
             self._on_background_thread(self._resigned, partition, epoch)
 
     def on_high_watermark(self, topic: str, partition: int, leader_epoch: int, high_watermark: int) -> None:
-        """See `PartitionListener`."""
         if topic == OFFSETS_TOPIC:
             home = self._homes.get(partition)
             if home is not None and home.loaded and not self.is_another_epochs(home, leader_epoch):
@@ -82,22 +79,22 @@ class GroupLoader:
             delay_us += self._stream.below(BUSY_US)
         self._node.schedule(delay_us, work, *args)
 
-    # --- the guards -----------------------------------------------------------------------------------------------
+    # --- checks that model/bugs overrides -------------------------------------------------------------------------
 
     def is_overtaken(self, partition: int, epoch: int) -> bool:
         """Whether a newer election or resignation was handled before this one (KAFKA-10614)."""
         return epoch < self._epochs.get(partition, -1)
 
     def is_cache_current(self, home: GroupPartition, epoch: int) -> bool:
-        """Whether what is loaded, or is being loaded, still stands in a newly won epoch."""
+        """Return whether the loaded (or loading) state is still valid in the new epoch."""
         return home.epoch <= epoch <= home.epoch + 1
 
     def is_loaded(self, position: int, end_offset: int, error: str | None) -> bool:
-        """Whether everything was read: up to the log end as it is now, and without an error (KAFKA-16030)."""
+        """Return whether the load has reached the current log end without an error (KAFKA-16030)."""
         return error is None and position >= end_offset
 
     def is_another_epochs(self, home: GroupPartition, leader_epoch: int) -> bool:
-        """Whether a high watermark is of another epoch's log than the one that was written to (KAFKA-20634)."""
+        """Return whether a high watermark belongs to another epoch than the coordinator's (KAFKA-20634)."""
         return home.epoch != leader_epoch
 
     # --- elections and resignations -------------------------------------------------------------------------------
@@ -130,7 +127,7 @@ class GroupLoader:
             self._unload(home)
 
     def _unload(self, home: GroupPartition) -> None:
-        """Forget everything; whoever waits is told to look for the coordinator."""
+        """Drop the partition's state, and answer waiting requests with NOT_COORDINATOR."""
         del self._homes[home.index]
         self.on_unloaded(home)
         writes, home.writes = home.writes, []
@@ -141,7 +138,7 @@ class GroupLoader:
     # --- loading --------------------------------------------------------------------------------------------------
 
     def _load_later(self, home: GroupPartition) -> None:
-        """The next step, after a read of the disk."""
+        """Schedule the next load step after the time of a disk read."""
         physics = self._node.simulation.physics
         self._node.schedule(physics.sample_us(physics.fsync_latency_us, self._stream), self._load, home)
 
@@ -177,10 +174,10 @@ class GroupLoader:
         return {"loaded_to": home.end_offset, "log_end_offset": home.end_offset}
 
     def on_loaded(self, home: GroupPartition) -> None:
-        """The partition is served from now on."""
+        """Hook: the partition is now served."""
 
     def on_unloaded(self, home: GroupPartition) -> None:
-        """The partition is not served any more."""
+        """Hook: the partition is no longer served."""
 
     # --- appending ------------------------------------------------------------------------------------------------
 
@@ -199,7 +196,7 @@ class GroupLoader:
     def _on_appended(self, error: str | None, base_offset: int, home: GroupPartition, write: Write) -> None:
         if base_offset < 0 or error not in _ROLE_LOST:
             if error is None:
-                # Acknowledged, perhaps by a newer epoch of this same leader of which the coordinator does not know yet.
+                # The write is committed, perhaps in a newer epoch of this leader that the coordinator has not seen yet.
                 home.settle(max(home.high_watermark, write.end_offset))
             self._settle_write(home, write, error)
 
@@ -213,7 +210,7 @@ class GroupLoader:
             write.settle(errors.NOT_COORDINATOR if error in _NOT_COORDINATOR else errors.COORDINATOR_NOT_AVAILABLE)
 
     def _settle(self, home: GroupPartition, high_watermark: int) -> None:
-        """The high watermark has moved: what lies below it is committed."""
+        """Complete the writes and offset fetches that the high watermark has passed."""
         home.settle(high_watermark)
         for write in [write for write in home.writes if write.end_offset <= high_watermark]:
             self._settle_write(home, write, None)
@@ -222,7 +219,7 @@ class GroupLoader:
             cancel(fetch.timer)
             fetch.reply.send(fetch.response)
 
-    # --- which group lives where ----------------------------------------------------------------------------------
+    # --- the partition of a group ---------------------------------------------------------------------------------
 
     def partition_of(self, group_id: str) -> int:
         """The partition of __consumer_offsets that a group belongs to."""
@@ -231,7 +228,7 @@ class GroupLoader:
         return group_partition(group_id, count)
 
     def home_of(self, group_id: str) -> tuple[GroupPartition | None, str | None]:
-        """The group's partition if it is served here, else the error to answer."""
+        """Return (the group's partition, None) if it is served here, else (None, error)."""
         home = self._homes.get(self.partition_of(group_id))
         if home is None:
             return None, errors.NOT_COORDINATOR

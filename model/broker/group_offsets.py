@@ -1,8 +1,8 @@
-"""Committed offsets: commits validated, appended and answered; fetches (OffsetMetadataManager, the classic protocol).
+"""Handles OffsetCommit and OffsetFetch (OffsetMetadataManager, classic protocol).
 
-A commit is appended with acks=all and answered when it is committed. It shows to fetches with requireStable from the
-append on: these wait until the high watermark covers what they saw. Other fetches read what is committed. An error
-after the append says nothing about the commit's fate: the record is in the log, and so is the offset in memory.
+A commit is appended with acks=all and answered when it is committed. A fetch with requireStable sees it from the append
+on, and waits until the high watermark covers what it saw. Other fetches read only committed offsets. After the append,
+an error is indeterminate: the record is in the log and the offset is in memory.
 
 Not modelled: transactional commits, metadata strings, OffsetDelete.
 """
@@ -31,7 +31,7 @@ class GroupOffsets(GroupLoader):
     # --- commits --------------------------------------------------------------------------------------------------
 
     def handle_offset_commit(self, request: OffsetCommitRequest, reply: Reply) -> None:
-        """OffsetCommit (8). Refusals of the group are decided before anything is written."""
+        """Handle OffsetCommit. The group validates it before anything is written."""
         home, error = self.home_of(request.group)
         if home is None:
             reply.send(OffsetCommitResponse(error))
@@ -51,12 +51,12 @@ class GroupOffsets(GroupLoader):
         self._append_commit(home, group, request, reply)
 
     def commit_error(self, group: Group, request: OffsetCommitRequest) -> str | None:
-        """Why the group refuses a commit: its state, the instance, the member, the generation, in this order
-        (ClassicGroup.validateOffsetCommit). While members rejoin, the generation that ends may still commit.
+        """Return the error for a commit, or None (ClassicGroup.validateOffsetCommit).
 
-        Between a join and its assignment a commit is refused as a hint to the member. To accept it would break no
-        promise: no partition has a new owner yet, and who becomes one reads the offsets later. Kafka accepts
-        transactional ones there."""
+        The checks are in this order: group state, instance id, member id, generation. While members rejoin, the old
+        generation may still commit. Between the join and the assignment a commit is refused, but only as a hint to the
+        member. It would be safe, because new owners read the offsets later; Kafka accepts transactional commits then.
+        """
         if group.state == DEAD:
             return errors.COORDINATOR_NOT_AVAILABLE
         if request.generation < 0 and group.state == EMPTY:
@@ -70,19 +70,19 @@ class GroupOffsets(GroupLoader):
         return errors.REBALANCE_IN_PROGRESS if group.state == COMPLETING_REBALANCE else None
 
     def is_fenced_instance(self, group: Group, instance_id: str | None, member_id: str) -> bool:
-        """Whether a commit's static instance id belongs to another member by now (KIP-345)."""
+        """Return whether the instance id now belongs to another member id (KIP-345)."""
         return instance_id is not None and group.static_members.get(instance_id, member_id) != member_id
 
     def is_unknown_member(self, group: Group, instance_id: str | None, member_id: str) -> bool:
-        """Whether a commit comes from somebody who is not, or no longer, a member."""
+        """Return whether the sender of a commit is not a current member."""
         return member_id not in group.members or (instance_id is not None and instance_id not in group.static_members)
 
     def is_illegal_generation(self, group: Group, generation: int) -> bool:
-        """Whether a commit was made in another generation."""
+        """Return whether a commit has another generation than the group."""
         return generation != group.generation
 
     def on_heard_of(self, home: GroupPartition, group: Group, member: Member) -> None:
-        """A member is alive."""
+        """Hook: the member has sent a valid commit, so it is alive."""
 
     def _refuse_commit(
         self, home: GroupPartition, group: Group | None, request: OffsetCommitRequest, reply: Reply, error: str
@@ -144,7 +144,7 @@ class GroupOffsets(GroupLoader):
     # --- fetches --------------------------------------------------------------------------------------------------
 
     def handle_offset_fetch(self, request: OffsetFetchRequest, reply: Reply) -> None:
-        """OffsetFetch (9). An unknown offset is -1 and no error."""
+        """Handle OffsetFetch. An unknown offset is -1, without an error."""
         home, error = self.home_of(request.group)
         if home is None:
             reply.send(OffsetFetchResponse(error))
@@ -162,7 +162,7 @@ class GroupOffsets(GroupLoader):
             reply.send(response)
 
     def is_unstable(self, home: GroupPartition) -> bool:
-        """Whether something that was written or loaded is not committed yet."""
+        """Return whether some written or loaded records are not committed yet."""
         return home.high_watermark < home.end_offset
 
     @staticmethod
@@ -174,7 +174,6 @@ class GroupOffsets(GroupLoader):
                 return
 
     def on_unloaded(self, home: GroupPartition) -> None:
-        """See `GroupLoader`."""
         fetches, home.fetches = home.fetches, []
         for fetch in fetches:
             cancel(fetch.timer)
@@ -183,14 +182,14 @@ class GroupOffsets(GroupLoader):
     # --- deletion of topics -----------------------------------------------------------------------------------------
 
     def on_topic_deleted(self, topic: str) -> None:
-        """Write tombstones for every offset of a deleted topic, where groups are served; nobody waits for them."""
+        """Write tombstones for the offsets of a deleted topic in the loaded partitions, without waiting for them."""
         for home in list(self._homes.values()):
             keys = [OffsetKey(group, partition) for group, partition in home.latest if partition[0] == topic]
             if home.loaded and keys:
                 self.delete_offsets(home, keys)
 
     def delete_offsets(self, home: GroupPartition, keys: list[OffsetKey]) -> Write:
-        """Append their tombstones."""
+        """Append tombstones for these offsets."""
         tombstones: list[KeyValue] = [(key, None) for key in keys]
         write = self.append(home, tombstones)
         if not write.refused:

@@ -1,9 +1,9 @@
-"""The expiry of committed offsets that nobody uses (KIP-211, KIP-496; GroupMetadata.removeExpiredOffsets).
+"""The expiry of unused committed offsets (KIP-211, KIP-496; GroupMetadata.removeExpiredOffsets).
 
-A group's offsets go when it has been empty for `offsets.retention.minutes`. Where a group never had members, or none of
-them reads the topic, that time counts from each commit. It is the coordinator's wall clock that counts.
+A group's offsets expire when it has been empty for `offsets.retention.minutes`. If the group never had members, or no
+member subscribes to the topic, that time counts from each commit. The coordinator's wall clock is used.
 
-Not modelled: the deletion of an empty group with its last offset, after which its generations would begin anew.
+Not modelled: deleting an empty group with its last offset, which would restart its generations.
 """
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -15,14 +15,13 @@ from fencepost.model.protocol.group import partition_name
 
 
 class OffsetExpiry(GroupOffsets):
-    """Looks through each served partition every `offsets.retention.check.interval.ms`."""
+    """Scans each loaded partition every `offsets.retention.check.interval.ms`."""
 
     def on_loaded(self, home: GroupPartition) -> None:
-        """See `GroupLoader`."""
         self._expire_later(home)
 
     def unused_since_us(self, group: Group, topic: str, commit: OffsetValue) -> int | None:
-        """When an offset's retention began; None while it is in use, however old it is (KAFKA-4682)."""
+        """Return when an offset's retention period began; None while the offset is in use (KAFKA-4682)."""
         if group.state == EMPTY:
             return commit.commit_us if group.emptied_us is None else group.emptied_us
         if group.state == STABLE and not any(topic in member.topics for member in group.members.values()):
@@ -47,6 +46,6 @@ class OffsetExpiry(GroupOffsets):
     def _has_expired(self, home: GroupPartition, key: OffsetKey) -> bool:
         commit = home.latest[key]
         if home.stable.get(key) is not commit:
-            return False  # it still waits for its replicas
+            return False  # not committed yet
         since_us = self.unused_since_us(home.groups[key.group], key.partition[0], commit)
         return since_us is not None and self._node.wall_us - since_us >= self._config.offsets_retention_us
