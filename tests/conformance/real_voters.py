@@ -11,8 +11,8 @@ from typing import Any
 from kio.records.readers import read_batch
 from real_controller import METADATA_TOPIC_ID, error_name
 from real_kafka import CLUSTER_ID, FORMAT, format_storage, free_ports, java, write_properties
-from stories.processes import Processes
-from stories.real_nodes import HEAP_MB, await_listener
+from scenarios.processes import Processes
+from scenarios.real_nodes import HEAP_MB, await_listener
 from voter_steps import FETCH_TIMEOUT_S, FIRST, SECOND, Change, Standing
 
 from fencepost.harness.real.kafka.wire import Connection, schema

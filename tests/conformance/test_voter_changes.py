@@ -9,8 +9,8 @@ pytest.importorskip("kio", reason="kio is not installed, so nothing can be asked
 
 from real_kafka import VERSIONS
 from real_voters import RealVoters
+from scenarios.processes import Processes
 from sequences import jars_or_skip
-from stories.processes import Processes
 from voter_steps import FETCH_TIMEOUT_S, FIRST, SECOND, STORY, Change, Standing
 
 from fencepost.harness.simulation.timing import physics

@@ -75,7 +75,7 @@ def test_every_example_says_what_it_is_about() -> None:
     assert set(examples()) == {
         "changed-minimum", "changed-reassignment", "forgotten-disk-error", "interrupted-synchronisation", "kip-101",
         "last-replica-standing", "late-control-request", "late-deletion", "late-metadata", "late-registration",
-        "late-proposal", "zombie-controller"}
+        "late-alter-partition", "late-proposal", "zombie-controller"}
     assert all(read_json(path)["about"] for path in examples().values())
 
 

@@ -1,0 +1,111 @@
+"""The model's cluster as the stage of a migration."""
+
+from typing import Any
+
+from model_controller import ModelController
+from scenarios.migration_stage import MODELLED, TOLD, MigrationStage
+from scenarios.model_stage import ModelStage, error_of
+from scenarios.zk_stage import ENSEMBLE
+from steps import Step
+
+from fencepost.harness.simulation.timing import physics
+from fencepost.histories.recorder import Recorder
+from fencepost.model.configuration.effective import effective_config
+from fencepost.model.configuration.shape import Shape
+from fencepost.model.kernel.composition import Composer
+from fencepost.model.migration.migration_cluster import MigrationCluster
+from fencepost.model.migration.steps import HYBRID
+from fencepost.model.protocol.controller import EnvelopeRequest
+from fencepost.model.protocol.data import InitProducerIdRequest
+from fencepost.model.protocol.raft import RaftBatch
+
+SHAPE = Shape(controllers=1, brokers=2, zookeepers=1)
+#: Without an authorizer nobody keeps ACLs.
+_AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+
+
+class ModelMigrationStage(ModelStage, MigrationStage):
+    """The model's nodes, with Kafka's own time-outs; the story is their operator."""
+
+    cluster: MigrationCluster
+
+    def __init__(self, patches: tuple[type, ...] = ()) -> None:
+        MigrationStage.__init__(self)
+        config = effective_config("kafka-defaults", {**MODELLED, **_AUTHORIZER}, SHAPE.brokers, zookeeper=ENSEMBLE)
+        self._recorder = Recorder()
+        cluster = MigrationCluster(
+            1, SHAPE, config.kafka, config.client, config.zookeeper, config.consumer, physics("kafka-defaults"),
+            Composer(patches), self._recorder, 0)
+        cluster.operator = None
+        self.brokers, (self.controller,) = SHAPE.broker_ids(), SHAPE.controller_ids()
+        self._world = _World(self)
+        self._log = ModelController(self._world)
+        self.begin(cluster)
+
+    def set_up(self, node: int, mode: str) -> None:
+        if node == self.controller:
+            self.cluster.migration_controllers[node].is_migration_enabled = mode == HYBRID
+        else:
+            self.cluster.set_up(node, mode)
+
+    def administer(self, broker: int, step: Step) -> str:
+        self._world.broker = broker
+        return self._log.do(step)[0] or "ok"
+
+    def first_producer_id(self, broker: int) -> int:
+        while error_of(answer := self.answer(broker, InitProducerIdRequest())) != "ok":
+            self.let_time_pass()
+        return int(answer.producer_id)
+
+    def driver_states(self) -> list[str]:
+        return [event.value["state"] for event in self._recorder.events if event.f == "migration-state"]
+
+    def tree(self) -> dict[str, tuple[Any, bool]]:
+        (server,) = self.cluster.ensemble.values()
+        assert server.peer is not None
+        tree, found, left = server.peer.tree, {}, list(TOLD)
+        while left:
+            path = left.pop()
+            node = tree.get(path)
+            if node is not None:
+                if node.data is not None:
+                    found[path] = (node.data, node.owner != 0)
+                left += [f"{path}/{name}" for name in tree.children(path)]
+        return found
+
+    def new_records(self) -> tuple[tuple[object, ...], ...]:
+        return self._log.new_records()
+
+    def last_offset(self) -> int:
+        return self._log.last_offset
+
+
+class _World:
+    """The quorum's log, and a broker that passes on what the controller is asked: a `World`."""
+
+    broker = 0
+
+    def __init__(self, stage: ModelMigrationStage) -> None:
+        self._stage = stage
+
+    @property
+    def raft(self) -> "_World":
+        """See `World`."""
+        return self
+
+    @property
+    def next_offset(self) -> int:
+        """The log's end."""
+        return self.batches[-1].end_offset if self.batches else 0
+
+    @property
+    def batches(self) -> list[RaftBatch]:
+        """What is committed."""
+        stage = self._stage
+        raft = stage.cluster.migration_controllers[stage.controller].raft if hasattr(stage, "cluster") else None
+        end_offset = 0 if raft is None else raft.high_watermark or 0
+        return [] if raft is None else list(raft.log.read(0, end_offset, end_offset))
+
+    def ask(self, request: EnvelopeRequest) -> Any:
+        """See `World`."""
+        return self._stage.answer(self.broker, request.request)
