@@ -10,9 +10,9 @@ from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from fencepost.harness.compare import assumptions
-from fencepost.harness.compare.branch import CAN_BRANCH, in_a_branch
-from fencepost.harness.compare.migration import STEPS, Migration, Plant, timed
-from fencepost.harness.compare.published import FARTHEST
+from fencepost.harness.compare.forking import CAN_FORK, run_in_fork
+from fencepost.harness.compare.migration import STEPS, BenchmarkCluster, Migration, time_migration
+from fencepost.harness.compare.published import MAX_EXTRAPOLATION
 from fencepost.harness.runtime.pool import Pool
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.spec import RunSpec, config_of
@@ -61,14 +61,14 @@ class MigrationAdvice:
 class _Item(NamedTuple):
     """A process's work: time a whole migration, or strike one at every step."""
 
-    plant: Plant
+    plant: BenchmarkCluster
     is_struck: bool
 
 
-def plant_of(cluster: RunSpec, partitions: int, topics: int) -> Plant:
+def plant_of(cluster: RunSpec, partitions: int, topics: int) -> BenchmarkCluster:
     """The user's cluster, with what work is assumed to take. Raises InputError where its settings cannot be."""
     config, kafka, zookeeper = config_of(cluster), assumptions.kafka_config(), assumptions.zookeeper_config()
-    return Plant(
+    return BenchmarkCluster(
         replace(cluster.shape, clients=0),
         replace(
             config.kafka, partition_metadata_work_us=kafka.partition_metadata_work_us,
@@ -79,7 +79,7 @@ def plant_of(cluster: RunSpec, partitions: int, topics: int) -> Plant:
         partitions, topics, cluster.seed)
 
 
-def advise_migration(plant: Plant, jobs: int, watch: ProgressListener = NO_PROGRESS) -> MigrationAdvice:
+def advise_migration(plant: BenchmarkCluster, jobs: int, watch: ProgressListener = NO_PROGRESS) -> MigrationAdvice:
     """Migrate a cluster, and strike it. Raises FencepostError when a migration does not end."""
     sizes = sizes_for(plant.partitions)
     struck = _Item(_of_size(plant, min(_STRUCK, plant.partitions)), True)
@@ -100,7 +100,9 @@ def advise_migration(plant: Plant, jobs: int, watch: ProgressListener = NO_PROGR
 
 def sizes_for(partitions: int) -> tuple[int, ...]:
     """The numbers of partitions to measure, ascending."""
-    return (partitions,) if partitions <= MOST_MEASURED else (_FEW, max(MOST_MEASURED, -(-partitions // FARTHEST)))
+    if partitions <= MOST_MEASURED:
+        return (partitions,)
+    return (_FEW, max(MOST_MEASURED, -(-partitions // MAX_EXTRAPOLATION)))
 
 
 def on_a_line(sizes: Sequence[int], timings: Sequence[dict[str, int]], partitions: int) -> dict[str, int]:
@@ -112,23 +114,23 @@ def on_a_line(sizes: Sequence[int], timings: Sequence[dict[str, int]], partition
     return {name: max(last[name], round(first[name] + (last[name] - first[name]) * times)) for name in first}
 
 
-def _of_size(plant: Plant, partitions: int) -> Plant:
+def _of_size(plant: BenchmarkCluster, partitions: int) -> BenchmarkCluster:
     """The same with fewer partitions, on as many fewer topics."""
     return replace(plant, partitions=partitions, topics=max(1, plant.topics * partitions // plant.partitions))
 
 
 def _work(item: _Item) -> Any:
     """A process's task."""
-    return strikes_at_each_step(item.plant) if item.is_struck else timed(item.plant)
+    return strikes_at_each_step(item.plant) if item.is_struck else time_migration(item.plant)
 
 
-def strikes_at_each_step(plant: Plant) -> dict[str, tuple[Strike, ...]]:
+def strikes_at_each_step(plant: BenchmarkCluster) -> dict[str, tuple[Strike, ...]]:
     """By step, the worst first. Raises FencepostError when a migration does not get on."""
     migration, found = Migration(plant), {}
     for step in STEPS:
         _run_to(migration, step)
         strikes = [
-            in_a_branch(_strike, migration, plant, who) if CAN_BRANCH else _strike(
+            run_in_fork(_strike, migration, plant, who) if CAN_FORK else _strike(
                 _run_to(Migration(plant), step), plant, who) for who in _victims(migration)]
         found[step] = tuple(sorted(strikes, key=lambda strike: strike.harm_us, reverse=True))
     return found
@@ -154,12 +156,12 @@ def _victims(migration: Migration) -> dict[str, int]:
     return {**found, **({"a broker": max(others, key=migration.led_by)} if others else {})}
 
 
-def _strike(migration: Migration, plant: Plant, who: str) -> Strike:
+def _strike(migration: Migration, plant: BenchmarkCluster, who: str) -> Strike:
     """What is away if that node dies now, until nothing is, or everybody must have noticed."""
     migration.kill(_victims(migration)[who], who == CONTROLLER)
     session_us = max(plant.kafka.zookeeper_session_timeout_us, plant.kafka.broker_session_timeout_us)
     ends_us = migration.cluster.now_us + 3 * session_us
     migration.run(_LEAST_US)
-    while migration.is_away and migration.cluster.now_us < ends_us:
+    while migration.has_outage and migration.cluster.now_us < ends_us:
         migration.run(_LEAST_US // 10)
-    return Strike(who, migration.leaderless(), migration.frozen(), migration.is_away)
+    return Strike(who, migration.leaderless(), migration.frozen(), migration.has_outage)

@@ -1,10 +1,11 @@
 """What a run reached: fault kinds, branches of the protocol, error codes. Counted from its history alone."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.harness.analysis.skips import reason_class
+from fencepost.harness.text.words import count
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.vocabulary import MARKS
@@ -35,8 +36,8 @@ class Coverage:
             (self.faults, other.faults), (self.operations, other.operations), (self.errors, other.errors),
             (self.observations, other.observations), (self.skips, other.skips), (self.migrations, other.migrations),
         ):
-            for name, count in theirs.items():
-                mine[name] = mine.get(name, 0) + count
+            for name, number in theirs.items():
+                mine[name] = mine.get(name, 0) + number
         self.fail_overs += other.fail_overs
         self.isr_changes += other.isr_changes
         self.leader_changes += other.leader_changes
@@ -51,6 +52,35 @@ class Coverage:
             "errors": dict(sorted(self.errors.items())), "observations": dict(sorted(self.observations.items())),
             **({"migrations": dict(sorted(self.migrations.items()))} if self.migrations else {}),
         }
+
+
+def never_reached(
+    reached: dict[str, Any], known_faults: Sequence[str], known_errors: Sequence[str], known_branches: Sequence[str]
+) -> dict[str, list[str]]:
+    """The kinds of fault that never struck, the branches that were never taken, the error codes that were never met."""
+    return {
+        "faults": [name for name in known_faults if name not in reached["faults"]],
+        "branches": [name for name in known_branches if name not in reached["observations"]],
+        "errors": [name for name in known_errors if name not in reached["errors"]]}
+
+
+def coverage_words(
+    reached: dict[str, Any], known_faults: Sequence[str], known_errors: Sequence[str], known_branches: Sequence[str]
+) -> list[str]:
+    """What a campaign reached, in lines: the first says what happened, the others what never did."""
+    missing, untaken, unmet = never_reached(reached, known_faults, known_errors, known_branches).values()
+    faults = [name for name in reached["faults"] if name in known_faults]
+    lines = [
+        f"{len(faults)} of {len(known_faults)} kinds of fault, "
+        f"{count(reached['controller_fail_overs'], 'controller fail-over')}, "
+        f"{count(reached['leader_changes'], 'leader change')}, {count(reached['isr_changes'], 'ISR change')}",
+        f"{len(known_branches) - len(untaken)} of {len(known_branches)} branches of the protocol, "
+        f"{len(known_errors) - len(unmet)} of {len(known_errors)} error codes"]
+    for what, names in (("faults that never struck", missing), ("branches never taken", untaken),
+                        ("error codes never met", unmet)):
+        if names:
+            lines.append(f"{what}: {', '.join(names)}")
+    return lines
 
 
 def coverage(events: Iterable[Event]) -> Coverage:

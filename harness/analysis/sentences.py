@@ -1,41 +1,41 @@
-"""What an event or a message says, in a sentence without its time."""
+"""One sentence for each event or message. The sentences do not include the time."""
 
 from collections.abc import Mapping
 from dataclasses import fields, is_dataclass
 from typing import Any
 
-from fencepost.harness.analysis.explain import Explainer
+from fencepost.harness.analysis.describer import Describer
 from fencepost.harness.text.fault_words import disk_loss_words
 from fencepost.harness.text.words import NodeNames, joined
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, Event
 from fencepost.model.metadata.records import NO_LEADER_CHANGE
 from fencepost.model.protocol.data import Record
 
-#: Facts that are node ids.
+#: Fields whose values are node ids.
 _NODES = ("broker", "candidate", "from", "leader", "replica", "to", "told_by")
-#: Observation -> its sentence. `who` is its node; the rest are the event's facts and epochs (see
-#: `fencepost.histories.vocabulary`). Where there is one with " refused", it is for those with an error.
-_OBSERVED = {
+#: Observation -> its sentence. `who` is the node; the other placeholders are the event's fields and epochs (see
+#: `fencepost.histories.vocabulary`). The variant "... refused" is used for an event with an error.
+_SENTENCES = {
     "node-started": "{who} started",
-    "node-stopped": "{who} ended ({how})",
+    "node-stopped": "{who} stopped ({how})",
     "node-paused": "{who} was paused",
-    "node-resumed": "{who} went on after its pause",
-    "disk-failed": "{who} could not write {key}, for its disk is {failure}",
-    "raft-state": "{who} became {state} in epoch {leader_epoch} of the quorum",
+    "node-resumed": "{who} resumed after a pause",
+    "disk-failed": "{who} could not write {key} because its disk is {failure}",
+    "raft-state": "{who} became {state} in quorum epoch {leader_epoch}",
     "raft-vote-granted": "{who} voted for {candidate} in epoch {leader_epoch}",
     "raft-append": "{who} wrote metadata from offset {base_offset} to {end_offset}",
-    "raft-truncate": "{who} cut its metadata log from {old_end_offset} to {end_offset}",
-    "raft-high-watermark": "{who} knows metadata below offset {high_watermark} for committed",
-    "raft-fetch": "{who} was fetched from by {replica}",
-    "raft-log-start": "{who} deleted metadata below offset {log_start_offset}, which a snapshot holds",
-    "raft-voters": "{who} counts by the voters {voters}",
-    "raft-fatal": "{who} met what cannot be in a correct quorum, and ends: {reason}",
+    "raft-truncate": "{who} truncated its metadata log from offset {old_end_offset} to {end_offset}",
+    "raft-high-watermark": "{who} moved its metadata high watermark to {high_watermark}",
+    "raft-fetch": "{who} received a metadata fetch from {replica}",
+    "raft-log-start": "{who} deleted metadata below offset {log_start_offset}, which a snapshot covers",
+    "raft-voters": "{who} uses the voter set {voters}",
+    "raft-fatal": "{who} stopped with a fatal Raft error: {reason}",
     "raft-snapshot-created": "{who} wrote a snapshot up to offset {end_offset}",
     "raft-snapshot-loaded": "{who} loaded a snapshot up to offset {end_offset}",
     "controller-claimed": "{who} became the active controller in epoch {controller_epoch}",
-    "controller-renounced": "{who} is the active controller no more (epoch {controller_epoch})",
-    "controller-fatal": "the controller of {who} met what cannot be in a correct quorum, and ends: {reason}",
-    "controller-ready": "{who}, the controller of epoch {controller_epoch}, has read {partitions} partitions",
+    "controller-renounced": "{who} resigned as the active controller (epoch {controller_epoch})",
+    "controller-fatal": "{who} stopped with a fatal controller error: {reason}",
+    "controller-ready": "{who}, the controller of epoch {controller_epoch}, loaded {partitions} partitions",
     "metadata-write": "{who} wrote {records} as the controller of epoch {controller_epoch}",
     "metadata-applied": "{who} applied metadata up to offset {end_offset}",
     "alter-partition": "{who} accepted the ISR {isr} of {key} from {broker}",
@@ -46,68 +46,68 @@ _OBSERVED = {
     "broker-heartbeat refused": "{who} refused a heartbeat of {broker} with broker epoch {broker_epoch}",
     "control-request": "{who} sent {request} to {to} as the controller of epoch {controller_epoch}",
     "broker-changed": "{who} changed the state of {broker} to {state}",
-    "controlled-shutdown": "{who} takes broker {broker} for one that shuts down",
-    "broker-list": "{who} read which brokers are registered: {brokers}",
+    "controlled-shutdown": "{who} marked {broker} as shutting down",
+    "broker-list": "{who} read the list of registered brokers: {brokers}",
     "broker-registered": "{who} is registered with broker epoch {broker_epoch}",
     "broker-state": "{who} is {state}",
-    "stale-request": "{who} was sent {request} under old epochs ({epochs})",
-    "leader-seen": "{who} leads {key} in leader epoch {leader_epoch} with the ISR {isr}, says {told_by}",
-    "leader-start": "{who} began to lead {key} in leader epoch {leader_epoch}, with the ISR {isr}",
-    "follower-start": "{who} began to follow {leader} for {key} in leader epoch {leader_epoch}",
-    "replica-stopped": "{who} hosts {key} no more",
+    "stale-request": "{who} received {request} with stale epochs ({epochs})",
+    "leader-seen": "{who} was reported as the leader of {key} (leader epoch {leader_epoch}, ISR {isr}) by {told_by}",
+    "leader-start":
+        "{who} became the leader of {key} (leader epoch {leader_epoch}, ISR {isr}, start offset {epoch_start_offset})",
+    "follower-start": "{who} became a follower of {leader} for {key} in leader epoch {leader_epoch}",
+    "replica-stopped": "{who} stopped its replica of {key}",
     "log-opened": "{who} found {key} on its disk up to offset {end_offset}",
-    "log-append": "{who} wrote {records} to {key} from offset {base_offset} on, as its {role}",
-    "log-truncate": "{who} cut its log of {key} from {old_end_offset} to {end_offset}",
+    "log-append": "{who} appended {records} to {key} at offset {base_offset}, as {role}",
+    "log-truncate": "{who} truncated {key} from offset {old_end_offset} to {end_offset}",
     "high-watermark": "{who} moved its high watermark of {key} to {high_watermark}",
-    "isr-proposed": "{who} asked for the ISR {isr} of {key}",
-    "isr-changed": "{who} took the ISR of {key} to be {isr}",
-    "request-accepted": "{who} obeyed {request} from {from} under {epochs}, and knew {local}",
-    "request-fenced": "{who} refused {request} from {from} for its epochs ({epochs})",
-    "member not fenced": "{who} let {member} go on ({request}), whose place {current_member_of_instance} has taken",
-    "produce-answered": "{who} confirmed {records} in {key}",
-    "authorised": "{who} decided about {operation} of {principal} on {key}",
+    "isr-proposed": "{who} proposed the ISR {isr} for {key}",
+    "isr-changed": "{who} changed its ISR of {key} to {isr}",
+    "request-accepted": "{who} accepted {request} from {from} with {epochs} (its own: {local})",
+    "request-fenced": "{who} fenced {request} from {from} with {epochs}",
+    "member not fenced": "{who} accepted {request} from {member}, which {current_member_of_instance} has replaced",
+    "produce-answered": "{who} acknowledged {records} in {key}",
+    "authorised": "{who} checked the ACLs for {operation} by {principal} on {key}",
     "coordinator-loading": "{who} began to load the groups of {key}",
-    "coordinator-loaded": "{who} became the coordinator of the groups of {key}",
-    "coordinator-unloaded": "{who} is the coordinator of the groups of {key} no more",
-    "group-generation": "group {key} began generation {generation}, by {who}",
-    "group-assignment": "group {key} shared out its partitions in generation {generation}, by {who}",
-    "offset-expired": "group {key}'s offset of {of} expired at {who}",
-    "group-member-removed": "group {key} lost the member {member} ({why}), by {who}",
+    "coordinator-loaded": "{who} became the group coordinator of {key} in epoch {coordinator_epoch}",
+    "coordinator-unloaded": "{who} resigned as the group coordinator of {key}",
+    "group-generation": "{who} started generation {generation} of group {key}",
+    "group-assignment": "{who} stored the assignment of group {key} for generation {generation}",
+    "offset-expired": "{who} expired the offset of group {key} for {of}",
+    "group-member-removed": "{who} removed the member {member} from group {key} ({why})",
     "offset-commit-accepted": "{who} accepted a commit of group {key}",
     "offset-commit-refused": "{who} refused a commit of group {key}",
     "partition-owned": "group {key}: {partition} belongs to {owner}",
     "zk-state": "{who} is {state} in epoch {current_epoch}",
-    "zk-session": "{who} applied that session {session} was {what}",
-    "zk-session-expired": "{who} found that session {session} had run out",
-    "zk-session-attached": "{who} let session {session} in",
-    "zk-answered": "{who} got ZooKeeper's answer to {operation} of {path}",
-    "zk-answered refused": "{who} could not do {operation} of {path} in ZooKeeper",
-    "zk-watch": "{who} heard from ZooKeeper: {path} {type}",
-    "zk-append": "{who} wrote transactions to its log, from offset {base_offset} on",
-    "zk-truncate": "{who} cut its log from {old_end_offset} to {end_offset}",
-    "zk-snapshot": "{who} has a snapshot up to the transaction {zxid} ({source})",
-    "zk-fatal": "{who} met what cannot be in a correct ensemble, and ends: {reason}",
-    "zk-apply": "{who} applied the transaction {zxid}",
-    "migration-state": "the migration is in the state {state}, says {who}",
+    "zk-session": "{who} recorded session {session} as {what}",
+    "zk-session-expired": "{who} expired session {session}",
+    "broker session expired": "the ZooKeeper session of {broker} expired",
+    "zk-session-attached": "{who} accepted a connection for session {session}",
+    "zk-answered": "{who} received ZooKeeper's response to {operation} of {path}",
+    "zk-answered refused": "{who} received an error from ZooKeeper for {operation} of {path}",
+    "zk-watch": "{who} received a ZooKeeper watch event: {path} {type}",
+    "zk-append": "{who} appended transactions to its log at offset {base_offset}",
+    "zk-truncate": "{who} truncated its log from offset {old_end_offset} to {end_offset}",
+    "zk-snapshot": "{who} has a snapshot up to transaction {zxid} ({source})",
+    "zk-fatal": "{who} stopped with a fatal ZooKeeper error: {reason}",
+    "zk-apply": "{who} applied transaction {zxid}",
+    "migration-state": "{who} entered the migration state {state}",
     "migration-claimed": "{who} claimed ZooKeeper's /controller in epoch {controller_epoch}",
     "migration-written": "{who} wrote the quorum's metadata to ZooKeeper, up to offset {offset}",
-    "migration-step": "the operator of the migration began with {step} of node {node}",
+    "migration-step": "the operator began the migration step {step} on node {node}",
 }
-#: The leader in the record of a change that leaves it as it was.
-_UNCHANGED = NO_LEADER_CHANGE
-#: So many items of a list are written out.
-_MOST_ITEMS = 4
+#: Longer lists are abbreviated.
+_MAX_ITEMS = 4
 
 
-def event_sentence(event: Event, explainer: Explainer) -> str:
-    """Who did what; `explainer` is the run's."""
-    names = explainer.names
+def event_sentence(event: Event, describer: Describer) -> str:
+    """Return a sentence that says what happened in an event."""
+    names = describer.names
     value = event.value if isinstance(event.value, dict) else {}
     if event.type == FAULT:
-        return _fault(event, explainer)
+        return _fault(event, describer)
     if event.type != OBSERVE:
         return _operation(event, value)
-    who = names(event.node) if event.node is not None else "somebody"
+    who = names(event.node) if event.node is not None else "a node"
     if event.f == "disk-lost":
         return disk_loss_words(value, who, str(event.key).partition("/")[0], "").rstrip()
     if event.f == "metadata-write":
@@ -115,57 +115,69 @@ def event_sentence(event: Event, explainer: Explainer) -> str:
     kind = f"{event.f} refused" if event.error else event.f
     if event.f.startswith("request-") and "current_member_of_instance" in value:
         kind = "member not fenced"
-    template = _OBSERVED.get(kind) or _OBSERVED.get(event.f, "{who}: {f}")
+    elif event.f == "zk-session-expired" and value.get("session") in describer.session_owners:
+        kind, value = "broker session expired", {"broker": describer.session_owners[value["session"]]}
+    template = _SENTENCES.get(kind) or _SENTENCES.get(event.f, "{who}: {f}")
     epochs = event.epochs or {}
-    told = _Told(
-        {name: _node(fact, names) if name in _NODES and isinstance(fact, int) else brief(fact)
-         for name, fact in {**value, **epochs}.items()},
+    texts = _Placeholders(
+        {name: _field(name, field, names) for name, field in {**value, **epochs}.items()},
         who=who, key=event.key, f=event.f.replace("-", " "), **_epochs(epochs, value))
-    return template.format_map(told) + (f": {event.error}" if event.error else "")
+    return template.format_map(texts) + (f": {event.error}" if event.error else "")
+
+
+def record_partition(record: dict[str, Any]) -> str | None:
+    """Return the topic-partition that a metadata record changes, such as "orders-0", if any."""
+    return f"{_record_topic(record)}-{record['partition']}" if "partition" in record else None
+
+
+def _record_topic(record: dict[str, Any]) -> str:
+    return str(record.get("topic_id", "")).partition("@")[0]
 
 
 def _record(kind: str, record: dict[str, Any]) -> str:
-    """A record of the metadata: its kind, and what it says of a partition or whom it is about."""
-    topic = str(record.get("topic_id", "")).partition("@")[0]
-    if "partition" in record:
-        leader, isr = record.get("leader", _UNCHANGED), record.get("isr")
-        about = f"{topic}-{record['partition']}"
-        about += "" if leader == _UNCHANGED else f" leader {'none' if leader < 0 else leader}"
+    """Describe a metadata record by its type and its subject; for a partition, add the new leader and ISR."""
+    about = record_partition(record)
+    if about is not None:
+        leader, isr = record.get("leader", NO_LEADER_CHANGE), record.get("isr")
+        about += "" if leader == NO_LEADER_CHANGE else f" leader {'none' if leader < 0 else leader}"
         about += "" if isr is None else f" isr {isr}"
     else:
-        about = next((str(record[name]) for name in ("name", "broker_id", "resource_name") if name in record), topic)
+        subjects = (str(record[name]) for name in ("name", "broker_id", "resource_name") if name in record)
+        about = next(subjects, _record_topic(record))
     return f"{kind.removesuffix('Record')} {about}".rstrip()
 
 
 def _epochs(epochs: dict[str, int], value: dict[str, Any]) -> dict[str, str]:
-    """Those of a request, and what the node itself knew where that is not the same."""
+    """Return the texts for a request's epochs and the node's own. If some differ, show only those."""
     other = {name: epoch for name, epoch in epochs.items() if value.get(f"local_{name}", epoch) != epoch} or epochs
     return {
         "epochs": joined(f"{name.replace('_', ' ')} {epoch}" for name, epoch in other.items()),
         "local": joined(str(value.get(f"local_{name}", "?")) for name in other)}
 
 
-def _node(node: int, names: NodeNames) -> str:
-    return names(node) if node >= 0 else "nobody"
+def _field(name: str, value: Any, names: NodeNames) -> str:
+    if name in _NODES and isinstance(value, int):
+        return names(value) if value >= 0 else "no node"
+    return str(value) if name == "isr" and isinstance(value, list) else brief(value)
 
 
-class _Told(dict[str, Any]):
-    """Facts by name; those of other versions may be missing."""
+class _Placeholders(dict[str, Any]):
+    """Gives "?" for a missing field, because a history from another version may lack it."""
 
     def __missing__(self, name: str) -> str:
         return "?"
 
 
-def _fault(event: Event, explainer: Explainer) -> str:
+def _fault(event: Event, describer: Describer) -> str:
     if event.f == "heal":
-        return "every fault is over, and the cluster has to recover"
+        return "all faults are healed, and the recovery period begins"
     if event.f == "recovered":
-        return "every server runs, and they agree"
+        return "the cluster has recovered: all servers run and agree"
     if event.f == "quiet-end":
         return "the run ends"
     if event.error is not None:
         return f"the fault {event.f} was skipped: {event.error}"
-    return explainer.fault_words(event)
+    return describer.fault_words(event)
 
 
 def _operation(event: Event, value: dict[str, Any]) -> str:
@@ -173,16 +185,16 @@ def _operation(event: Event, value: dict[str, Any]) -> str:
     who = f"process {event.process}"
     about = ", ".join(f"{name.replace('_', ' ')} {brief(fact)}" for name, fact in value.items() if fact is not None)
     if event.type == INVOKE:
-        return f"{who} asks: {what}" + (f" ({about})" if about else "")
+        return f"{who} invoked {what}" + (f" ({about})" if about else "")
     if event.type == FAIL:
-        return f"{who} is refused: {what}: {event.error}"
+        return f"{who} got a failure for {what}: {event.error}"
     if event.type == INFO:
-        return f"{who} got no answer, and nobody knows whether it was done: {what}: {event.error}"
-    return f"{who} is answered: {what}" + (f" ({about})" if about else "")
+        return f"{who} has an indeterminate result for {what}: {event.error}"
+    return f"{who} completed {what}" + (f" ({about})" if about else "")
 
 
 def message_sentence(content: Any) -> str:
-    """What a message is and what it says, without what is as usual: "LeaderAndIsrRequest: controller id 2, ..."."""
+    """Return a message's type and its non-default fields: "LeaderAndIsrRequest: controller id 2, ..."."""
     name = type(content).__name__
     if is_dataclass(content):
         defaults = {field.name: field.default for field in fields(content)}
@@ -191,20 +203,20 @@ def message_sentence(content: Any) -> str:
     else:
         return f"{name} {brief(content)}" if isinstance(content, str | int | tuple | list) else name
     facts = {field: getattr(content, field) for field in defaults}
-    said = ", ".join(f"{field.replace('_', ' ')} {brief(fact)}" for field, fact in facts.items()
+    text = ", ".join(f"{field.replace('_', ' ')} {brief(fact)}" for field, fact in facts.items()
                      if fact not in (None, (), "") and fact != defaults[field])
-    return f"{name}: {said}" if said else name
+    return f"{name}: {text}" if text else name
 
 
 def brief(fact: Any) -> str:
-    """A fact in a few words."""
+    """Return a short text for a value. Long strings and lists are abbreviated."""
     if isinstance(fact, str | int) or fact is None:
         text = str(fact)
         return text if len(text) <= 60 else f"{text[:57]}..."
     if isinstance(fact, Mapping):
-        items = [f"{name} {brief(item)}" for name, item in list(fact.items())[:_MOST_ITEMS]]
+        items = [f"{name} {brief(item)}" for name, item in list(fact.items())[:_MAX_ITEMS]]
     elif isinstance(fact, list | tuple) and not hasattr(fact, "_asdict"):
-        items = [_item(item) for item in fact[:_MOST_ITEMS]]
+        items = [_item(item) for item in fact[:_MAX_ITEMS]]
     elif hasattr(fact, "_asdict") or is_dataclass(fact):
         return _item(fact)
     else:
@@ -214,7 +226,7 @@ def brief(fact: Any) -> str:
 
 
 def _item(item: Any) -> str:
-    """An item of a list: of a record its kind and its name."""
+    """Return a short text for one item of a list."""
     if hasattr(item, "topic") and hasattr(item, "partition"):
         leader = getattr(item, "leader", None)
         return f"{item.topic}-{item.partition}" + (

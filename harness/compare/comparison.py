@@ -15,10 +15,10 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from fencepost.harness.compare.branch import CAN_BRANCH, in_a_branch
+from fencepost.harness.compare.benchmark import MIGRATION, MODES, Scene, modes_of
+from fencepost.harness.compare.forking import CAN_FORK, run_in_fork
 from fencepost.harness.compare.measurements import MEASUREMENTS, Figures
-from fencepost.harness.compare.migration import compared, timed
-from fencepost.harness.compare.scene import MIGRATION, MODES, Scene, modes_of
+from fencepost.harness.compare.migration import standard_cluster, time_migration
 from fencepost.harness.runtime.pool import Pool, report
 from fencepost.histories.errors import FencepostError
 
@@ -119,7 +119,7 @@ def _items(order: Order) -> Iterator[Item]:
 
 def measure(item: Item) -> list[Measured]:
     """One process's work; each measurement is reported as soon as it is done."""
-    measured: list[Measured] = in_a_branch(_measure_all, item) if CAN_BRANCH else _measure_all(item)
+    measured: list[Measured] = run_in_fork(_measure_all, item) if CAN_FORK else _measure_all(item)
     return measured
 
 
@@ -128,7 +128,8 @@ def _measure_all(item: Item) -> list[Measured]:
     such garbage would take most of the time. The branch ends without taking the cluster to pieces."""
     gc.disable()
     if item.mode == MIGRATION:
-        migrated = Measured(MIGRATION, MIGRATION, item.partitions, (timed(compared(item.partitions, item.seed)),))
+        figures_us = time_migration(standard_cluster(item.partitions, item.seed))
+        migrated = Measured(MIGRATION, MIGRATION, item.partitions, (figures_us,))
         report(migrated)
         return [migrated]
     scene = _scene(item)
@@ -137,14 +138,14 @@ def _measure_all(item: Item) -> list[Measured]:
     for what in item.what:
         figures = []
         for trial in range(trials):
-            if CAN_BRANCH:
-                figures.append(in_a_branch(_tell, what, scene, trial))
+            if CAN_FORK:
+                figures.append(run_in_fork(_tell, what, scene, trial))
             else:
                 figures.append(_tell(what, scene, trial))
                 scene = _scene(item)
         measured.append(Measured(what, item.mode, item.partitions, tuple(figures)))
         report(measured[-1])
-    if not CAN_BRANCH:
+    if not CAN_FORK:
         gc.enable()
     return measured
 

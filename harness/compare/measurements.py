@@ -15,7 +15,7 @@ from collections.abc import Callable
 from typing import Any
 
 from fencepost.harness.compare import assumptions
-from fencepost.harness.compare.scene import Scene
+from fencepost.harness.compare.benchmark import Scene
 
 #: A measurement's figures by name, in microseconds.
 Figures = dict[str, int]

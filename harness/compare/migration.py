@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.harness.compare import assumptions
-from fencepost.harness.compare.scene import PATIENCE_US, SECOND_US, Watch
+from fencepost.harness.compare.benchmark import PATIENCE_US, SECOND_US, Watch
 from fencepost.histories.errors import FencepostError
 from fencepost.model.cluster.initial_topics.ensemble import plant_in_ensemble
 from fencepost.model.cluster.initial_topics.topics import striped_topics
@@ -34,7 +34,7 @@ _REST_US = 10 * SECOND_US
 
 
 @dataclass(frozen=True, slots=True)
-class Plant:
+class BenchmarkCluster:
     """The cluster that migrates. topics: how many the partitions are spread over, evenly."""
 
     shape: Shape
@@ -45,11 +45,11 @@ class Plant:
     seed: int = 0
 
 
-def compared(partitions: int, seed: int) -> Plant:
+def standard_cluster(partitions: int, seed: int) -> BenchmarkCluster:
     """The cluster of a comparison."""
     shape = Shape(assumptions.VOTERS, assumptions.BROKERS, 0, zookeepers=assumptions.VOTERS)
     topics = -(-partitions // assumptions.PARTITIONS_PER_TOPIC)
-    return Plant(shape, assumptions.kafka_config(), assumptions.zookeeper_config(), partitions, topics, seed)
+    return BenchmarkCluster(shape, assumptions.kafka_config(), assumptions.zookeeper_config(), partitions, topics, seed)
 
 
 class Migration:
@@ -59,7 +59,7 @@ class Migration:
     frozen_us: the longest time that nobody could change metadata.
     """
 
-    def __init__(self, plant: Plant) -> None:
+    def __init__(self, plant: BenchmarkCluster) -> None:
         self.begun_us: dict[str, int] = {}
         self.leaderless_us = self.frozen_us = 0
         self._claimed_us: int | None = None
@@ -143,7 +143,7 @@ class Migration:
         return max(self.frozen_us, 0 if self._claimed_us is None else self.cluster.now_us - self._claimed_us)
 
     @property
-    def is_away(self) -> bool:
+    def has_outage(self) -> bool:
         """Whether a partition has no leader, or nobody can change metadata."""
         return bool(self._away) or self._claimed_us is not None
 
@@ -191,7 +191,7 @@ class Migration:
             self._on_no_leader(time_us, node, name, value)
 
 
-def timed(plant: Plant) -> dict[str, int]:
+def time_migration(plant: BenchmarkCluster) -> dict[str, int]:
     """The figures of one undisturbed migration, in virtual microseconds: see `Migration.figures_us`."""
     migration = Migration(plant)
     migration.run_to("end")

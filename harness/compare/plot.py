@@ -3,8 +3,8 @@
 from importlib.util import find_spec
 from pathlib import Path
 
+from fencepost.harness.compare.benchmark import modes_of
 from fencepost.harness.compare.comparison import Comparison
-from fencepost.harness.compare.scene import modes_of
 from fencepost.harness.compare.tables import MODE_NAMES, TABLES
 from fencepost.histories.errors import InputError, StoreError
 

@@ -3,12 +3,12 @@
 from collections.abc import Callable
 from typing import NamedTuple
 
+from fencepost.harness.compare.benchmark import MODES
 from fencepost.harness.compare.comparison import Comparison
-from fencepost.harness.compare.scene import MODES
 from fencepost.histories.durations import measured_duration
 
 #: A straight line is followed to at most so many times the most partitions that were measured.
-FARTHEST = 20
+MAX_EXTRAPOLATION = 20
 
 
 class Claim(NamedTuple):
@@ -46,7 +46,7 @@ def line_us(
     is counted from `since`, as in `growth_us`. None where that is too far away."""
     slope_us = growth_us(comparison, what, mode, figure, since)
     fewest, most = comparison.order.partitions[0], comparison.order.partitions[-1]
-    if slope_us is None or partitions > FARTHEST * most:
+    if slope_us is None or partitions > MAX_EXTRAPOLATION * most:
         return None
     figures = comparison.figures(what, mode, fewest)
     return figures[figure] + slope_us * (partitions - fewest)

@@ -2,9 +2,9 @@
 
 from typing import NamedTuple
 
+from fencepost.harness.compare.benchmark import modes_of
 from fencepost.harness.compare.comparison import Comparison
 from fencepost.harness.compare.published import growth_us
-from fencepost.harness.compare.scene import modes_of
 
 MODE_NAMES = {"zk": "ZooKeeper", "kraft": "KRaft", "migration": "migration"}
 

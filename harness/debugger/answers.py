@@ -4,13 +4,12 @@ import itertools
 from collections.abc import Sequence
 from typing import Any
 
+from fencepost.harness.analysis.causes.trace import Message
 from fencepost.harness.analysis.sentences import brief, event_sentence
-from fencepost.harness.debugger.causes import Causes
 from fencepost.harness.debugger.cluster_state import ClusterState
 from fencepost.harness.debugger.differences import differences
-from fencepost.harness.debugger.places import Place, Places, has_words
+from fencepost.harness.debugger.positions import Place, Places, has_words
 from fencepost.harness.debugger.stored_run import StoredRun
-from fencepost.harness.debugger.trace import Message
 from fencepost.harness.debugger.views import print_messages
 from fencepost.harness.debugger.what_if import Outcome
 from fencepost.harness.text.printer import Printer
@@ -29,8 +28,7 @@ class Answers:
         self._run = run
         self._page = page
         self._places = places
-        self._explainer = places.explainer
-        self._causes = Causes(run.events, run.trace, self._explainer)
+        self._describer = places.describer
 
     def why(self, at: Event | Message, broken: dict[str, Any] | None, most: int) -> None:
         """What led to an event or a message, the nearest cause first.
@@ -43,7 +41,7 @@ class Answers:
             for line in broken.get("because", ()):
                 self._page.line(f"    {line}", hang=6)
             self._page.line(("  step by step, from here back", "bold"))
-        causes = self._causes.of(at)
+        causes = self._places.causes.chain(at, self._run.trace)
         first = next(causes, None)
         if first is None:
             self._page.line("  nothing led to it: faults and operations are planned from the beginning", hang=2)
@@ -68,7 +66,7 @@ class Answers:
 
     def diff(self, before: ClusterState, after: ClusterState, words: Sequence[str]) -> None:
         """What is not the same at two moments, as far as it has all the words."""
-        found = [one for one in differences(before, after, self._explainer.names) if has_words(" ".join(one), words)]
+        found = [one for one in differences(before, after, self._describer.names) if has_words(" ".join(one), words)]
         self._page.line((f"{seconds(before.time_us)} -> {seconds(after.time_us)}", "bold"),
                         "" if found else "  no difference")
         for whose, change in found[:_DIFFERENCES]:
@@ -83,7 +81,7 @@ class Answers:
             if event.type == FAULT and isinstance(event.value, dict) and "fault" in event.value:
                 struck.setdefault(event.value["fault"], event)
         for index in sorted(struck, key=lambda index: struck[index].index):
-            told = f"{seconds(struck[index].time_us):>9}  {event_sentence(struck[index], self._explainer)}"
+            told = f"{seconds(struck[index].time_us):>9}  {event_sentence(struck[index], self._describer)}"
             self._page.line(f"  {index:>3}  {told}", hang=18)
         for index, fault in enumerate(self._run.spec.faults or ()):
             if index not in struck:
@@ -108,7 +106,7 @@ class Answers:
     def _told(self, was: Event | None, now: Event | None) -> tuple[str, str]:
         """Two events that are not the same; where their sentences are, what differs behind them."""
         told = ["the run had ended" if one is None else
-                f"{seconds(one.time_us):>9}  {event_sentence(one, self._explainer)}" for one in (was, now)]
+                f"{seconds(one.time_us):>9}  {event_sentence(one, self._describer)}" for one in (was, now)]
         if was is not None and now is not None and told[0] == told[1]:
             facts = [{**(one.value if isinstance(one.value, dict) else {}), **(one.epochs or {})} for one in (was, now)]
             names = dict.fromkeys([*facts[0], *facts[1]])

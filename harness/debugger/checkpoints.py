@@ -16,7 +16,7 @@ from functools import cache
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
-from fencepost.harness.debugger.trace import Trace
+from fencepost.harness.analysis.causes.trace import Trace
 from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder

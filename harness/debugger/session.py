@@ -10,7 +10,7 @@ from fencepost.harness.analysis.sentences import event_sentence
 from fencepost.harness.debugger.answers import Answers
 from fencepost.harness.debugger.cluster_state import ClusterState
 from fencepost.harness.debugger.kafka_tools import TOOLS, ask
-from fencepost.harness.debugger.places import KINDS, MESSAGE, Place, Places
+from fencepost.harness.debugger.positions import KINDS, MESSAGE, Place, Places
 from fencepost.harness.debugger.stored_run import StoredRun
 from fencepost.harness.debugger.views import print_cluster, print_node, print_partition
 from fencepost.harness.debugger.what_if import with_setting, without_fault
@@ -50,7 +50,7 @@ class Session:
         self._page = page
         self._watching = watching
         self._places = Places(run)
-        self._names = self._places.explainer.names
+        self._names = self._places.describer.names
         self._answers = Answers(run, page, self._places)
         #: The event that decides that a rule is broken -> the violation.
         self._broken = {violation["events"][-1]: violation
@@ -140,10 +140,10 @@ class Session:
         if at is None:
             before = self.run.events[place.events - 1] if place.events else None
             words = "nothing has happened yet" if before is None else (
-                f"last, at {seconds(before.time_us)}: {event_sentence(before, self._places.explainer)}")
+                f"last, at {seconds(before.time_us)}: {event_sentence(before, self._places.describer)}")
             self._page.line(time, (words, "dim"), hang=4)
         elif isinstance(at, Event):
-            self._page.line(time, (f"#{at.index}  ", "dim"), event_sentence(at, self._places.explainer), hang=4)
+            self._page.line(time, (f"#{at.index}  ", "dim"), event_sentence(at, self._places.describer), hang=4)
             if at.index in self._broken:
                 self._page.line((f"    this breaks {self._broken[at.index]['rule']}", "bold red"))
         else:

@@ -5,9 +5,9 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.findings import UNKNOWN
+from fencepost.harness.analysis.causes.trace import Trace
 from fencepost.harness.debugger.checkpoints import Checkpoints
 from fencepost.harness.debugger.cluster_state import ClusterState
-from fencepost.harness.debugger.trace import Trace
 from fencepost.harness.runs.replay import (
     SAME,
     SINCE,

@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 from typing import Any
 
+from fencepost.harness.analysis.causes.trace import Message
 from fencepost.harness.debugger.cluster_state import ClusterState, PartitionState
-from fencepost.harness.debugger.places import Places
-from fencepost.harness.debugger.trace import Message
+from fencepost.harness.debugger.positions import Places
 from fencepost.harness.terminal.replay_output import facts
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import NodeNames, count

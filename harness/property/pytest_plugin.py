@@ -17,7 +17,7 @@ import pytest
 
 if TYPE_CHECKING:
     from fencepost.checkers.core.decision import Evidence
-    from fencepost.harness.property.trial import ClusterUnderTest
+    from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 
 _MARKER = (
     "fencepost(mode='kraft', seeds=1, brokers=3, controllers=1, zookeepers=1, clients=2, duration='4s', bug=None, "
@@ -100,7 +100,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """One test for each seed, if it uses `cluster`. What the marker gives wrongly is told in one line."""
     if _SPEC not in metafunc.fixturenames:
         return
-    from fencepost.harness.property.marked import specs_of
+    from fencepost.harness.property.cluster.marker import specs_of
     from fencepost.histories.errors import FencepostError
 
     options: dict[str, Any] = {}
@@ -130,7 +130,7 @@ def cluster(fencepost_spec: Any) -> "ClusterUnderTest":
 
     It holds nothing between two runs, so Hypothesis may call a test with it again and again.
     """
-    from fencepost.harness.property.trial import ClusterUnderTest
+    from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 
     return ClusterUnderTest(fencepost_spec)
 

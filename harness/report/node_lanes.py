@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import Any
 
-from fencepost.harness.analysis.explain import Explainer
+from fencepost.harness.analysis.describer import Describer, fault_nodes
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.fault_traits import Trait, kinds_with
 
@@ -86,12 +86,12 @@ class NodeLane:
                 "conditions": sorted(self.conditions)}
 
 
-def node_lanes(header: dict[str, Any], events: Iterable[Event], explainer: Explainer, end_us: int) -> list[Any]:
+def node_lanes(header: dict[str, Any], events: Iterable[Event], describer: Describer, end_us: int) -> list[Any]:
     """The lanes of all servers: controllers, brokers, ZooKeeper servers."""
     # In ZooKeeper mode no quorum tells brokers of an epoch; their controllers do.
     kinds = {node: "server" if header.get("controllers") else "broker" for node in header.get("brokers") or ()}
     kinds = {node: "server" for name in ("controllers", "zookeepers") for node in header.get(name) or ()} | kinds
-    lanes = {node: NodeLane(node, explainer.names(node), kind) for node, kind in kinds.items()}
+    lanes = {node: NodeLane(node, describer.names(node), kind) for node, kind in kinds.items()}
     for event in events:
         if event.type != OBSERVE:
             continue
@@ -100,10 +100,10 @@ def node_lanes(header: dict[str, Any], events: Iterable[Event], explainer: Expla
             lane.feed(event)
         if event.f == "control-request" and event.value["to"] in lanes:
             lanes[event.value["to"]].told(event.time_us, (event.epochs or {})["controller_epoch"])
-    for fault in explainer.faults:
+    for fault in describer.faults:
         what = "cut" if fault.f in _CUTS else "slow" if fault.f in _SLOWS else None
-        until_us = explainer.end_us(fault)
-        for node in explainer.nodes_of(fault) if what is not None else ():
+        until_us = describer.end_us(fault)
+        for node in fault_nodes(fault) if what is not None else ():
             if node in lanes:
                 lanes[node].conditions.append([fault.time_us, end_us if until_us is None else until_us, what])
     return [lane.to_data(end_us) for lane in lanes.values()]

@@ -69,4 +69,4 @@ def _hash(script: str) -> str:
 
 
 def _file(name: str) -> str:
-    return files("fencepost.harness.report").joinpath(name).read_text(encoding="utf-8")
+    return files("fencepost.harness.report.web").joinpath(name).read_text(encoding="utf-8")

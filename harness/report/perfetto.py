@@ -7,7 +7,7 @@ watermarks are counters, and messages are flows. Times are virtual microseconds.
 import json
 from typing import IO, Any
 
-from fencepost.harness.report.writing import Judged, drawn
+from fencepost.harness.report.writing import CheckedRun, drawn
 from fencepost.histories.event import OBSERVE
 
 _FAULTS, _NODES, _PARTITIONS, _CLIENTS = 1, 2, 3, 4
@@ -15,7 +15,7 @@ _GROUPS = {_FAULTS: "faults", _NODES: "nodes", _PARTITIONS: "partitions", _CLIEN
 _ROLES = {"leads": "leads", "follows": "follows", "elects": "asks for votes"}
 
 
-def write_perfetto(run: Judged, file: IO[str]) -> None:
+def write_perfetto(run: CheckedRun, file: IO[str]) -> None:
     """Write a run. Raises HistoryError where an event does not hold its facts."""
     picture = drawn(run)
     threads = _Threads()

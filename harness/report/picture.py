@@ -7,9 +7,9 @@ operations there are the operations.
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.harness.analysis.explain import Explainer
+from fencepost.harness.analysis.causes import Causes
+from fencepost.harness.analysis.describer import Describer
 from fencepost.harness.analysis.outages.measurement import CONTROLLER, COORDINATOR, LEADER, WRITES, Outage, outages
-from fencepost.harness.report.causes import Causes
 from fencepost.harness.report.node_lanes import node_lanes
 from fencepost.harness.report.partition_lanes import partition_lanes
 from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
@@ -26,22 +26,22 @@ def picture(header: dict[str, Any], events: Sequence[Event], violations: Sequenc
 
     Raises KeyError, TypeError, ValueError and the like where an event does not hold what the vocabulary says.
     """
-    explainer = Explainer(header, events)
-    causes = Causes(events)
+    causes = Causes(header, events)
+    describer = causes.describer
     end_us = max((event.time_us for event in events), default=0)
     away = outages(header, events)
     positions = {event.index: position for position, event in enumerate(events)}
     return {
         "end_us": end_us,
         "events": events,
-        "nodes": node_lanes(header, events, explainer, end_us),
+        "nodes": node_lanes(header, events, describer, end_us),
         "partitions": _with_outages(partition_lanes(events, end_us), away),
         "no_controller": [_away(outage) for outage in away if outage.what == CONTROLLER],
         **_operations(header, events),
-        "faults": _faults(explainer, end_us, positions),
-        "arrows": causes.arrows,
+        "faults": _faults(describer, end_us, positions),
+        "arrows": causes.messages,
         "violations": [
-            _violation(one, explainer, causes, positions) for one in violations[:_ASKED]],
+            _violation(one, causes, positions) for one in violations[:_ASKED]],
         "means": {f: OBSERVATIONS[f][-1] for f in sorted({event.f for event in events}) if f in OBSERVATIONS},
     }
 
@@ -60,24 +60,25 @@ def _away(outage: Outage) -> list[Any]:
 
 
 def _violation(
-    violation: dict[str, Any], explainer: Explainer, causes: Causes, positions: dict[int, int]
+    violation: dict[str, Any], causes: Causes, positions: dict[int, int]
 ) -> dict[str, Any]:
     """A violation with the events that show it, those that explain it in words, and all that led to it."""
     indexes = [index for index in violation.get("events") or () if index in positions]
-    because = explainer.causes(violation["time_us"], violation.get("node"), violation.get("key"), indexes)
+    because = causes.summary(violation["time_us"], violation.get("node"), violation.get("key"), indexes)
     shown = [positions[index] for index in indexes]
     return {
         "rule": violation["rule"], "message": violation["message"], "time_us": violation["time_us"],
         "node": violation.get("node"), "key": violation.get("key"), "events": shown,
-        "because": [[positions[index], words] for index, words in because], "past": causes.past(shown, _PAST)}
+        "because": [[positions[cause.event], cause.words] for cause in because if cause.event is not None],
+        "past": causes.ancestors(shown, _PAST)}
 
 
-def _faults(explainer: Explainer, end_us: int, positions: dict[int, int]) -> list[list[Any]]:
+def _faults(describer: Describer, end_us: int, positions: dict[int, int]) -> list[list[Any]]:
     """[from_us, to_us, words, position of the event] of each fault that struck."""
     faults = []
-    for fault in explainer.faults:
-        until_us = explainer.end_us(fault)
-        faults.append([fault.time_us, end_us if until_us is None else until_us, explainer.fault_words(fault),
+    for fault in describer.faults:
+        until_us = describer.end_us(fault)
+        faults.append([fault.time_us, end_us if until_us is None else until_us, describer.fault_words(fault),
                        positions[fault.index]])
     return faults
 

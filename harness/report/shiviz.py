@@ -7,9 +7,9 @@ are left out, for ShiViz draws each event in full.
 import json
 from typing import IO
 
-from fencepost.harness.analysis.explain import Explainer
+from fencepost.harness.analysis.describer import Describer
 from fencepost.harness.analysis.sentences import event_sentence
-from fencepost.harness.report.writing import Judged, drawn, facts_expected
+from fencepost.harness.report.writing import CheckedRun, drawn, facts_expected
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, OBSERVE
 
@@ -20,9 +20,9 @@ _LEFT_OUT = frozenset((
     "raft-high-watermark", "zk-answered", "zk-append", "zk-apply", "zk-watch"))
 
 
-def write_shiviz(run: Judged, file: IO[str]) -> None:
+def write_shiviz(run: CheckedRun, file: IO[str]) -> None:
     """Write a run. Raises HistoryError where an event does not hold its facts."""
-    picture, explainer = drawn(run), Explainer(run.header, run.events)
+    picture, describer = drawn(run), Describer(run.header, run.events)
     names = {lane["node"]: lane["name"].replace(" ", "-") for lane in picture["nodes"]}
     senders: dict[int, list[int]] = {}
     for sender, receiver in picture["arrows"]:
@@ -41,6 +41,6 @@ def write_shiviz(run: Judged, file: IO[str]) -> None:
         clock[name] = clock.get(name, 0) + 1
         clocks[name] = after[position] = clock
         with facts_expected(run):
-            words = " ".join(event_sentence(event, explainer).split())
+            words = " ".join(event_sentence(event, describer).split())
         lines += [f"{name} {json.dumps(clock)}", f"{seconds(event.time_us)} {words} ({event.f}, #{event.index})"]
     file.write("\n".join(lines) + "\n")

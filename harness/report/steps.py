@@ -8,8 +8,7 @@ from collections.abc import Sequence
 from itertools import islice
 from pathlib import Path
 
-from fencepost.harness.analysis.explain import Explainer
-from fencepost.harness.debugger.causes import Cause, Causes
+from fencepost.harness.analysis.causes import Cause, Causes
 from fencepost.harness.debugger.stored_run import open_run
 from fencepost.histories.errors import FencepostError
 
@@ -30,6 +29,6 @@ def steps_to_violations(run_directory: Path, events: int) -> Sequence[Sequence[C
         run = open_run(run_directory)
     except FencepostError:
         return ()
-    causes = Causes(run.events, run.trace, Explainer(run.header, run.events))
-    return [list(islice(causes.of(run.events[violation["events"][-1]]), _STEPS)) if violation.get("events") else []
-            for violation in run.violations]
+    causes = Causes(run.header, run.events)
+    return [list(islice(causes.chain(run.events[violation["events"][-1]], run.trace), _STEPS))
+            if violation.get("events") else [] for violation in run.violations]

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.findings import INVALID
-from fencepost.harness.debugger.causes import Cause
+from fencepost.harness.analysis.causes import Cause
 from fencepost.harness.report.page import packed, page
 from fencepost.harness.report.picture import picture
 from fencepost.harness.report.rule_words import rule_words
@@ -39,7 +39,7 @@ _DULL = frozenset((
 
 
 @dataclass(frozen=True, slots=True)
-class Judged:
+class CheckedRun:
     """A run and what was found in it. results: as `results.json` has them. notes: what is odd about the history.
     steps: for each violation what led to it step by step, if that is known."""
 
@@ -51,22 +51,22 @@ class Judged:
     steps: Sequence[Sequence[Cause]] = ()
 
 
-def stored_run(run_directory: Path) -> Judged:
+def stored_run(run_directory: Path) -> CheckedRun:
     """A run as it is stored. Raises InputError or HistoryError, in one line."""
     if run_directory.name in ("", ".."):
         run_directory = run_directory.resolve()  # the name tells which run it was shrunk from
     results = stored_results(run_directory)
     history = read_history(run_file(run_directory, HISTORY))
-    return Judged(run_directory, results, history.header, history.events, history.notes)
+    return CheckedRun(run_directory, results, history.header, history.events, history.notes)
 
 
-def judged_again(history: Path, results: dict[str, Any]) -> Judged:
+def read_with_results(history: Path, results: dict[str, Any]) -> CheckedRun:
     """A history, or that of a run directory, with what was found in it now. Raises HistoryError."""
     read = read_history(history_file(history))
-    return Judged(history, results, read.header, read.events, read.notes)
+    return CheckedRun(history, results, read.header, read.events, read.notes)
 
 
-def write_report(run: Judged, output: Path | None = None) -> Path:
+def write_report(run: CheckedRun, output: Path | None = None) -> Path:
     """Write the report of a run; by default into its directory. Returns the file.
 
     Raises HistoryError where the history does not hold what one holds, StoreError where the page cannot be written.
@@ -96,13 +96,13 @@ def report_failure(result: "RunResult", results: dict[str, Any]) -> str | None:
     if result.run_directory is None or result.verdict != INVALID:
         return None
     try:
-        write_report(Judged(result.run_directory, results, result.header, result.events))
+        write_report(CheckedRun(result.run_directory, results, result.header, result.events))
     except FencepostError as error:
         return str(error)
     return None
 
 
-def report_page(run: Judged) -> str:
+def report_page(run: CheckedRun) -> str:
     """The page about a run, and about what it was shrunk from or to, if that lies beside it."""
     other = _other(run)
     shrunk, original = (run, other) if run.directory.name.endswith(SHRUNK) else (other, run)
@@ -120,7 +120,7 @@ def report_page(run: Judged) -> str:
     return page(f"{title} - Fencepost", {"title": title, "verdict": str(verdict), "pictures": pictures})
 
 
-def _other(run: Judged) -> Judged | None:
+def _other(run: CheckedRun) -> CheckedRun | None:
     """The original of a shrunk run, or the shrunk run of an original; None where there is none to be read."""
     directory = run.directory
     name = directory.name.removesuffix(SHRUNK) if directory.name.endswith(SHRUNK) else directory.name + SHRUNK
@@ -134,7 +134,7 @@ def _other(run: Judged) -> Judged | None:
     return None
 
 
-def _fitting(run: Judged, room: int) -> tuple[str, list[str]]:
+def _fitting(run: CheckedRun, room: int) -> tuple[str, list[str]]:
     """The packed picture of as many events as there is room for, and what was left out, in words."""
     for events in _shorter_and_shorter(run):
         text = packed(drawn(run, events))
@@ -145,7 +145,7 @@ def _fitting(run: Judged, room: int) -> tuple[str, list[str]]:
                    "violation or say least are left out here."] if missing else []
 
 
-def _shorter_and_shorter(run: Judged) -> Iterator[Sequence[Event]]:
+def _shorter_and_shorter(run: CheckedRun) -> Iterator[Sequence[Event]]:
     yield run.events
     violations = run.results.get("violations", [])
     evidence = {index for violation in violations for index in violation.get("events") or ()}
@@ -158,7 +158,7 @@ def _shorter_and_shorter(run: Judged) -> Iterator[Sequence[Event]]:
         yield events
 
 
-def drawn(run: Judged, events: Sequence[Event] | None = None) -> dict[str, Any]:
+def drawn(run: CheckedRun, events: Sequence[Event] | None = None) -> dict[str, Any]:
     """The picture of a run, or of some of its events. Raises HistoryError where an event does not hold its facts."""
     with facts_expected(run):
         data = picture(run.header, run.events if events is None else events, run.results.get("violations", []))
@@ -172,7 +172,7 @@ def drawn(run: Judged, events: Sequence[Event] | None = None) -> dict[str, Any]:
 
 
 @contextlib.contextmanager
-def facts_expected(run: Judged) -> Iterator[None]:
+def facts_expected(run: CheckedRun) -> Iterator[None]:
     """For code that takes facts out of events as the vocabulary has them. Raises HistoryError where one lacks them."""
     try:
         yield
@@ -182,7 +182,7 @@ def facts_expected(run: Judged) -> Iterator[None]:
             f"says ({type(error).__name__}: {error})") from None
 
 
-def _facts(run: Judged) -> str:
+def _facts(run: CheckedRun) -> str:
     """What the run was, in a line."""
     results, end_us = run.results, run.events[-1].time_us if run.events else 0
     bugs = results["bugs"] if isinstance(results.get("bugs"), list) else []
@@ -209,7 +209,7 @@ def _shown(directory: Path) -> str:
     return str(directory.relative_to(here) if directory.is_relative_to(here) else directory)
 
 
-def _notes(run: Judged) -> list[str]:
+def _notes(run: CheckedRun) -> list[str]:
     crash = run.results.get("crash")
     if isinstance(crash, dict) and isinstance(crash.get("time_us"), int):
         return [*run.notes, f"The model crashed at {seconds(crash['time_us'])}: {crash.get('error')}"]

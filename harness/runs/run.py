@@ -9,8 +9,9 @@ from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.suite.conclusion import Conclusion, conclude, injected_faults
 from fencepost.checkers.suite.registry import run_checkers
+from fencepost.harness.analysis.causes import Causes
 from fencepost.harness.analysis.coverage import Coverage, coverage
-from fencepost.harness.analysis.explain import Explainer, fenced_orders
+from fencepost.harness.analysis.fencing import fenced_requests
 from fencepost.harness.analysis.outages.measurement import outages
 from fencepost.harness.analysis.outages.totals import OutageStats
 from fencepost.harness.analysis.skips import skipped_faults
@@ -230,7 +231,7 @@ def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, A
         "verdict": data.pop("verdict"), "digest": data.pop("digest"), "mode": result.spec.mode,
         "seed": result.spec.seed, "bugs": list(result.spec.bugs), **data,
         "coverage": result.coverage.to_data(), "away": result.away.to_data(), "skipped": _skipped(result),
-        "fenced": fenced_orders(result.header, result.events),
+        "fenced": fenced_requests(result.header, result.events),
         "not_modelled": list(not_modelled), "virtual_us": result.end_us, "kernel_events": result.kernel_events,
         "judged": result.under_test(), "written_by": written_by(),
     }
@@ -254,13 +255,15 @@ def verdict_report(
     results: "Sequence[Result]",
 ) -> dict[str, Any]:
     """What can be said of any history: verdict, violations with their explanation, excused losses, checkers' notes."""
-    explainer = Explainer(header, events)
+    causes = Causes(header, events)
     violations = [
         {
             "rule": violation.rule, "checker": result.checker, "message": violation.message,
             "time_us": violation.time_us, "node": violation.node, "key": violation.key,
             "events": list(violation.events),
-            "because": explainer.because(violation.time_us, violation.node, violation.key, violation.events),
+            "because": [
+                cause.words
+                for cause in causes.summary(violation.time_us, violation.node, violation.key, violation.events)],
         }
         for result in results for violation in result.violations
     ]

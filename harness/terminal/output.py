@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from fencepost.checkers.kafka.clients.evidence import ServedClients
 from fencepost.checkers.suite.beyond import BeyondPromises
 from fencepost.checkers.suite.registry import ENSEMBLE
-from fencepost.harness.analysis.outages.totals import away_words
+from fencepost.harness.analysis.outages.totals import outage_lines
 from fencepost.harness.analysis.skips import skip_line
 from fencepost.harness.text.plain import say
 from fencepost.harness.text.printer import Printer
@@ -67,7 +67,7 @@ def print_run(result: "RunResult", data: dict[str, Any], verbose: bool = False) 
     page.listed("ended", list(reached.get("migrations", ())))
     for label, lines in data.get("figures", {}).items():
         page.listed(label, lines)
-    page.listed("away", away_words(data["away"], verbose, data["judged"]["times_divided_by"]))
+    page.listed("away", outage_lines(data["away"], verbose, data["judged"]["times_divided_by"]))
     page.listed("fenced", shortened(data["fenced"], "order", verbose))
     page.listed("skipped", shortened([skip_line(skip) for skip in data["skipped"]], "fault", verbose))
     print_verdict(page, data, verbose)

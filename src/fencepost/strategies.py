@@ -8,10 +8,10 @@
         cluster.run(*scenario).assert_valid()
 """
 
-from fencepost.harness.property.fault_strategies import faults, schedules, stories, targets, triggers
-from fencepost.harness.property.operation_strategies import operations, workloads
-from fencepost.harness.property.scenario_strategies import Scenario, scenarios
-from fencepost.harness.property.spec_strategies import configurations, shapes, specs
+from fencepost.harness.property.strategies.faults import faults, schedules, stories, targets, triggers
+from fencepost.harness.property.strategies.operations import operations, workloads
+from fencepost.harness.property.strategies.scenarios import Scenario, scenarios
+from fencepost.harness.property.strategies.specs import configurations, shapes, specs
 from fencepost.nemesis.core.faults import Fault, Trigger
 
 __all__ = [

@@ -10,12 +10,12 @@
 `Store` is a `System`: it says how to start, stop and invoke. For the cluster see `ClusterMachine`.
 """
 
-from fencepost.harness.property.exercise import exercise
-from fencepost.harness.property.interleaving import Interleaving, pause
-from fencepost.harness.property.plan_strategies import calls, interleavings, plans
-from fencepost.harness.property.process_system import ProcessSystem
-from fencepost.harness.property.machine import ClusterMachine
-from fencepost.harness.property.system import Call, NotLinearizable, Recording, Refused, System, Unclear
+from fencepost.harness.property.systems.exercise import exercise
+from fencepost.harness.property.systems.interleaving import Interleaving, pause
+from fencepost.harness.property.strategies.plans import calls, interleavings, plans
+from fencepost.harness.property.systems.process_system import ProcessSystem
+from fencepost.harness.property.cluster.machine import ClusterMachine
+from fencepost.harness.property.systems.system import Call, NotLinearizable, Recording, Refused, System, Unclear
 
 __all__ = [
     "Call", "ClusterMachine", "Interleaving", "NotLinearizable", "ProcessSystem", "Recording", "Refused", "System",

@@ -75,7 +75,7 @@ def outage_data(outage: Outage) -> dict[str, Any]:
             "fault": outage.fault, "setting": outage.setting}
 
 
-def away_words(data: dict[str, Any], verbose: bool = False, times: int = 1) -> list[str]:
+def outage_lines(data: dict[str, Any], verbose: bool = False, times: int = 1) -> list[str]:
     """What people are told of `to_data`: median and worst in a line, then the longest outage and what it came of.
 
     verbose: the worst of each kind, with its fault. times: how much longer each lasts in the user's cluster, whose
@@ -96,7 +96,7 @@ def away_words(data: dict[str, Any], verbose: bool = False, times: int = 1) -> l
 def worst_words(what: str, outage: dict[str, Any], times: int = 1) -> str:
     """An outage in words: "orders-0 had no leader for 0.9 s (kill, broker.session.timeout.ms=900)".
 
-    outage: of `outage_data`. times: as of `away_words`.
+    outage: of `outage_data`. times: as of `outage_lines`.
     """
     time = rough_duration((outage["until_us"] - outage["from_us"]) * times)
     why = ", ".join(text for text in (outage["fault"] or NO_FAULT, outage["setting"]) if text)

@@ -5,8 +5,8 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
-from fencepost.harness.analysis.explain import coverage_words, never_reached
-from fencepost.harness.analysis.outages.totals import away_words
+from fencepost.harness.analysis.coverage import coverage_words, never_reached
+from fencepost.harness.analysis.outages.totals import outage_lines
 from fencepost.harness.analysis.skips import skip_counts
 from fencepost.harness.cli.typed import typed_options
 from fencepost.harness.runs.cluster_under_test import cluster_under_test
@@ -57,7 +57,7 @@ def print_campaign(campaign: Campaign, verbose: bool = False) -> None:
     page.listed("reached", reached if verbose else reached[:1])
     ends = sorted(campaign.coverage().migrations.items())
     page.listed("ended", [", ".join(f"{runs:,} {end}" for end, runs in ends)] if ends else [])
-    page.listed("away", away_words(campaign.away().to_data(), verbose, cluster_under_test(spec).times_divided_by))
+    page.listed("away", outage_lines(campaign.away().to_data(), verbose, cluster_under_test(spec).times_divided_by))
     excused = [{**excuse, "message": f"seed {seed}: {excuse['message']}"}
                for excuses in campaign.excused_by_reason().values() for seed, excuse in excuses]
     output.print_excused(page, excused, verbose)

@@ -71,7 +71,7 @@ def check(
 
 
 def _recheck(history: Path, no_excuses: bool, report: Path | None, as_json: bool) -> int:
-    from fencepost.harness.report.writing import judged_again, write_report
+    from fencepost.harness.report.writing import read_with_results, write_report
     from fencepost.harness.runs import recheck
     from fencepost.harness.terminal import output
     from fencepost.harness.terminal.progress import Progress
@@ -85,7 +85,7 @@ def _recheck(history: Path, no_excuses: bool, report: Path | None, as_json: bool
         data = recheck.recheck(history, False if no_excuses else None, watch)
         if report is not None:
             watch.begin(f"drawing {history}")
-            write_report(judged_again(history, data), report)
+            write_report(read_with_results(history, data), report)
     output.print_json(data) if as_json else output.print_check(data)
     _tell(None if as_json else report)
     return EXIT_CODES[data["verdict"]]
@@ -120,12 +120,12 @@ def _judge(history: Path, options: dict[str, Any], report: Path | None, as_json:
 
 def _write_report(report: Path, history: Path, format_: str | None, names: Names, data: dict[str, Any]) -> None:
     from fencepost.harness.checking.check import Question, lines_as_checked
-    from fencepost.harness.report.judgement import write_judgement
+    from fencepost.harness.report.history_report import write_history_report
     from fencepost.harness.terminal.progress import Progress
 
     with Progress() as watch:
         watch.begin(f"drawing {history}")
-        write_judgement(report, lines_as_checked(Question(history, data["model"], format_, names=names)), data)
+        write_history_report(report, lines_as_checked(Question(history, data["model"], format_, names=names)), data)
 
 
 def _tell(report: Path | None) -> None:

@@ -6,9 +6,9 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.compare import assumptions
+from fencepost.harness.compare.benchmark import modes_of
 from fencepost.harness.compare.comparison import Comparison, Order
 from fencepost.harness.compare.published import CLAIMS, growth_us
-from fencepost.harness.compare.scene import modes_of
 from fencepost.harness.compare.tables import MODE_NAMES, TABLES, growth_lines
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.terminal import output

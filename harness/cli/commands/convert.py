@@ -84,7 +84,7 @@ def convert(
 def _write_for_viewer(history: Path, to: str, output: Path | None) -> int:
     from fencepost.harness.report.perfetto import write_perfetto
     from fencepost.harness.report.shiviz import write_shiviz
-    from fencepost.harness.report.writing import judged_again
+    from fencepost.harness.report.writing import read_with_results
     from fencepost.harness.terminal.progress import Progress
     from fencepost.histories.formats import RUN, format_of
 
@@ -92,7 +92,7 @@ def _write_for_viewer(history: Path, to: str, output: Path | None) -> int:
         raise InputError(f"--to {to}: {history} is no run of Fencepost; give a run directory, such as store/kraft-7")
     with Progress(hidden=output is None and sys.stdout.isatty()) as watch:
         watch.begin(f"drawing {history}")
-        _write({"perfetto": write_perfetto, "shiviz": write_shiviz}[to], judged_again(history, {}), output)
+        _write({"perfetto": write_perfetto, "shiviz": write_shiviz}[to], read_with_results(history, {}), output)
     return 0
 
 

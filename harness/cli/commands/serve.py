@@ -27,7 +27,7 @@ def serve(store: Path, host: str, port: int) -> int:
     """
     if not store.is_dir():
         raise InputError(f"{store}: there is no such store; run one with `fencepost run`, or name its directory")
-    from fencepost.harness.report.store_pages import StoreServer
+    from fencepost.harness.report.store_server import StoreServer
 
     try:
         server = StoreServer(store, host, port)

@@ -8,11 +8,11 @@ from command_line import in_process
 
 from fencepost.harness.advice.migration import MigrationAdvice, Strike, on_a_line, sizes_for, strikes_at_each_step
 from fencepost.harness.advice.migration_words import to_data, worst
-from fencepost.harness.compare.migration import STEPS, compared, timed
+from fencepost.harness.compare.migration import STEPS, standard_cluster, time_migration
 
 
 def test_the_steps_add_up_and_a_rolling_restart_keeps_every_partition_led() -> None:
-    figures = timed(compared(10, 0))
+    figures = time_migration(standard_cluster(10, 0))
     assert sum(figures[step] for step in STEPS) == figures["total"]
     assert 0 < figures["frozen"] <= figures["take-over"]
     assert figures["leaderless"] < 1_000_000 < figures["restart"]
@@ -20,7 +20,7 @@ def test_the_steps_add_up_and_a_rolling_restart_keeps_every_partition_led() -> N
 
 def test_a_broker_is_missed_for_a_session_of_whoever_decides() -> None:
     missed = {step: {strike.who: strike for strike in strikes} for step, strikes in strikes_at_each_step(
-        compared(10, 0)).items()}
+        standard_cluster(10, 0)).items()}
     assert 10_000_000 < missed["start"]["a broker"].leaderless_us < 25_000_000, "ZooKeeper's"
     assert 5_000_000 < missed["finalise"]["a broker"].leaderless_us < 12_000_000, "the quorum's"
     assert missed["start"]["ZooKeeper's leader"].leaderless_us < 1_000_000

@@ -1,9 +1,10 @@
 """The explanation of what led to a violation."""
 
 import pytest
+from summaries import because
 
-from fencepost.harness.analysis.coverage import coverage
-from fencepost.harness.analysis.explain import Explainer, coverage_words, fenced_orders, never_reached
+from fencepost.harness.analysis.coverage import coverage, coverage_words, never_reached
+from fencepost.harness.analysis.fencing import fenced_requests
 from fencepost.histories.recorder import Recorder
 
 HEADER = {"controllers": [101, 102, 103], "brokers": [1, 2, 3], "clients": [1001, 1002]}
@@ -33,26 +34,26 @@ def history() -> Recorder:
 def test_what_led_to_a_violation():
     events = history().events
     accepted = next(event.index for event in events if event.f == "request-accepted")
-    lines = Explainer(HEADER, events).because(12_404_000, 101, "orders-0", [accepted])
+    lines = because(HEADER, events, 12_404_000, 101, "orders-0", [accepted])
     assert lines == [
         "controller 101 was paused (a GC pause) from 3.020 s to 12.390 s",
         "broker 2 was without power from 5.000 s to 6.000 s",
         "broker 2 lost 1 unsynced record of orders-0, from offset 57 on, with its power at 5.000 s",
-        "broker 2 became the leader of orders-0 in leader epoch 5 at 6.100 s, with the ISR [2], from offset 57",
+        "broker 2 became the leader of orders-0 (leader epoch 5, ISR [2], start offset 57) at 6.100 s",
     ]
 
 
 def test_a_violation_of_a_controller_names_the_claims():
-    lines = Explainer(HEADER, history().events).because(12_404_000, 102, None, [])
+    lines = because(HEADER, history().events, 12_404_000, 102, None, [])
     assert "controller 102 became the active controller in epoch 4 at 4.000 s" in lines
 
 
 def test_without_faults_there_is_nothing_to_say():
-    assert Explainer(HEADER, history().events).because(500_000, 2, "orders-0", []) == []
+    assert because(HEADER, history().events, 500_000, 2, "orders-0", []) == []
 
 
 def test_a_fault_ends_with_the_heal():
-    lines = Explainer(HEADER, history().events).because(25_000_000, 2, "payments-0", [])
+    lines = because(HEADER, history().events, 25_000_000, 2, "payments-0", [])
     assert "broker 2 was cut off from everyone from 20.000 s to 30.000 s" in lines
 
 
@@ -66,7 +67,7 @@ def test_faults_of_zookeeper_mode_in_words(kind, value, words):
     recorder = Recorder()
     recorder.fault(1_000_000, kind, 2, {"fault": 0, "nodes": [2], "duration_us": 1_000_000, **value})
     recorder.fault(9_000_000, "heal", None, {"quiet_us": 1})
-    assert Explainer(HEADER, recorder.events).because(3_000_000, 2, None, ()) == [words]
+    assert because(HEADER, recorder.events, 3_000_000, 2, None, ()) == [words]
 
 
 def test_coverage_counts_what_was_reached():
@@ -113,13 +114,13 @@ def test_what_was_never_reached_is_data_too():
     ("bridge", [1], [[2, 3], [3, 2]], "the Kafka nodes were split into halves that only broker 1 talked to"),
     ("halves", [1, 2, 3], [[1, 2], [2, 1]], "the Kafka nodes were split into halves"),
     ("majorities-ring", [1, 2, 3], [[1, 2]], "every server saw a majority, and no two the same"),
-    ("meteor", [1], [], "meteor struck broker 1"),
+    ("meteor", [1], [], "meteor hit broker 1"),
 ])
 def test_partitions_in_words(kind, nodes, links, words):
     recorder = Recorder()
     recorder.fault(1_000_000, kind, None, {"nodes": nodes, "links": links, "duration_us": 500_000, "latency_us": 2_500})
     recorder.fault(9_000_000, "heal", None, {"quiet_us": 1})
-    lines = Explainer(HEADER, recorder.events).because(2_000_000, 1, None, [])
+    lines = because(HEADER, recorder.events, 2_000_000, 1, None, [])
     assert lines == [f"{words} from 1.000 s to 1.500 s"]
 
 
@@ -131,7 +132,7 @@ def test_refused_orders_of_controllers_in_words():
         ("Fetch", "FENCED_LEADER_EPOCH", {"leader_epoch": 1}),
     ):
         recorder.observe(1_000_000, "request-fenced", 2, None, {"request": request, "from": 1}, error, epochs)
-    assert fenced_orders(HEADER, recorder.events) == [
+    assert fenced_requests(HEADER, recorder.events) == [
         "broker 2 refused broker 1's UpdateMetadata under controller epoch 2 at 1.000 s (STALE_CONTROLLER_EPOCH)",
         "broker 2 refused broker 1's StopReplica under broker epoch 50 at 1.000 s (STALE_BROKER_EPOCH)"]
 
@@ -142,8 +143,8 @@ def test_a_session_that_ran_out_led_to_it():
     recorder.observe(600_000, "broker-registered", 3, None, {"session": 8, "owner": 8}, None, {"broker_epoch": 6})
     for session in (7, 8):
         recorder.observe(1_000_000, "zk-session-expired", 201, None, {"session": session}, None, None)
-    assert Explainer(HEADER, recorder.events).because(2_000_000, 1, None, ()) == [
-        "the ZooKeeper session of broker 1 ran out at 1.000 s"]
+    assert because(HEADER, recorder.events, 2_000_000, 1, None, ()) == [
+        "the ZooKeeper session of broker 1 expired at 1.000 s"]
 
 
 def test_a_log_that_was_cut_led_to_it():
@@ -152,11 +153,10 @@ def test_a_log_that_was_cut_led_to_it():
         recorder.observe(1_000_000 + place, "log-truncate", 3, "orders-0", {
             "topic_id": "x", "old_end_offset": end_offset + 9, "end_offset": end_offset, "high_watermark": end_offset,
         }, None, {"leader_epoch": 2})
-    explainer = Explainer(HEADER, recorder.events)
-    assert explainer.because(2_000_000, 1, "orders-0", []) == [
-        "broker 3 cut its log of orders-0 from 39 to 30 at 1.000 s",
-        "broker 3 cut its log of orders-0 from 29 to 20 at 1.000 s"]
-    assert explainer.because(2_000_000, 1, "orders-1", []) == []
+    assert because(HEADER, recorder.events, 2_000_000, 1, "orders-0", []) == [
+        "broker 3 truncated orders-0 from offset 39 to 30 at 1.000 s",
+        "broker 3 truncated orders-0 from offset 29 to 20 at 1.000 s"]
+    assert because(HEADER, recorder.events, 2_000_000, 1, "orders-1", []) == []
 
 
 def disk_line(f, value, **fields):
@@ -166,7 +166,7 @@ def disk_line(f, value, **fields):
         recorder.observe(5_000_000, f, 2, fields.get("key", "orders-0/x"), value, None, None)
     else:
         recorder.fault(5_000_000, f, 2, {"fault": 0, "nodes": [2], "duration_us": 1_000_000, **value})
-    (line,) = Explainer(HEADER, [*recorder.events, *history().events[-1:]]).because(
+    (line,) = because(HEADER, [*recorder.events, *history().events[-1:]],
         9_000_000, 2, fields.get("about", "orders-0"), ())
     return line
 
@@ -220,5 +220,5 @@ def test_what_operators_asked_for_is_told_where_it_concerns_the_partition(kind, 
     recorder.fault(4_000_000, "kill", 2, {"fault": 0, "nodes": [2], "duration_us": 1})
     recorder.fault(5_000_000, kind, None, {"fault": 1, "nodes": [], "duration_us": 1_000_000, **fields})
     recorder.fault(9_000_000, "heal", None, {"quiet_us": 1})
-    lines = Explainer(HEADER, recorder.events).because(8_000_000, 2, "orders-0", ())
+    lines = because(HEADER, recorder.events, 8_000_000, 2, "orders-0", ())
     assert lines[1:] == ([] if words is None else [words])

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from fencepost.harness.analysis.outages.measurement import outages
-from fencepost.harness.analysis.outages.totals import OutageStats, away_words
+from fencepost.harness.analysis.outages.totals import OutageStats, outage_lines
 from fencepost.histories.event import INVOKE
 from fencepost.histories.recorder import Recorder
 
@@ -131,10 +131,10 @@ def test_runs_add_up_to_median_and_worst(story: Story) -> None:
     one.add(other)
     data = one.to_data()
     assert data["leader"]["by_fault"] == {"kill": {"count": 2, "median_us": 9_000_000, "worst_us": 10_000_000}}
-    assert away_words(data) == [
+    assert outage_lines(data) == [
         "median / worst: leaders 9 / 10 s, acks=all 9 / 9 s", f"orders-0 had no leader for 10 s (kill, {SESSION})"]
-    assert len(away_words(data, verbose=True)) == 3
-    assert away_words({}) == []
+    assert len(outage_lines(data, verbose=True)) == 3
+    assert outage_lines({}) == []
 
 
 def test_a_cluster_with_shortened_times_is_told_in_its_own(story: Story) -> None:
@@ -144,7 +144,7 @@ def test_a_cluster_with_shortened_times_is_told_in_its_own(story: Story) -> None
     short = {**HEADER, "times_divided_by": 10, "properties": {**HEADER["properties"], SESSION.partition("=")[0]: "900"}}
     data = OutageStats.of(outages(short, story.recorder.events)).to_data()
     assert data["leader"]["worst_us"] == 900_000, "the run's own time"
-    assert away_words(data, times=10) == [
+    assert outage_lines(data, times=10) == [
         "median / worst, in your cluster's own time: leaders 9 / 9 s, acks=all 9 / 9 s",
         f"orders-0 took no writes with acks=all for 9 s (kill, {SESSION})"]
 

@@ -9,11 +9,11 @@ from command_line import in_process
 from compare_table import rows
 from locations import ROOT
 
-from fencepost.harness.compare.branch import in_a_branch
+from fencepost.harness.compare.benchmark import SECOND_US, Scene
 from fencepost.harness.compare.comparison import Comparison, Item, Measured, Order, measure
+from fencepost.harness.compare.forking import run_in_fork
 from fencepost.harness.compare.measurements import MEASUREMENTS, failover
 from fencepost.harness.compare.published import CLAIMS, growth_us, line_us
-from fencepost.harness.compare.scene import SECOND_US, Scene
 from fencepost.harness.compare.tables import growth_lines
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.model.protocol.data import ProduceRequest
@@ -146,7 +146,7 @@ def test_a_straight_line_is_followed_only_so_far():
 
 def test_a_branch_leaves_nothing_behind_but_its_value():
     seen = []
-    assert in_a_branch(lambda: (seen.append(1), len(seen))[1]) == 1
+    assert run_in_fork(lambda: (seen.append(1), len(seen))[1]) == 1
     assert seen == []
 
 
@@ -155,9 +155,9 @@ def test_a_branch_passes_errors_on_and_tells_of_its_death(capfd):
         raise InputError("no")
 
     with pytest.raises(InputError, match="no"):
-        in_a_branch(refuse)
+        run_in_fork(refuse)
     with pytest.raises(FencepostError, match="ended with 1"):
-        in_a_branch(lambda: 1 // 0)
+        run_in_fork(lambda: 1 // 0)
     assert "ZeroDivisionError" in capfd.readouterr().err
 
 

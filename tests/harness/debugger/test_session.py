@@ -19,7 +19,7 @@ from prompt_toolkit.output import DummyOutput
 from zombie_controller import zombie_run
 
 import fencepost
-from fencepost.harness.analysis.explain import Explainer
+from fencepost.harness.analysis.describer import Describer
 from fencepost.harness.analysis.sentences import event_sentence
 from fencepost.harness.debugger import terminal
 from fencepost.harness.debugger.session import Session
@@ -78,7 +78,7 @@ def test_it_begins_at_the_violation_and_tells_why(zombie: StoredRun) -> None:
     assert f"    {woken(zombie)} was paused (a GC pause) from " in in_short
     first, second, *others = steps.splitlines()
     assert f"{woken(zombie)} sent {obeyed(zombie)} to " in first
-    assert f"{woken(zombie)}, back from a pause, did what had fallen due meanwhile" in second
+    assert f"{woken(zombie)} resumed and handled work that its pause had delayed" in second
     assert any(f"{woken(zombie)} became the active controller in epoch 2" in line for line in others)
 
 
@@ -169,7 +169,7 @@ def test_what_if(zombie: StoredRun) -> None:
     assert "from 7.000 s on, without fault 1 (pause)" in told
     assert "it was  INVALID  EpochFencing" in told
     assert "it is   VALID" in told
-    assert f"is      7.000 s  {woken(zombie)} went on after its pause" in told
+    assert f"is      7.000 s  {woken(zombie)} resumed after a pause" in told
     told = ask("what-if min.insync.replicas=1")
     assert "it is   INVALID  EpochFencing" in told
     assert "min isr 2" in told
@@ -179,7 +179,7 @@ def test_what_if(zombie: StoredRun) -> None:
 def test_why_a_broker_leads(zombie: StoredRun, quorum: StoredRun) -> None:
     for run, partition in ((zombie, "orders-1"), (quorum, "orders-0")):
         _, ask = session_on(run)
-        _, decision, *_ = ask(f"next event began-to-lead {partition}", "why").splitlines()
+        _, decision, *_ = ask(f"next event became-the-leader {partition}", "why").splitlines()
         assert f" wrote [Partition {partition} leader " in decision
 
 
@@ -193,7 +193,7 @@ def test_a_run_in_which_the_model_crashed(tmp_path: Path) -> None:
     run = fencepost.open_run(runs.store_run(runs.run(replace(SMALL_SPEC, workload=[poll])), tmp_path))
     _, ask = session_on(run)
     assert "the model crashed at the end of this run" in run.notes[0]
-    assert "process 0 asks: poll" in ask("goto end", "show", "back")
+    assert "process 0 invoked poll" in ask("goto end", "show", "back")
 
 
 def test_results_that_name_an_event_that_is_not_there(quorum: StoredRun, tmp_path: Path) -> None:
@@ -207,9 +207,9 @@ def test_results_that_name_an_event_that_is_not_there(quorum: StoredRun, tmp_pat
 
 def test_why_a_record_was_acknowledged(quorum: StoredRun) -> None:
     _, ask = session_on(quorum)
-    _, confirmed, asked = ask("next event process-0 is-answered produce", "why").splitlines()
-    assert "broker 1 confirmed [p0-0] in orders-0" in confirmed
-    assert "process 0 asks: produce orders-0" in asked
+    _, confirmed, asked = ask("next event process-0 completed produce", "why").splitlines()
+    assert "broker 1 acknowledged [p0-0] in orders-0" in confirmed
+    assert "process 0 invoked produce orders-0" in asked
 
 
 @pytest.mark.parametrize(("line", "words"), [
@@ -281,8 +281,8 @@ def test_at_a_terminal(
 
 
 def test_every_observation_has_a_sentence(zombie: StoredRun) -> None:
-    explainer = Explainer(zombie.header, zombie.events)
-    told = {f: event_sentence(Event(0, 0, "observe", f, node=1, key="orders-0", value={"records": []}), explainer)
+    describer = Describer(zombie.header, zombie.events)
+    told = {f: event_sentence(Event(0, 0, "observe", f, node=1, key="orders-0", value={"records": []}), describer)
             for f in OBSERVATIONS}
     assert [f for f, sentence in told.items() if sentence == f"broker 1: {f.replace('-', ' ')}"] == []
 

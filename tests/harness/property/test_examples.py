@@ -10,10 +10,11 @@ from hypothesis import strategies as st
 from hypothesis.errors import FailedHealthCheck, Unsatisfiable
 from plugged_pytest import run_pytest
 
-from fencepost.harness.property import pytest_plugin, spec_strategies
-from fencepost.harness.property.marked import specs_of
-from fencepost.harness.property.trial import ClusterFailure, ClusterUnderTest
-from fencepost.harness.property.written_operations import check_fields
+from fencepost.harness.property import pytest_plugin
+from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterUnderTest
+from fencepost.harness.property.cluster.given_operations import check_fields
+from fencepost.harness.property.cluster.marker import specs_of
+from fencepost.harness.property.strategies import specs as spec_strategies
 from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import MODES, RunSpec

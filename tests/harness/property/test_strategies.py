@@ -8,8 +8,8 @@ import pytest
 from hypothesis import HealthCheck, Phase, find, given, settings
 from hypothesis import strategies as st
 
-from fencepost.harness.property.operation_strategies import FUNCTIONS, framed
-from fencepost.harness.property.trial import ClusterUnderTest
+from fencepost.harness.property.cluster.fixture import ClusterUnderTest
+from fencepost.harness.property.strategies.operations import FUNCTIONS, framed
 from fencepost.harness.simulation.spec import RunSpec, check_spec
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.schedule.reading import kinds_of

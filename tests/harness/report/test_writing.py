@@ -16,12 +16,12 @@ from locations import FORMAT_1
 from zombie_controller import zombie_run
 
 from fencepost.checkers.suite.registry import build_checkers
+from fencepost.harness.analysis.causes import Causes
 from fencepost.harness.report import writing
-from fencepost.harness.report.causes import Causes
 from fencepost.harness.report.picture import picture
 from fencepost.harness.report.rule_words import rule_words
 from fencepost.harness.report.steps import MOST_EVENTS, steps_to_violations
-from fencepost.harness.report.writing import Judged, drawn, report_page, stored_run, write_report
+from fencepost.harness.report.writing import CheckedRun, drawn, report_page, stored_run, write_report
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, OK, Event
 from fencepost.model.bugs.catalogue import all_bugs
@@ -87,10 +87,10 @@ def test_of_a_small_run_that_repeats_it_is_told_what_set_off_what(tmp_path: Path
 
 
 def test_the_past_of_a_violation_is_what_led_to_it_and_nothing_else() -> None:
-    causes = Causes(_zombie())
-    assert causes.past([10], 20) == [0, 5, 6, 7, 8, 9, 10]
-    assert causes.past([10], 3) == [8, 9, 10]
-    assert causes.arrows == [(9, 10)]
+    causes = Causes(HEADER, _zombie())
+    assert causes.ancestors([10], 20) == [0, 5, 6, 7, 8, 9, 10]
+    assert causes.ancestors([10], 3) == [8, 9, 10]
+    assert causes.messages == [(9, 10)]
 
 
 def test_every_rule_that_catches_a_bug_says_what_it_demands() -> None:
@@ -127,7 +127,7 @@ def test_no_rule_is_stated_where_several_could_be_meant() -> None:
 
 
 def test_a_history_that_is_too_long_is_cut_to_what_matters(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    run = Judged(tmp_path / "run", _results(), HEADER, _zombie())
+    run = CheckedRun(tmp_path / "run", _results(), HEADER, _zombie())
     assert "left out here" not in report_page(run)
     monkeypatch.setattr(writing, "MOST_BYTES", 1)
     assert "10 events of 11 that lie farthest" in report_page(run)
@@ -166,7 +166,7 @@ def test_a_page_that_cannot_be_written_is_told(command: Command, tmp_path: Path)
 
 def test_a_browser_opens_it_at_the_violation_and_shows_hostile_names_as_text(tmp_path: Path) -> None:
     key = f"{HOSTILE}-0"
-    run = Judged(tmp_path, _results(key), {**HEADER, "mode": HOSTILE}, _zombie(key), [HOSTILE])
+    run = CheckedRun(tmp_path, _results(key), {**HEADER, "mode": HOSTILE}, _zombie(key), [HOSTILE])
     path = write_report(run)
     document, console = opened(path.as_uri(), tmp_path / "profile")
     assert console == []
@@ -182,7 +182,7 @@ def test_a_browser_opens_it_at_the_violation_and_shows_hostile_names_as_text(tmp
 
 
 def test_a_link_leads_to_its_event_and_stretch(tmp_path: Path) -> None:
-    page = write_report(Judged(tmp_path, _results(), HEADER, _zombie()))
+    page = write_report(CheckedRun(tmp_path, _results(), HEADER, _zombie()))
     document, console = opened(f"{page.as_uri()}#picture=0&violation=0&from=20&to=70&event=7", tmp_path / "profile")
     assert console == []
     assert "<h2>controller-claimed</h2>" in document
@@ -191,7 +191,7 @@ def test_a_link_leads_to_its_event_and_stretch(tmp_path: Path) -> None:
 
 def test_the_violating_event_is_in_the_window_once_it_is_open(tmp_path: Path) -> None:
     """Its mark is a red square of 16 pixels, in the picture as well as in the words above."""
-    page = write_report(Judged(tmp_path, _results(), HEADER, _zombie()))
+    page = write_report(CheckedRun(tmp_path, _results(), HEADER, _zombie()))
     opened(page.as_uri(), tmp_path / "profile", tmp_path / "page.png")
     window = pytest.importorskip("PIL.Image").open(tmp_path / "page.png").convert("RGB")
     red = [(x, y) for y in range(0, window.height, 4) for x in range(180, window.width, 2)
@@ -215,7 +215,7 @@ def test_the_shrunk_run_comes_first_and_the_original_on_demand(tmp_path: Path) -
 def test_events_that_lack_their_facts_are_named(tmp_path: Path) -> None:
     events = [Event(0, 1, OBSERVE, "controller-claimed", node=1)]
     with pytest.raises(HistoryError, match="cannot be drawn"):
-        report_page(Judged(tmp_path, _results(), HEADER, events))
+        report_page(CheckedRun(tmp_path, _results(), HEADER, events))
 
 
 def test_a_failure_has_its_report_beside_it_and_says_so(command: Command, tmp_path: Path) -> None:

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.analysis.explain import Explainer
+from fencepost.harness.analysis.describer import Describer
 from fencepost.harness.simulation.generated_cluster import release_of
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.terminal.replay_output import print_moment
@@ -32,7 +32,7 @@ def test_a_fault_of_less_than_a_millisecond() -> None:
     recorder = Recorder()
     recorder.fault(21_000_000, "isolate", 1, {"fault": 0, "nodes": [1], "duration_us": 200})
     recorder.fault(30_000_000, "heal", None, {})
-    words = Explainer({"brokers": [1]}, recorder.events).fault_words(recorder.events[0])
+    words = Describer({"brokers": [1]}, recorder.events).fault_words(recorder.events[0])
     assert words == "broker 1 was cut off from everyone at 21.000 s, for less than 1 ms"
 
 

@@ -5,8 +5,8 @@ from functools import cache
 from typing import Any
 
 import pytest
+from summaries import because
 
-from fencepost.harness.analysis.explain import Explainer
 from fencepost.harness.runs.run import RunResult, run
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
@@ -67,7 +67,7 @@ def test_the_run_replays(kind: str) -> None:
 @pytest.mark.parametrize("kind", FAULTS)
 def test_it_is_told_in_words(kind: str) -> None:
     result = struck_by(kind)
-    lines = Explainer(result.header, result.events).because(BEGIN_US + 1, None, None, ())
+    lines = because(result.header, result.events, BEGIN_US + 1, None, None, ())
     assert any("controller" in line and f"{BEGIN_US / 1_000_000:.3f} s" in line for line in lines)
     assert not any(f"{kind} struck" in line for line in lines)
 

@@ -14,8 +14,8 @@ from kafka.errors import (
     TopicAuthorizationFailedError,
     UnsupportedCodecError,
 )
+from summaries import because
 
-from fencepost.harness.analysis.explain import Explainer
 from fencepost.harness.real.kafka.answers import Refused
 from fencepost.harness.real.kafka.application import Application
 from fencepost.harness.real.kafka.clients import Work
@@ -204,9 +204,9 @@ def test_what_brokers_say_of_leaders_is_drawn_and_told_once() -> None:
         [0, 2_000_000, "follows", 0, 2], [0, 2_000_000, "leads", 0, 1], [2_000_000, 5_000_000, "follows", 1, 1],
         [2_000_000, 5_000_000, "leads", 1, 2]]
     assert lane["isr"] == [[0, [1, 2]], [2_000_000, [2]]]
-    assert Explainer({"brokers": [1, 2]}, events).because(4_000_000, 2, "orders-0", [2]) == [
-        "broker 1 was seen to lead orders-0 in leader epoch 0 at 0.000 s",
-        "broker 2 was seen to lead orders-0 in leader epoch 1 at 2.000 s"]
+    assert because({"brokers": [1, 2]}, events, 4_000_000, 2, "orders-0", [2]) == [
+        "broker 1 was reported as the leader of orders-0 (leader epoch 0, ISR [1, 2]) by broker 1 at 0.000 s",
+        "broker 2 was reported as the leader of orders-0 (leader epoch 1, ISR [2]) by broker 2 at 2.000 s"]
 
 
 def test_figures_tell_what_became_of_the_writes() -> None:

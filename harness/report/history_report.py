@@ -28,7 +28,7 @@ _TIME, _TYPE, _F, _PROCESS, _VALUE = 1, 2, 3, 4, 7
 _SHOWN, _ORDERS = 20, 10
 
 
-def write_judgement(path: Path, operations: Iterable[HistoryOp], judgement: dict[str, Any]) -> Path:
+def write_history_report(path: Path, operations: Iterable[HistoryOp], judgement: dict[str, Any]) -> Path:
     """Write the report on a history that was judged by a contract.
 
     operations: all lines of the history. judgement: as `judge` gives it. Raises HistoryError and StoreError, in one

@@ -15,7 +15,7 @@ from typing import Any
 from hypothesis import strategies as st
 
 from fencepost.harness.property.defaults import BEGIN_US, DURATION, SHAPE, TOPICS, partition_names
-from fencepost.harness.property.draws import HypothesisDraws
+from fencepost.harness.property.strategies.random_source import HypothesisDraws
 from fencepost.harness.simulation.execution import fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import phases

@@ -11,7 +11,7 @@ from itertools import zip_longest
 from types import CoroutineType, GeneratorType
 from typing import Any
 
-from fencepost.harness.property.system import Call, Outcome, Recording, System, outcome_of
+from fencepost.harness.property.systems.system import Call, Outcome, Recording, System, outcome_of
 
 #: A call that gave way so often in a row waits for another client, which then has its turn.
 _PATIENCE = 100

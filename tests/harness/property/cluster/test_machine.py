@@ -12,7 +12,7 @@ from hypothesis.stateful import invariant, run_state_machine_as_test
 from plugged_pytest import run_pytest
 
 from fencepost.harness.property import pytest_plugin
-from fencepost.harness.property.trial import ClusterFailure
+from fencepost.harness.property.cluster.fixture import ClusterFailure
 from fencepost.histories.errors import InputError
 from fencepost.strategies import Fault
 from fencepost.testing import ClusterMachine

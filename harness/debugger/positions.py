@@ -5,10 +5,10 @@ from bisect import bisect_right
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from fencepost.harness.analysis.explain import Explainer
+from fencepost.harness.analysis.causes import Causes
+from fencepost.harness.analysis.causes.trace import Message
 from fencepost.harness.analysis.sentences import event_sentence, message_sentence
 from fencepost.harness.debugger.stored_run import StoredRun
-from fencepost.harness.debugger.trace import Message
 from fencepost.histories.event import FAULT, Event
 
 _PARTITION_CHANGES = (
@@ -43,7 +43,8 @@ class Places:
         self._events: Sequence[Event] = run.events
         self.messages = run.trace.messages
         self._trace = run.trace
-        self.explainer = Explainer(run.header, run.events)
+        self.causes = Causes(run.header, run.events)
+        self.describer = self.causes.describer
         #: In the order in which they arrived.
         self.arrivals: list[Message] = sorted(
             (message for message in run.trace.messages if message.arrived_step is not None),
@@ -93,14 +94,14 @@ class Places:
     def _fits(self, index: int, kind: str, words: Sequence[str]) -> bool:
         event = self._events[index]
         return KINDS[kind](event) and (not words or has_words(
-            f"{event.f} {event_sentence(event, self.explainer)}", words))
+            f"{event.f} {event_sentence(event, self.describer)}", words))
 
     def _says(self, position: int, words: Sequence[str]) -> bool:
         return not words or has_words(self.message_words(self.arrivals[position]), words)
 
     def message_words(self, message: Message) -> str:
         """From whom to whom, and what it says."""
-        names = self.explainer.names
+        names = self.describer.names
         return f"{names(message.source)} -> {names(message.destination)}  {message_sentence(message.content)}"
 
 

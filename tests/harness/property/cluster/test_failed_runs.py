@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from plugged_pytest import run_pytest
 
-from fencepost.harness.property.keeping import _name
+from fencepost.harness.property.cluster.failed_runs import _name
 from fencepost.histories.store import read_json
 
 #: Tests that are easily taken for each other; each notes which replay line it was told for which cluster.

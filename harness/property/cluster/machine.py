@@ -32,15 +32,15 @@ from hypothesis.errors import HypothesisException
 from hypothesis.stateful import RuleBasedStateMachine, rule
 
 from fencepost.harness.property import pytest_plugin
+from fencepost.harness.property.cluster.fixture import ClusterRun, try_out
+from fencepost.harness.property.cluster.given_faults import check_written, read_faults
+from fencepost.harness.property.cluster.given_operations import check_fields
+from fencepost.harness.property.cluster.marker import OPTIONS, specs_of
 from fencepost.harness.property.defaults import BEGIN_US, DURATION, SHAPE, TOPICS, partition_names
 from fencepost.harness.property.examples import expect, note_tested
-from fencepost.harness.property.fault_strategies import fault_at, later
-from fencepost.harness.property.marked import OPTIONS, specs_of
-from fencepost.harness.property.operation_strategies import framed_from
-from fencepost.harness.property.trial import Trial, try_out
+from fencepost.harness.property.strategies.faults import fault_at, later
+from fencepost.harness.property.strategies.operations import framed_from
 from fencepost.harness.property.untraced import untraced
-from fencepost.harness.property.written_faults import check_written, read_faults
-from fencepost.harness.property.written_operations import check_fields
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec, check_workload
 from fencepost.harness.simulation.workload import membership
@@ -210,7 +210,7 @@ class ClusterMachine(RuleBasedStateMachine):
         elif isinstance(failure, Exception) and not isinstance(failure, HypothesisException):
             failure.add_note(f"The run up to here, healed: {self._run().replay()[0]}")
 
-    def _run(self) -> Trial:
+    def _run(self) -> ClusterRun:
         spec = self._spec(max(self._now_us, self._last_fault_us + STEP_US, _SHORTEST_US))
         test = pytest_plugin.given.test.removesuffix("::runTest") or type(self).__module__
         return try_out(spec, f"{test}::{type(self).__name__}[seed{spec.seed}]", callable(self.inject))

@@ -5,8 +5,8 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from fencepost.harness.property.interleaving import Interleaving
-from fencepost.harness.property.system import Call
+from fencepost.harness.property.systems.interleaving import Interleaving
+from fencepost.harness.property.systems.system import Call
 from fencepost.histories.errors import InputError
 
 #: A call is left for others at most so often, each time after at most so many turns of its own.

@@ -20,7 +20,7 @@ from queue import SimpleQueue
 from typing import IO, Any
 
 from fencepost.checkers.linearizability.models.reading import hashable
-from fencepost.harness.property.system import Refused, System, Unclear
+from fencepost.harness.property.systems.system import Refused, System, Unclear
 
 #: So long a process may take to end by itself.
 _PATIENCE_S = 5.0

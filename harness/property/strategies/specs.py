@@ -6,8 +6,8 @@ from hypothesis import assume
 from hypothesis import strategies as st
 
 from fencepost.harness.property.defaults import DURATION, SHAPE, TOPICS
-from fencepost.harness.property.fault_strategies import schedules
-from fencepost.harness.property.operation_strategies import framed, workloads
+from fencepost.harness.property.strategies.faults import schedules
+from fencepost.harness.property.strategies.operations import framed, workloads
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.runs.run import injects_no_fault
 from fencepost.harness.simulation.spec import RunSpec

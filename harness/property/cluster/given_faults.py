@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Any
 
-from fencepost.harness.property.fault_strategies import GeneratedTarget
+from fencepost.harness.property.strategies.faults import GeneratedTarget
 from fencepost.harness.schedules.schedule_file import asked, mode_for, read_schedule
 from fencepost.harness.simulation.spec import RunSpec, check_faults, check_spec
 from fencepost.histories.errors import InputError

@@ -10,8 +10,8 @@ from typing import NamedTuple
 from hypothesis import strategies as st
 
 from fencepost.harness.property.defaults import BEGIN_US, DURATION, SHAPE, TOPICS
-from fencepost.harness.property.fault_strategies import fault_at, later, numbered
-from fencepost.harness.property.operation_strategies import USUAL, ClientOperation, bursts, operation_at
+from fencepost.harness.property.strategies.faults import fault_at, later, numbered
+from fencepost.harness.property.strategies.operations import USUAL, ClientOperation, bursts, operation_at
 from fencepost.histories.durations import read_duration
 from fencepost.nemesis.core.faults import Fault
 

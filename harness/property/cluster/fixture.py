@@ -11,15 +11,15 @@ from typing import Any
 from fencepost.checkers.core.findings import VALID
 from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
 from fencepost.harness.analysis.skips import skip_line
+from fencepost.harness.property.cluster.failed_runs import keep
+from fencepost.harness.property.cluster.given_faults import Faults, check_written, read_faults
+from fencepost.harness.property.cluster.given_operations import check_fields
+from fencepost.harness.property.cluster.marker import read_properties
 from fencepost.harness.property.examples import defer, note_tested
-from fencepost.harness.property.fault_strategies import GeneratedFaults
-from fencepost.harness.property.keeping import keep
-from fencepost.harness.property.marked import read_properties
-from fencepost.harness.property.operation_strategies import framed
 from fencepost.harness.property.pytest_plugin import given
+from fencepost.harness.property.strategies.faults import GeneratedFaults
+from fencepost.harness.property.strategies.operations import framed
 from fencepost.harness.property.untraced import untraced
-from fencepost.harness.property.written_faults import Faults, check_written, read_faults
-from fencepost.harness.property.written_operations import check_fields
 from fencepost.harness.runs.run import RunResult, report, run
 from fencepost.harness.simulation.spec import RunSpec, with_required_quorum
 from fencepost.harness.text.words import count
@@ -40,7 +40,7 @@ class ClusterFailure(AssertionError):
 
 
 @dataclass(frozen=True, slots=True)
-class Trial:
+class ClusterRun:
     """One run of a cluster under test, judged.
 
     result: all that the run gave. test: whose run it is; it is kept under that name if it fails.
@@ -67,7 +67,7 @@ class Trial:
         broken = (violation.rule for one in self.result.results for violation in one.violations)
         return list(dict.fromkeys(broken))
 
-    def assert_valid(self) -> "Trial":
+    def assert_valid(self) -> "ClusterRun":
         """Raise ClusterFailure unless the verdict is `valid`; `unknown` is no pass.
 
         A Hypothesis example in which no generated fault was injected is left out. The test fails if all are.
@@ -150,7 +150,7 @@ class ClusterUnderTest:
         self, faults: Faults | None = None,
         workload: Iterable[dict[str, Any]] | None = None, *, seed: int | None = None, shape: Shape | None = None,
         properties: Mapping[str, Any] | None = None,
-    ) -> Trial:
+    ) -> ClusterRun:
         """Run the cluster and judge its history.
 
         faults: `Fault`s, or dicts as in schedule files; None: generated from the seed. The verdict is `unknown` if a
@@ -178,10 +178,10 @@ def _test_name() -> str:
     return given.test.partition("::")[2] or "cluster"
 
 
-def try_out(spec: RunSpec, test: str, expects_faults: bool = False) -> Trial:
+def try_out(spec: RunSpec, test: str, expects_faults: bool = False) -> ClusterRun:
     """Run a spec, without Hypothesis following every line."""
     with untraced():
-        return Trial(run(spec), test, expects_faults)
+        return ClusterRun(run(spec), test, expects_faults)
 
 
 def _short(text: str) -> str:

@@ -13,8 +13,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
-from fencepost.harness.property.interleaving import Interleaving, Turns
-from fencepost.harness.property.system import Call, Outcome, Recording, System, outcome_of
+from fencepost.harness.property.systems.interleaving import Interleaving, Turns
+from fencepost.harness.property.systems.system import Call, Outcome, Recording, System, outcome_of
 from fencepost.histories.errors import InputError
 
 #: After this long nobody waits for a call any longer.

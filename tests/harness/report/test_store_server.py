@@ -12,7 +12,7 @@ from browser import opened
 from command_line import in_process
 from locations import FORMAT_1
 
-from fencepost.harness.report.store_pages import StoreServer
+from fencepost.harness.report.store_server import StoreServer
 
 
 @pytest.fixture

@@ -1,6 +1,6 @@
 """A task in a copy of this process: what it does to a cluster is gone afterwards, and the cluster need not start anew.
 
-Where processes cannot fork, `CAN_BRANCH` says so, and whoever asks has to make the cluster again.
+Where processes cannot fork, `CAN_FORK` says so, and whoever asks has to make the cluster again.
 """
 
 import os
@@ -13,10 +13,10 @@ from typing import Any
 
 from fencepost.histories.errors import FencepostError
 
-CAN_BRANCH = hasattr(os, "fork")
+CAN_FORK = hasattr(os, "fork")
 
 
-def in_a_branch(task: Callable[..., Any], *args: Any) -> Any:
+def run_in_fork(task: Callable[..., Any], *args: Any) -> Any:
     """The task's value, which must pickle. Raises FencepostError: the task's own, or what became of the copy."""
     reading, writing = os.pipe()
     child = os.fork()

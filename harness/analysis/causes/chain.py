@@ -1,0 +1,132 @@
+"""The exact chain of simulation steps that led to an event.
+
+Each step was triggered by exactly one earlier step, which sent the message or set the timer. So the causes of an event
+form a chain, and the chain is correct by construction. Routine steps, such as ZooKeeper responses and metadata
+replication, are only counted.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from fencepost.harness.analysis.causes.cause import Cause, is_partition
+from fencepost.harness.analysis.causes.trace import START, Message, Trace
+from fencepost.harness.analysis.describer import Describer
+from fencepost.harness.analysis.sentences import event_sentence, record_partition
+from fencepost.harness.text.words import count
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import FAULT, INVOKE, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.model.metadata.records import NO_LEADER_CHANGE
+from fencepost.model.protocol.data import FetchRequest, FollowerFetchRequest
+from fencepost.model.protocol.raft import RaftFetchRequest
+
+#: Observations that are frequent, or that merely follow from others.
+_ROUTINE = frozenset((
+    "raft-append", "raft-fetch", "raft-high-watermark", "metadata-applied", "high-watermark", "authorised",
+    "zk-append", "zk-apply", "zk-answered", "zk-session", "zk-session-attached", "zk-watch"))
+
+_LONG_POLLS = (FetchRequest, FollowerFetchRequest, RaftFetchRequest)
+
+
+class StepChain:
+    """Follows the trace of one run backwards."""
+
+    def __init__(self, events: Sequence[Event], trace: Trace, describer: Describer) -> None:
+        self._events = events
+        self._trace = trace
+        self._describer = describer
+        self._names = describer.names
+
+    def to(self, effect: Event | Message) -> Iterator[Cause]:
+        """Yield the steps that led to an event or to the arrival of a message, the latest first."""
+        trace = self._trace
+        if isinstance(effect, Message):
+            yield Cause(effect.sent_us, f"{self._names(effect.source)} sent it")
+            step, before, key = effect.sent_step, None, None
+        else:
+            step, before, key = trace.step_of(effect.index), effect.index, effect.key
+            decision = self._leader_decision(effect)
+            if decision is not None:
+                yield self._cause(decision.time_us, [decision], key)
+                step, before = trace.step_of(decision.index), decision.index
+        between = 0
+        while step > START:
+            notable = self._notable_events(step, before, key)
+            if notable:
+                yield self._cause(trace.time_us(step), notable, key, between)
+                between = 0
+            if any(event.type in (FAULT, INVOKE) for event in notable):
+                return  # faults and client operations have no cause inside the cluster
+            cause, node = trace.cause_of(step), trace.paused_node(step)
+            if node is not None:
+                yield Cause(
+                    trace.time_us(step), f"{self._names(node)} resumed and handled work that its pause had delayed; "
+                    f"that work was triggered at {seconds(trace.time_us(cause))}", between=between)
+                between = 0
+            message = trace.message_of(step)
+            if message is not None:
+                between += 1
+                request = message.answers
+                if key is not None and request is not None and not self._leads_to(request, cause):
+                    yield from self._served(request, cause, key)
+                    cause = request.sent_step
+            step, before = cause, None
+
+    def _leader_decision(self, effect: Event) -> Event | None:
+        """If a broker became leader or follower, return the controller's metadata write that chose the leader.
+
+        In KRaft mode a broker learns this from its next metadata fetch, and the chain of that fetch explains nothing.
+        """
+        if effect.f not in ("leader-start", "follower-start"):
+            return None
+        for index in range(effect.index - 1, -1, -1):
+            event = self._events[index]
+            if event.f == "metadata-write" and any(
+                    record.get("leader", NO_LEADER_CHANGE) != NO_LEADER_CHANGE
+                    for _, record in _records_about(event, str(effect.key))):
+                return event
+        return None
+
+    def _leads_to(self, request: Message, step: int) -> bool:
+        """Return whether the arrival of a request triggered a step. If not, the response waited for something else.
+
+        Always true for a fetch, because what it waited for is the data that it requested.
+        """
+        if isinstance(request.content, _LONG_POLLS):
+            return True
+        arrived = request.arrived_step or START
+        while step > arrived:
+            step = self._trace.cause_of(step)
+        return step == arrived
+
+    def _served(self, request: Message, until: int, key: str) -> Iterator[Cause]:
+        """Yield what the receiver of a request did with `key` before it responded, the latest first."""
+        trace = self._trace
+        first = trace.events_of(request.arrived_step or START).start
+        for index in range(trace.events_of(until).stop - 1, first - 1, -1):
+            event = self._events[index]
+            if event.key == key and event.node == request.destination and event.f not in _ROUTINE:
+                yield Cause(event.time_us, event_sentence(event, self._describer), event=event.index)
+
+    def _notable_events(self, step: int, before: int | None, key: str | None) -> list[Event]:
+        """Return the events of a step, without routine ones and without those of other partitions or groups."""
+        events = [self._events[index] for index in self._trace.events_of(step) if before is None or index < before]
+        return [event for event in events if event.f not in _ROUTINE and (
+            key is None or event.key is None or event.key == key or event.type == FAULT
+            or (event.key.startswith(OFFSETS_TOPIC) and not is_partition(key)))]
+
+    def _cause(self, time_us: int, notable: list[Event], key: str | None, between: int = 0) -> Cause:
+        """Describe a step by its most informative event: a fault, else an event about `key`, else the last event."""
+        same = [event for event in notable if event.type == FAULT] or [
+            event for event in notable if key is not None and event.key == key] or notable
+        more = f", and {count(len(notable) - 1, 'more event')}" if len(notable) > 1 else ""
+        event = same[-1]
+        if event.f == "metadata-write" and key is not None:
+            about = _records_about(event, key)
+            event = event._replace(value={**event.value, "records": about or event.value["records"]})
+        return Cause(time_us, event_sentence(event, self._describer) + more, event.index, between)
+
+
+def _records_about(event: Event, partition: str) -> list[tuple[str, dict[str, Any]]]:
+    """Return the records of a metadata write that concern one topic-partition."""
+    return [(kind, record) for kind, record in event.value["records"] if record_partition(record) == partition]

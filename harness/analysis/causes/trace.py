@@ -1,0 +1,119 @@
+"""The trace of a simulation: each step with the step that scheduled it, and each message with its send and arrival.
+
+A step is one callback of the scheduler. The scheduler numbers its entries consecutively. So the trace stores only the
+counter at the start of each step, which is enough to find the step that scheduled any entry.
+"""
+
+from array import array
+from bisect import bisect_left, bisect_right
+from dataclasses import dataclass
+from typing import Any
+
+from fencepost.histories.event import Event
+from fencepost.model.kernel.scheduler import INCARNATION, NODE, SEQUENCE, Scheduler, Timer
+from fencepost.model.kernel.transport import TO_SERVER, Item, Transport
+
+#: The pseudo-step in which the cluster was built.
+START = -1
+
+
+@dataclass(slots=True)
+class Message:
+    """A message between two nodes.
+
+    arrived_us, arrived_step: when it reached the receiver's socket, where it may still be unread; None if it was lost.
+    answers: for a response, its request.
+    """
+
+    source: int
+    destination: int
+    content: Any
+    sent_us: int
+    sent_step: int
+    answers: "Message | None" = None
+    arrived_us: int | None = None
+    arrived_step: int | None = None
+
+
+class Trace:
+    """Records one run from its start. Implements `fencepost.model.kernel.tracer.Tracer`.
+
+    messages: in the order in which they were sent.
+    """
+
+    def __init__(self, scheduler: Scheduler) -> None:
+        self._scheduler = scheduler
+        self._times_us = array("q")
+        #: For each step: the scheduler's counter at its start, and the number of its own entry.
+        self._scheduled = array("q")
+        self._entry_numbers = array("q")
+        #: step that a pause delayed -> the paused node
+        self._paused: dict[int, int] = {}
+        self._event_steps = array("q")
+        self._arrivals: dict[int, Message] = {}
+        #: Keyed by `id(item)`. The item is kept while it is in flight, so that the id stays unique.
+        self._in_flight: dict[int, tuple[Item, Message]] = {}
+        #: (connection, correlation id) -> the request
+        self._requests: dict[tuple[Transport, int], Message] = {}
+        self.messages: list[Message] = []
+
+    # --- recording ----------------------------------------------------------------------------------------------------
+
+    def ran(self, entry: Timer) -> None:
+        self._times_us.append(self._scheduler.now_us)
+        self._scheduled.append(self._scheduler.sequence)
+        first = entry[INCARNATION + 1:][:1]
+        if first:
+            self._paused[len(self._entry_numbers)] = entry[NODE].node_id
+        self._entry_numbers.append(first[0] if first else entry[SEQUENCE])
+
+    def sent(self, connection: Transport, direction: int, item: Item) -> None:
+        if item[1] is not None:
+            source, destination = connection.routes[direction]
+            message = Message(source, destination, item[1], self._scheduler.now_us, len(self._entry_numbers) - 1)
+            if item[0] >= 0 and direction == TO_SERVER:
+                self._requests[connection, item[0]] = message
+            elif item[0] >= 0:
+                message.answers = self._requests.pop((connection, item[0]), None)
+            self.messages.append(message)
+            self._in_flight[id(item)] = item, message
+
+    def arrived(self, connection: Transport, direction: int, item: Item) -> None:
+        _, message = self._in_flight.pop(id(item), (None, None))
+        if message is not None:
+            message.arrived_us, message.arrived_step = self._scheduler.now_us, len(self._entry_numbers) - 1
+            self._arrivals[message.arrived_step] = message
+
+    def feed(self, event: Event) -> None:
+        """Assign the next event of the history to the current step."""
+        self._event_steps.append(len(self._entry_numbers) - 1)
+
+    # --- queries ------------------------------------------------------------------------------------------------------
+
+    def step_of(self, event: int) -> int:
+        """Return the step that recorded the event with this index."""
+        return self._event_steps[event]
+
+    def events_of(self, step: int) -> range:
+        """Return the indexes of the events that a step recorded."""
+        return range(bisect_left(self._event_steps, step), bisect_right(self._event_steps, step))
+
+    def last_step(self, time_us: int) -> int:
+        """Return the last step at or before a time."""
+        return bisect_right(self._times_us, time_us) - 1
+
+    def time_us(self, step: int) -> int:
+        return self._times_us[step] if step >= 0 else 0
+
+    def message_of(self, step: int) -> Message | None:
+        """Return the message that arrived in a step, if any."""
+        return self._arrivals.get(step)
+
+    def cause_of(self, step: int) -> int:
+        """Return the step that triggered this one by sending the message or setting the timer."""
+        message = self._arrivals.get(step)
+        return message.sent_step if message is not None else bisect_left(self._scheduled, self._entry_numbers[step]) - 1
+
+    def paused_node(self, step: int) -> int | None:
+        """Return the node whose pause delayed a step, if any."""
+        return self._paused.get(step)

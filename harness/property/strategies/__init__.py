@@ -1,0 +1,1 @@
+"""Hypothesis strategies. Users import them from `fencepost.strategies` and `fencepost.testing`."""

@@ -1,0 +1,1 @@
+"""Drivers that run concurrent clients against a user's system and record the history."""
