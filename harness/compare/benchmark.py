@@ -7,8 +7,8 @@ from fencepost.harness.compare import assumptions
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.recorder import Recorder
 from fencepost.model.broker.partition_core import LEADER
-from fencepost.model.cluster.initial_topics.ensemble import plant_in_ensemble
-from fencepost.model.cluster.initial_topics.quorum import plant_in_quorum
+from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topics
+from fencepost.model.cluster.initial_topics.quorum import write_kraft_topics
 from fencepost.model.cluster.initial_topics.topics import striped_topics
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
@@ -170,9 +170,9 @@ def _make_cluster(mode: str, partitions: int, seed: int, watch: Watch) -> Simula
             seed, shape, kafka, client, assumptions.zookeeper_config(), OldConsumerConfig(), world, Composer(), watch)
         for server in on_zookeeper.ensemble.values():
             server.on_committed = None  # evidence for checkers, of which there are none here
-        plant_in_ensemble(on_zookeeper, topics)
+        write_zookeeper_topics(on_zookeeper, topics)
         return on_zookeeper
     shape = Shape(controllers=assumptions.VOTERS, brokers=assumptions.BROKERS, clients=0, combined=True)
     on_quorum = KRaftCluster(seed, shape, kafka, client, world, Composer(), watch)
-    plant_in_quorum(on_quorum, topics)
+    write_kraft_topics(on_quorum, topics)
     return on_quorum

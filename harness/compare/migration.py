@@ -15,7 +15,7 @@ from typing import Any
 from fencepost.harness.compare import assumptions
 from fencepost.harness.compare.benchmark import PATIENCE_US, SECOND_US, Watch
 from fencepost.histories.errors import FencepostError
-from fencepost.model.cluster.initial_topics.ensemble import plant_in_ensemble
+from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topics
 from fencepost.model.cluster.initial_topics.topics import striped_topics
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig, OldConsumerConfig, ZooKeeperConfig
 from fencepost.model.configuration.shape import Shape
@@ -76,7 +76,7 @@ class Migration:
             assumptions.world(), Composer(), watch, 0)
         for server in self.cluster.ensemble.values():
             server.on_committed = None  # evidence for checkers, of which there are none here
-        plant_in_ensemble(self.cluster, striped_topics(
+        write_zookeeper_topics(self.cluster, striped_topics(
             plant.partitions, -(-plant.partitions // plant.topics), plant.shape.broker_ids(),
             plant.kafka.default_replication_factor, plant.shape.node_racks()))
         self.cluster.start()

@@ -165,7 +165,7 @@ class Execution:
 
     def _end_load(self) -> None:
         for client in self.cluster.clients:
-            client.reload(without_load(client.to_come, self._stale_us))
+            client.reload(without_load(client.remaining, self._stale_us))
 
     def _look_whether_recovered(self) -> None:
         """Nothing more comes of waiting once the cluster has recovered: what is left to do is done at once."""
@@ -173,14 +173,14 @@ class Execution:
         self._look_us = now_us + _LOOK_US
         if not has_recovered(cluster.describe(), self.injector.outside()):
             return
-        to_come = brought_forward(
-            [without_load(client.to_come, self._stale_us) for client in clients], now_us, self._pause_us)
-        final_us = max((operation["at_us"] for operations in to_come for operation in operations), default=now_us)
+        remaining = brought_forward(
+            [without_load(client.remaining, self._stale_us) for client in clients], now_us, self._pause_us)
+        final_us = max((operation["at_us"] for operations in remaining for operation in operations), default=now_us)
         if final_us >= self._final_us:
             return
         self.recorder.fault(now_us, "recovered", None, None)
         self._final_us, self._look_us = final_us, self.phases.end_us
-        for client, operations in zip(clients, to_come, strict=True):
+        for client, operations in zip(clients, remaining, strict=True):
             client.reload(operations)
 
     def with_progress(self, watch: ProgressListener, until_us: int | None = None) -> Self:

@@ -170,10 +170,10 @@ def services_us(times: Phases) -> int:
     return times.heal_us + (times.final_us - times.heal_us) * 5 // 8
 
 
-def without_load(to_come: Sequence[dict[str, Any]], stale_us: int) -> Operations:
+def without_load(remaining: Sequence[dict[str, Any]], stale_us: int) -> Operations:
     """What is left to do once the load is over. A client that has written in vain may be late, also with what was due
     before `stale_us`: that is no use any more, but for what must be done."""
-    return [operation for operation in to_come if operation.get("quiet") != "load"
+    return [operation for operation in remaining if operation.get("quiet") != "load"
             and (operation["at_us"] >= stale_us or operation.get("retry"))]
 
 
@@ -218,12 +218,12 @@ def final_reads(topics: Sequence[str], extra_topics: Sequence[str], clients: int
             for place, read in enumerate(reads)]
 
 
-def brought_forward(to_come: Sequence[Operations], now_us: int, pause_us: int) -> list[Operations]:
+def brought_forward(remaining: Sequence[Operations], now_us: int, pause_us: int) -> list[Operations]:
     """The same with the services one after the other from now on, for the cluster has recovered.
 
-    to_come: by client, in the order of their times. pause_us: at most so long passes without a service that is due.
+    remaining: by client, in the order of their times. pause_us: at most so long passes without a service that is due.
     """
-    times = sorted({operation["at_us"] for operations in to_come for operation in operations
+    times = sorted({operation["at_us"] for operations in remaining for operation in operations
                     if operation.get("quiet") == "service" and operation["at_us"] > now_us})
     sooner, due_us = {}, now_us
     for before_us, time_us in pairwise([*times[:1], *times]):
@@ -234,7 +234,7 @@ def brought_forward(to_come: Sequence[Operations], now_us: int, pause_us: int) -
     return [
         sorted(({**operation, "at_us": sooner[operation["at_us"]]} if operation.get("quiet") == "service"
                 and operation["at_us"] > now_us else operation for operation in operations), key=_time)
-        for operations in to_come]
+        for operations in remaining]
 
 
 class _Drawing:

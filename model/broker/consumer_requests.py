@@ -54,11 +54,11 @@ class ConsumerRequests:
             timer = self._node.schedule(request.max_wait_us, self._expire, name, reply)
             self._waiting.setdefault(name, []).append((request, reply, timer))
 
-    def complete(self, partition: Partition, everyone: bool) -> None:
+    def complete(self, partition: Partition, role_changed: bool) -> None:
         """Answer the fetches that the high watermark has passed, or all of them if the role changed."""
         still = []
         for request, reply, timer in self._waiting.pop(partition.name, ()):
-            if everyone or partition.high_watermark > request.fetch_offset:
+            if role_changed or partition.high_watermark > request.fetch_offset:
                 cancel(timer)
                 reply.send(partition.fetch(request, False))
             else:
@@ -68,9 +68,9 @@ class ConsumerRequests:
 
     def _expire(self, name: str, reply: Reply) -> None:
         waiting = self._waiting.get(name, [])
-        for place, (request, other, _) in enumerate(waiting):
+        for index, (request, other, _) in enumerate(waiting):
             if other is reply:
-                del waiting[place]
+                del waiting[index]
                 partition = self._manager.partitions.get(name)
                 missing = self._manager.missing_error(request.topic, request.partition, request.topic_id)
                 reply.send(FetchResponse(missing) if partition is None else partition.fetch(request, False))

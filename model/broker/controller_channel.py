@@ -34,7 +34,7 @@ class ControllerLocator(Protocol):
         """The controller's node id, or None if it is unknown."""
 
 
-class _Sending(NamedTuple):
+class _PendingRequest(NamedTuple):
     request: Any
     callback: Callable[..., None]
     context: tuple[Any, ...]
@@ -64,33 +64,33 @@ class ControllerChannel:
 
     def send(self, request: Any, callback: Callable[..., None], *context: Any) -> None:
         """Send the request with retries, then call `callback(response, *context)` once; with None on a timeout."""
-        self._send(_Sending(request, callback, context, self._node.now_us))
+        self._send(_PendingRequest(request, callback, context, self._node.now_us))
 
-    def _send(self, sending: _Sending) -> None:
-        if self._retry_timeout_us is not None and self._node.now_us - sending.created_us >= self._retry_timeout_us:
-            sending.callback(None, *sending.context)
+    def _send(self, pending: _PendingRequest) -> None:
+        if self._retry_timeout_us is not None and self._node.now_us - pending.created_us >= self._retry_timeout_us:
+            pending.callback(None, *pending.context)
             return
         if self._controller_id is None:
             self._controller_id = self._locator.leader_id
         if self._controller_id is None:
-            self._node.schedule(self._backoff_us, self._send, sending)
+            self._node.schedule(self._backoff_us, self._send, pending)
         else:
             self._node.request(
-                self._controller_id, self._name, sending.request, self._request_timeout_us, self._on_answer,
-                sending, self._controller_id)
+                self._controller_id, self._name, pending.request, self._request_timeout_us, self._on_answer,
+                pending, self._controller_id)
 
-    def _on_answer(self, response: Any, sending: _Sending, controller_id: int) -> None:
+    def _on_answer(self, response: Any, pending: _PendingRequest, controller_id: int) -> None:
         if response is not None and response.error != errors.NOT_CONTROLLER:
-            sending.callback(response, *sending.context)
+            pending.callback(response, *pending.context)
             return
         if self._controller_id == controller_id:
             self._controller_id = None
         same = self._locator.leader_id == controller_id
         # A broker's reconnect.backoff.ms is half of its backoff for an unknown controller.
-        self._node.schedule(self._backoff_us // 2 if same else 0, self._send, sending)
+        self._node.schedule(self._backoff_us // 2 if same else 0, self._send, pending)
 
 
-class SingleAttempts:
+class NoRetryChannel:
     """A channel without retries. A ZooKeeper-mode broker uses it for ControlledShutdown."""
 
     __slots__ = ("_config", "_locator", "_name", "_node")

@@ -125,7 +125,7 @@ class ReplicaFetcher:
             known = partition.high_watermark
             partition.set_follower_high_watermark(answer.high_watermark)
             if partition.high_watermark != known:
-                self._manager.tell_high_watermark(partition)
+                self._manager.notify_high_watermark(partition)
 
     def truncate(self, partition: Partition, epoch: int, end_offset: int) -> None:
         """Truncate to where this log diverges from the leader's (AbstractFetcherThread.getOffsetTruncationState)."""

@@ -69,12 +69,12 @@ class FollowerFetches:
     def handle(self, request: FollowerFetchRequest, reply: Reply) -> None:
         """Answer the fetch, or park it for up to its maximum wait."""
         if reply.is_abandoned:
-            self._take_late(request, reply)
+            self._apply_late_fetch(request, reply)
             return
         parked = self._parked.pop(request.replica_id, None)
         if parked is not None:
             self._wake_up(parked)
-        answers, urgent = self._look_for_news(request, reply, True)
+        answers, urgent = self._collect_changes(request, reply, True)
         if urgent or request.max_wait_us <= 0:
             self._answer(reply, answers)
             return
@@ -84,12 +84,12 @@ class FollowerFetches:
         if parked.idle_poll is None:
             parked.timer = self._node.schedule(request.max_wait_us, self._expire, request.replica_id)
 
-    def _take_late(self, request: FollowerFetchRequest, reply: Reply) -> None:
+    def _apply_late_fetch(self, request: FollowerFetchRequest, reply: Reply) -> None:
         """Apply a fetch from an abandoned connection. The follower's newer fetch stays parked."""
         parked = self._parked.get(request.replica_id)
         if parked is not None and parked.idle_poll is not None:
             parked.idle_poll.wake()
-        self._look_for_news(request, reply, True)
+        self._collect_changes(request, reply, True)
 
     def _is_in_sync(self, request: FollowerFetchRequest) -> bool:
         """Return whether the follower is in the ISR of every partition that it fetches.
@@ -102,7 +102,7 @@ class FollowerFetches:
     def _on_wake(self, arrived_us: int, left_us: int, parked: ParkedFetch) -> None:
         """Turn an idle long poll back into a parked fetch with a timer."""
         parked.idle_poll = None
-        self._note_rounds(parked, arrived_us)
+        self._note_skipped_fetches(parked, arrived_us)
         parked.timer = self._node.schedule(left_us, self._expire, parked.request.replica_id)
 
     def _wake_up(self, parked: ParkedFetch) -> None:
@@ -110,9 +110,9 @@ class FollowerFetches:
         cancel(parked.timer)
         if parked.idle_poll is not None:
             idle_poll, parked.idle_poll = parked.idle_poll, None
-            self._note_rounds(parked, idle_poll.end())
+            self._note_skipped_fetches(parked, idle_poll.end())
 
-    def _note_rounds(self, parked: ParkedFetch, arrived_us: int) -> None:
+    def _note_skipped_fetches(self, parked: ParkedFetch, arrived_us: int) -> None:
         """Account for the fetches that an idle long poll skipped; the last one arrived at `arrived_us`."""
         for part in parked.request.partitions:
             partition = self._manager.partitions.get(part.name)
@@ -126,7 +126,7 @@ class FollowerFetches:
             if parked.idle_poll is not None:
                 parked.idle_poll.wake()
 
-    def _look_for_news(self, request: FollowerFetchRequest, reply: Reply, count: bool) -> tuple[Answers, bool]:
+    def _collect_changes(self, request: FollowerFetchRequest, reply: Reply, count: bool) -> tuple[Answers, bool]:
         """Return the responses for the changed partitions, and whether they must be sent at once.
 
         count: also update the follower's state from the request.
@@ -141,14 +141,14 @@ class FollowerFetches:
                 answers.append((part, FetchResponse(error)))
                 urgent = True
                 continue
-            if partition.is_idle(part) and not self._is_news(partition, part, reply):
+            if partition.is_idle(part) and not self._has_new_high_watermark(partition, part, reply):
                 if count:
                     partition.note_fetch(part)
                 continue
             answer = partition.fetch(part, count)
             if answer.error is not None or answer.records or answer.diverging is not None:
                 urgent = True
-            elif not self._is_news(partition, part, reply):
+            elif not self._has_new_high_watermark(partition, part, reply):
                 continue
             answers.append((part, answer))
         return answers, urgent
@@ -157,15 +157,15 @@ class FollowerFetches:
         for part, answer in answers:
             partition = self._manager.partitions.get(part.name)
             if partition is not None and answer.error is None and part.replica_id in partition.followers:
-                partition.followers[part.replica_id].told = (reply.connection, answer.high_watermark)
+                partition.followers[part.replica_id].last_sent = (reply.connection, answer.high_watermark)
         reply.send(FollowerFetchResponse(tuple(answers)))
 
     @staticmethod
-    def _is_news(partition: Partition, part: FetchRequest, reply: Reply) -> bool:
+    def _has_new_high_watermark(partition: Partition, part: FetchRequest, reply: Reply) -> bool:
         """Return whether the current high watermark has not been sent to the follower on this connection."""
         follower = partition.followers.get(part.replica_id)
-        return follower is None or follower.told is None or (
-            follower.told[0] is not reply.connection or follower.told[1] != partition.high_watermark)
+        return follower is None or follower.last_sent is None or (
+            follower.last_sent[0] is not reply.connection or follower.last_sent[1] != partition.high_watermark)
 
     def _expire(self, replica_id: int) -> None:
         parked = self._parked.pop(replica_id, None)
@@ -174,7 +174,7 @@ class FollowerFetches:
         request, reply = parked.request, parked.reply
         answers: Answers = []
         if parked.changes != self.changes:
-            answers, _ = self._look_for_news(request, reply, False)
+            answers, _ = self._collect_changes(request, reply, False)
         self._answer(reply, answers)
 
     def complete(self, partition: Partition) -> None:
@@ -184,7 +184,7 @@ class FollowerFetches:
             parked = self._parked.get(replica_id)
             if parked is None:
                 continue
-            answers, urgent = self._look_for_news(parked.request, parked.reply, False)
+            answers, urgent = self._collect_changes(parked.request, parked.reply, False)
             if urgent:
                 self._wake_up(parked)
                 self._answer(parked.reply, answers)

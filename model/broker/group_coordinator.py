@@ -45,17 +45,17 @@ class GroupCoordinator(OffsetExpiry):
         return {
             group.group_id: {
                 "state": group.state, "generation": group.generation, "members": list(group.members),
-                "coordinator_epoch": home.epoch,
+                "coordinator_epoch": shard.epoch,
                 "offsets": {
                     partition_name(partition): value.offset
-                    for (group_id, partition), value in home.latest.items() if group_id == group.group_id},
+                    for (group_id, partition), value in shard.latest.items() if group_id == group.group_id},
             }
-            for home, group in self.served()
+            for shard, group in self.served()
         }
 
     def served(self) -> list[tuple[GroupPartition, Group]]:
         """Return (offsets partition, group) for every loaded group."""
-        return [(home, group) for home in self._homes.values() if home.loaded for group in home.groups.values()]
+        return [(shard, group) for shard in self._shards.values() if shard.loaded for group in shard.groups.values()]
 
     def handle_find_coordinator(self, request: FindCoordinatorRequest, reply: Reply) -> None:
         """Handle FindCoordinator: answer with the leader of the group's partition in this broker's image."""
@@ -67,43 +67,43 @@ class GroupCoordinator(OffsetExpiry):
             reply.send(FindCoordinatorResponse(None, state.leader))
 
     def handle_join_group(self, request: JoinGroupRequest, reply: Reply) -> None:
-        home, error = self.home_of(request.group)
-        if home is None:
+        shard, error = self.loaded_shard_of(request.group)
+        if shard is None:
             reply.send(JoinGroupResponse(error))
         else:
-            self.membership.join(home, request, reply)
+            self.membership.join(shard, request, reply)
 
     def handle_sync_group(self, request: SyncGroupRequest, reply: Reply) -> None:
         """Handle SyncGroup. While the partition loads, the member is asked to rejoin."""
-        home, error = self.home_of(request.group)
-        if home is None:
+        shard, error = self.loaded_shard_of(request.group)
+        if shard is None:
             loading = error == errors.COORDINATOR_LOAD_IN_PROGRESS
             reply.send(SyncGroupResponse(errors.REBALANCE_IN_PROGRESS if loading else error))
         else:
-            self.membership.sync(home, request, reply)
+            self.membership.sync(shard, request, reply)
 
     def handle_heartbeat(self, request: GroupHeartbeatRequest, reply: Reply) -> None:
         """Handle Heartbeat. While the partition loads, every heartbeat succeeds."""
-        home, error = self.home_of(request.group)
-        if home is None:
+        shard, error = self.loaded_shard_of(request.group)
+        if shard is None:
             reply.send(GroupResponse(None if error == errors.COORDINATOR_LOAD_IN_PROGRESS else error))
         else:
-            self.membership.heartbeat(home, request, reply)
+            self.membership.heartbeat(shard, request, reply)
 
     def handle_leave_group(self, request: LeaveGroupRequest, reply: Reply) -> None:
-        home, error = self.home_of(request.group)
-        if home is None:
+        shard, error = self.loaded_shard_of(request.group)
+        if shard is None:
             reply.send(GroupResponse(error))
         else:
-            self.membership.leave(home, request, reply)
+            self.membership.leave(shard, request, reply)
 
-    def on_loaded(self, home: GroupPartition) -> None:
-        self.membership.on_loaded(home)
-        super().on_loaded(home)
+    def on_loaded(self, shard: GroupPartition) -> None:
+        self.membership.on_loaded(shard)
+        super().on_loaded(shard)
 
-    def on_unloaded(self, home: GroupPartition) -> None:
-        self.membership.on_unloaded(home)
-        super().on_unloaded(home)
+    def on_unloaded(self, shard: GroupPartition) -> None:
+        self.membership.on_unloaded(shard)
+        super().on_unloaded(shard)
 
-    def on_heard_of(self, home: GroupPartition, group: Group, member: Member) -> None:
-        self.membership.begin_session(home, group, member)
+    def on_member_alive(self, shard: GroupPartition, group: Group, member: Member) -> None:
+        self.membership.begin_session(shard, group, member)

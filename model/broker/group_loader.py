@@ -45,10 +45,10 @@ class GroupLoader:
         self._config = config
         self._log = log
         self._image = image
-        self._homes: dict[int, GroupPartition] = {}
+        self._shards: dict[int, GroupPartition] = {}
         #: For each partition: the newest coordinator epoch that was handled, and the newest that was announced.
         self._epochs: dict[int, int] = {}
-        self._told: dict[int, int] = {}
+        self._announced: dict[int, int] = {}
         self._stream = node.simulation.streams(f"group threads {node.node_id}")
         self._load_records = max(1, config.offsets_load_buffer_size // BYTES_PER_RECORD)
 
@@ -56,21 +56,21 @@ class GroupLoader:
 
     def on_become_leader(self, topic: str, partition: int, leader_epoch: int) -> None:
         if topic == OFFSETS_TOPIC:
-            self._told[partition] = leader_epoch
+            self._announced[partition] = leader_epoch
             self._on_background_thread(self._elected, partition, leader_epoch)
 
     def on_resign(self, topic: str, partition: int, leader_epoch: int | None) -> None:
         """Queue the resignation. Without an epoch the replica was removed; the last announced epoch is used."""
         if topic == OFFSETS_TOPIC:
-            epoch = self._told.get(partition, -1) if leader_epoch is None else leader_epoch
-            self._told[partition] = epoch
+            epoch = self._announced.get(partition, -1) if leader_epoch is None else leader_epoch
+            self._announced[partition] = epoch
             self._on_background_thread(self._resigned, partition, epoch)
 
     def on_high_watermark(self, topic: str, partition: int, leader_epoch: int, high_watermark: int) -> None:
         if topic == OFFSETS_TOPIC:
-            home = self._homes.get(partition)
-            if home is not None and home.loaded and not self.is_another_epochs(home, leader_epoch):
-                self._settle(home, high_watermark)
+            shard = self._shards.get(partition)
+            if shard is not None and shard.loaded and not self.is_from_other_epoch(shard, leader_epoch):
+                self._settle(shard, high_watermark)
 
     def _on_background_thread(self, work: Callable[..., None], *args: Any) -> None:
         physics = self._node.simulation.physics
@@ -85,17 +85,17 @@ class GroupLoader:
         """Whether a newer election or resignation was handled before this one (KAFKA-10614)."""
         return epoch < self._epochs.get(partition, -1)
 
-    def is_cache_current(self, home: GroupPartition, epoch: int) -> bool:
+    def is_cache_current(self, shard: GroupPartition, epoch: int) -> bool:
         """Return whether the loaded (or loading) state is still valid in the new epoch."""
-        return home.epoch <= epoch <= home.epoch + 1
+        return shard.epoch <= epoch <= shard.epoch + 1
 
     def is_loaded(self, position: int, end_offset: int, error: str | None) -> bool:
         """Return whether the load has reached the current log end without an error (KAFKA-16030)."""
         return error is None and position >= end_offset
 
-    def is_another_epochs(self, home: GroupPartition, leader_epoch: int) -> bool:
+    def is_from_other_epoch(self, shard: GroupPartition, leader_epoch: int) -> bool:
         """Return whether a high watermark belongs to another epoch than the coordinator's (KAFKA-20634)."""
-        return home.epoch != leader_epoch
+        return shard.epoch != leader_epoch
 
     # --- elections and resignations -------------------------------------------------------------------------------
 
@@ -103,119 +103,119 @@ class GroupLoader:
         if self.is_overtaken(partition, epoch):
             return
         self._epochs[partition] = epoch
-        home = self._homes.get(partition)
-        if home is not None and not self.is_cache_current(home, epoch):
-            self._unload(home)
-            home = None
-        if home is None:
-            home = self._homes[partition] = GroupPartition(partition, epoch)
-            self._observe("coordinator-loading", home)
+        shard = self._shards.get(partition)
+        if shard is not None and not self.is_cache_current(shard, epoch):
+            self._unload(shard)
+            shard = None
+        if shard is None:
+            shard = self._shards[partition] = GroupPartition(partition, epoch)
+            self._observe("coordinator-loading", shard)
             self._node.at_point("coordinator.loading")
-            self._load_later(home)
-        elif home.epoch != epoch:
-            home.epoch = epoch
-            if home.loaded:
-                self._observe("coordinator-loaded", home, self._extent(home))
-                self._settle(home, self._high_watermark(home))
+            self._load_later(shard)
+        elif shard.epoch != epoch:
+            shard.epoch = epoch
+            if shard.loaded:
+                self._observe("coordinator-loaded", shard, self._extent(shard))
+                self._settle(shard, self._high_watermark(shard))
 
     def _resigned(self, partition: int, epoch: int) -> None:
         if self.is_overtaken(partition, epoch):
             return
         self._epochs[partition] = epoch
-        home = self._homes.get(partition)
-        if home is not None:
-            self._unload(home)
+        shard = self._shards.get(partition)
+        if shard is not None:
+            self._unload(shard)
 
-    def _unload(self, home: GroupPartition) -> None:
+    def _unload(self, shard: GroupPartition) -> None:
         """Drop the partition's state, and answer waiting requests with NOT_COORDINATOR."""
-        del self._homes[home.index]
-        self.on_unloaded(home)
-        writes, home.writes = home.writes, []
+        del self._shards[shard.index]
+        self.on_unloaded(shard)
+        writes, shard.writes = shard.writes, []
         for write in writes:
             write.settle(errors.NOT_COORDINATOR)
-        self._observe("coordinator-unloaded", home)
+        self._observe("coordinator-unloaded", shard)
 
     # --- loading --------------------------------------------------------------------------------------------------
 
-    def _load_later(self, home: GroupPartition) -> None:
+    def _load_later(self, shard: GroupPartition) -> None:
         """Schedule the next load step after the time of a disk read."""
         physics = self._node.simulation.physics
-        self._node.schedule(physics.sample_us(physics.fsync_latency_us, self._stream), self._load, home)
+        self._node.schedule(physics.sample_us(physics.fsync_latency_us, self._stream), self._load, shard)
 
-    def _load(self, home: GroupPartition) -> None:
-        if self._homes.get(home.index) is not home:
+    def _load(self, shard: GroupPartition) -> None:
+        if self._shards.get(shard.index) is not shard:
             return
         error, records, end_offset = self._log.read_log(
-            OFFSETS_TOPIC, home.index, home.end_offset, self._load_records, required_leader_epoch=home.epoch)
+            OFFSETS_TOPIC, shard.index, shard.end_offset, self._load_records, required_leader_epoch=shard.epoch)
         for record in records:
-            home.replay(record.offset, record.key, record.value)
+            shard.replay(record.offset, record.key, record.value)
         if error is None and not records:
-            home.end_offset = end_offset
-        if self.is_loaded(home.end_offset, end_offset, error):
-            self._serve(home, end_offset)
+            shard.end_offset = end_offset
+        if self.is_loaded(shard.end_offset, end_offset, error):
+            self._serve(shard, end_offset)
         elif error is not None:
-            self._unload(home)
+            self._unload(shard)
         else:
-            self._load_later(home)
+            self._load_later(shard)
 
-    def _serve(self, home: GroupPartition, log_end_offset: int) -> None:
-        home.loaded = True
-        value = {"loaded_to": home.end_offset, "log_end_offset": log_end_offset}
-        self._observe("coordinator-loaded", home, value)
-        self._settle(home, self._high_watermark(home))
-        self.on_loaded(home)
+    def _serve(self, shard: GroupPartition, log_end_offset: int) -> None:
+        shard.loaded = True
+        value = {"loaded_to": shard.end_offset, "log_end_offset": log_end_offset}
+        self._observe("coordinator-loaded", shard, value)
+        self._settle(shard, self._high_watermark(shard))
+        self.on_loaded(shard)
         self._node.at_point("coordinator.loaded")
 
-    def _high_watermark(self, home: GroupPartition) -> int:
-        return self._log.read_log(OFFSETS_TOPIC, home.index, home.end_offset, 0, "high_watermark")[2]
+    def _high_watermark(self, shard: GroupPartition) -> int:
+        return self._log.read_log(OFFSETS_TOPIC, shard.index, shard.end_offset, 0, "high_watermark")[2]
 
     @staticmethod
-    def _extent(home: GroupPartition) -> dict[str, int]:
-        return {"loaded_to": home.end_offset, "log_end_offset": home.end_offset}
+    def _extent(shard: GroupPartition) -> dict[str, int]:
+        return {"loaded_to": shard.end_offset, "log_end_offset": shard.end_offset}
 
-    def on_loaded(self, home: GroupPartition) -> None:
+    def on_loaded(self, shard: GroupPartition) -> None:
         """Hook: the partition is now served."""
 
-    def on_unloaded(self, home: GroupPartition) -> None:
+    def on_unloaded(self, shard: GroupPartition) -> None:
         """Hook: the partition is no longer served."""
 
     # --- appending ------------------------------------------------------------------------------------------------
 
-    def append(self, home: GroupPartition, records: list[KeyValue]) -> Write:
+    def append(self, shard: GroupPartition, records: list[KeyValue]) -> Write:
         """Append with acks=all in the coordinator's epoch; offsets take effect at once."""
         write = Write()
         write.base_offset = self._log.append_records(
-            OFFSETS_TOPIC, home.index, records, home.epoch, self._config.offsets_commit_timeout_us, self._on_appended,
-            home, write)
+            OFFSETS_TOPIC, shard.index, records, shard.epoch, self._config.offsets_commit_timeout_us, self._on_appended,
+            shard, write)
         if not write.refused:
-            write.end_offset = home.end_offset = write.base_offset + len(records)
+            write.end_offset = shard.end_offset = write.base_offset + len(records)
             if not write.settled:
-                home.writes.append(write)
+                shard.writes.append(write)
         return write
 
-    def _on_appended(self, error: str | None, base_offset: int, home: GroupPartition, write: Write) -> None:
+    def _on_appended(self, error: str | None, base_offset: int, shard: GroupPartition, write: Write) -> None:
         if base_offset < 0 or error not in _ROLE_LOST:
             if error is None:
                 # The write is committed, perhaps in a newer epoch of this leader that the coordinator has not seen yet.
-                home.settle(max(home.high_watermark, write.end_offset))
-            self._settle_write(home, write, error)
+                shard.settle(max(shard.high_watermark, write.end_offset))
+            self._settle_write(shard, write, error)
 
     @staticmethod
-    def _settle_write(home: GroupPartition, write: Write, error: str | None) -> None:
-        if write in home.writes:
-            home.writes.remove(write)
+    def _settle_write(shard: GroupPartition, write: Write, error: str | None) -> None:
+        if write in shard.writes:
+            shard.writes.remove(write)
         if error is None:
             write.settle(None)
         else:
             write.settle(errors.NOT_COORDINATOR if error in _NOT_COORDINATOR else errors.COORDINATOR_NOT_AVAILABLE)
 
-    def _settle(self, home: GroupPartition, high_watermark: int) -> None:
+    def _settle(self, shard: GroupPartition, high_watermark: int) -> None:
         """Complete the writes and offset fetches that the high watermark has passed."""
-        home.settle(high_watermark)
-        for write in [write for write in home.writes if write.end_offset <= high_watermark]:
-            self._settle_write(home, write, None)
-        for fetch in [fetch for fetch in home.fetches if fetch.end_offset <= high_watermark]:
-            home.fetches.remove(fetch)
+        shard.settle(high_watermark)
+        for write in [write for write in shard.writes if write.end_offset <= high_watermark]:
+            self._settle_write(shard, write, None)
+        for fetch in [fetch for fetch in shard.fetches if fetch.end_offset <= high_watermark]:
+            shard.fetches.remove(fetch)
             cancel(fetch.timer)
             fetch.reply.send(fetch.response)
 
@@ -227,12 +227,12 @@ class GroupLoader:
         count = self._image.partition_counts.get(topic_id, 0) or self._config.offsets_topic_num_partitions
         return group_partition(group_id, count)
 
-    def home_of(self, group_id: str) -> tuple[GroupPartition | None, str | None]:
+    def loaded_shard_of(self, group_id: str) -> tuple[GroupPartition | None, str | None]:
         """Return (the group's partition, None) if it is served here, else (None, error)."""
-        home = self._homes.get(self.partition_of(group_id))
-        if home is None:
+        shard = self._shards.get(self.partition_of(group_id))
+        if shard is None:
             return None, errors.NOT_COORDINATOR
-        return (home, None) if home.loaded else (None, errors.COORDINATOR_LOAD_IN_PROGRESS)
+        return (shard, None) if shard.loaded else (None, errors.COORDINATOR_LOAD_IN_PROGRESS)
 
-    def _observe(self, f: str, home: GroupPartition, value: dict[str, int] | None = None) -> None:
-        self._node.observe(f, key=f"{OFFSETS_TOPIC}-{home.index}", value=value, coordinator_epoch=home.epoch)
+    def _observe(self, f: str, shard: GroupPartition, value: dict[str, int] | None = None) -> None:
+        self._node.observe(f, key=f"{OFFSETS_TOPIC}-{shard.index}", value=value, coordinator_epoch=shard.epoch)

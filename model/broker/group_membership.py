@@ -68,48 +68,48 @@ class GroupMembership(GroupRebalance):
 
     # --- JoinGroup ------------------------------------------------------------------------------------------------
 
-    def join(self, home: GroupPartition, request: JoinGroupRequest, reply: Reply) -> None:
+    def join(self, shard: GroupPartition, request: JoinGroupRequest, reply: Reply) -> None:
         """Handle JoinGroup. The response has the current generation, or waits for the next one."""
         low_us, high_us = self._config.group_min_session_timeout_us, self._config.group_max_session_timeout_us
-        group = home.groups.get(request.group)
+        group = shard.groups.get(request.group)
         if not low_us <= request.session_timeout_us <= high_us:
             reply.send(JoinGroupResponse(errors.INVALID_SESSION_TIMEOUT))
         elif request.member_id == "":
-            self._join_as_new(home, home.group(request.group), request, reply)
+            self._join_as_new(shard, shard.group(request.group), request, reply)
         elif group is None:
             reply.send(JoinGroupResponse(errors.UNKNOWN_MEMBER_ID))
         else:
-            self._join_again(home, group, request, reply)
+            self._join_again(shard, group, request, reply)
 
-    def _join_as_new(self, home: GroupPartition, group: Group, request: JoinGroupRequest, reply: Reply) -> None:
+    def _join_as_new(self, shard: GroupPartition, group: Group, request: JoinGroupRequest, reply: Reply) -> None:
         holder = None if request.instance_id is None else group.static_members.get(request.instance_id)
         member = Member(
             f"{request.instance_id or 'member'}-{self._stream.bits(48):012x}", request.instance_id,
             request.session_timeout_us, request.rebalance_timeout_us, request.topics)
         if holder is not None:
-            self._replace(home, group, group.members[holder], member, reply)
+            self._replace(shard, group, group.members[holder], member, reply)
             return
         if group.state == PREPARING_REBALANCE and group.initial_delay:
             group.new_member_added = True
         group.add(member)
-        self._await_join(home, group, member, reply)
+        self._await_join(shard, group, member, reply)
 
-    def _join_again(self, home: GroupPartition, group: Group, request: JoinGroupRequest, reply: Reply) -> None:
+    def _join_again(self, shard: GroupPartition, group: Group, request: JoinGroupRequest, reply: Reply) -> None:
         error = self._refusal(group, "JoinGroup", request.member_id, request.instance_id, reply)
         if error is not None:
             reply.send(JoinGroupResponse(error))
             return
         member = group.members[request.member_id]
-        if self.is_told_present_generation(group, member, request):
-            self.begin_session(home, group, member)
-            reply.send(self.join_response(home, group, member))
+        if self.needs_no_rebalance(group, member, request):
+            self.begin_session(shard, group, member)
+            reply.send(self.join_response(shard, group, member))
             return
         member.topics = request.topics
         member.session_timeout_us = request.session_timeout_us
         member.rebalance_timeout_us = request.rebalance_timeout_us
-        self._await_join(home, group, member, reply)
+        self._await_join(shard, group, member, reply)
 
-    def is_told_present_generation(self, group: Group, member: Member, request: JoinGroupRequest) -> bool:
+    def needs_no_rebalance(self, group: Group, member: Member, request: JoinGroupRequest) -> bool:
         """Return whether a JoinGroup needs no rebalance: it is a retry, or comes from a follower of a stable group.
 
         If the leader rejoins a stable group, it wants a new assignment.
@@ -120,32 +120,32 @@ class GroupMembership(GroupRebalance):
             return group.leader_id != member.member_id
         return group.state == COMPLETING_REBALANCE
 
-    def _await_join(self, home: GroupPartition, group: Group, member: Member, reply: Reply) -> None:
+    def _await_join(self, shard: GroupPartition, group: Group, member: Member, reply: Reply) -> None:
         member.awaiting_join = reply
-        self.begin_session(home, group, member)
-        self.prepare_rebalance(home, group)
-        self.complete_join_if_all_joined(home, group)
+        self.begin_session(shard, group, member)
+        self.prepare_rebalance(shard, group)
+        self.complete_join_if_all_joined(shard, group)
 
-    def _replace(self, home: GroupPartition, group: Group, old: Member, new: Member, reply: Reply) -> None:
+    def _replace(self, shard: GroupPartition, group: Group, old: Member, new: Member, reply: Reply) -> None:
         """Replace a static member with its new member id."""
         new.assignment = old.assignment
         leader_before = group.leader_id
         write = None
         if group.state == STABLE:
-            write = self._log.append(home, [(GroupKey(group.group_id), self._with_replacement(group, old, new))])
+            write = self._log.append(shard, [(GroupKey(group.group_id), self._with_replacement(group, old, new))])
             if write.refused:
                 reply.send(JoinGroupResponse(write.error))
                 return
         self.answer_join(old, JoinGroupResponse(errors.FENCED_INSTANCE_ID))
         self.answer_sync(old, SyncGroupResponse(errors.FENCED_INSTANCE_ID))
         group.replace_static_member(old, new)
-        self.observe_removal(home, group, old, "replaced")
+        self.observe_removal(shard, group, old, "replaced")
         if write is None:
-            self._await_join(home, group, new, reply)
+            self._await_join(shard, group, new, reply)
             return
         new.awaiting_join = reply
-        self.begin_session(home, group, new)
-        write.then(self._on_replacement_stored, home, group, new, leader_before or "")
+        self.begin_session(shard, group, new)
+        write.then(self._on_replacement_stored, shard, group, new, leader_before or "")
 
     @staticmethod
     def _with_replacement(group: Group, old: Member, new: Member) -> GroupValue:
@@ -155,32 +155,32 @@ class GroupMembership(GroupRebalance):
             group.generation, new.member_id if group.leader_id == old.member_id else group.leader_id, members)
 
     def _on_replacement_stored(
-        self, error: str | None, home: GroupPartition, group: Group, member: Member, leader_before: str
+        self, error: str | None, shard: GroupPartition, group: Group, member: Member, leader_before: str
     ) -> None:
         """Answer the JoinGroup. It names the old leader id, so that the member does not compute a new assignment."""
         if group.state != DEAD and group.members.get(member.member_id) is member:
-            self.begin_session(home, group, member)
+            self.begin_session(shard, group, member)
             self.answer_join(member, JoinGroupResponse(error) if error is not None else JoinGroupResponse(
-                None, group.generation, member.member_id, leader_before, (), home.epoch))
+                None, group.generation, member.member_id, leader_before, (), shard.epoch))
 
     # --- SyncGroup ------------------------------------------------------------------------------------------------
 
-    def sync(self, home: GroupPartition, request: SyncGroupRequest, reply: Reply) -> None:
+    def sync(self, shard: GroupPartition, request: SyncGroupRequest, reply: Reply) -> None:
         """Handle SyncGroup. The leader sends the assignment; the other members wait for it."""
-        group = home.groups.get(request.group)
+        group = shard.groups.get(request.group)
         error = self._sync_error(group, request, reply)
         if error is not None or group is None:
             reply.send(SyncGroupResponse(error))
             return
         member = group.members[request.member_id]
-        self.begin_session(home, group, member)
-        self._observe_other_generation(home, group, "SyncGroup", request.generation, reply)
+        self.begin_session(shard, group, member)
+        self._observe_other_generation(shard, group, "SyncGroup", request.generation, reply)
         if group.state == STABLE:
             reply.send(SyncGroupResponse(None, member.assignment))
             return
         member.awaiting_sync = reply
         if member.member_id == group.leader_id:
-            self.store_assignment(home, group, group.persisted(dict(request.assignments)))
+            self.store_assignment(shard, group, group.persisted(dict(request.assignments)))
 
     def _sync_error(self, group: Group | None, request: SyncGroupRequest, reply: Reply) -> str | None:
         if group is None:
@@ -196,23 +196,23 @@ class GroupMembership(GroupRebalance):
 
     # --- Heartbeat and LeaveGroup ---------------------------------------------------------------------------------
 
-    def heartbeat(self, home: GroupPartition, request: GroupHeartbeatRequest, reply: Reply) -> None:
+    def heartbeat(self, shard: GroupPartition, request: GroupHeartbeatRequest, reply: Reply) -> None:
         """Handle Heartbeat: renew the session, or answer that the member must rejoin."""
-        group = home.groups.get(request.group)
+        group = shard.groups.get(request.group)
         error: str | None = errors.UNKNOWN_MEMBER_ID
         if group is not None and group.state != EMPTY:
             error = self._refusal(group, "Heartbeat", request.member_id, request.instance_id, reply)
             if error is None and self.is_other_generation(group, request.generation):
                 error = errors.ILLEGAL_GENERATION
             if error is None:
-                self.begin_session(home, group, group.members[request.member_id])
-                self._observe_other_generation(home, group, "Heartbeat", request.generation, reply)
+                self.begin_session(shard, group, group.members[request.member_id])
+                self._observe_other_generation(shard, group, "Heartbeat", request.generation, reply)
                 error = errors.REBALANCE_IN_PROGRESS if group.state == PREPARING_REBALANCE else None
         reply.send(GroupResponse(error))
 
-    def leave(self, home: GroupPartition, request: LeaveGroupRequest, reply: Reply) -> None:
+    def leave(self, shard: GroupPartition, request: LeaveGroupRequest, reply: Reply) -> None:
         """Handle LeaveGroup. An admin request has only an instance id, and removes its current member (KIP-345)."""
-        group = home.groups.get(request.group)
+        group = shard.groups.get(request.group)
         error: str | None = errors.UNKNOWN_MEMBER_ID
         if group is not None:
             member_id, instance_id = request.member_id, request.instance_id
@@ -220,15 +220,15 @@ class GroupMembership(GroupRebalance):
                 member_id = group.static_members.get(instance_id, "")
             error = self._refusal(group, "LeaveGroup", member_id, instance_id, reply)
             if error is None:
-                self.remove_member(home, group, group.members[member_id], "left")
+                self.remove_member(shard, group, group.members[member_id], "left")
         reply.send(GroupResponse(error))
 
     def _observe_other_generation(
-        self, home: GroupPartition, group: Group, request: str, generation: int, reply: Reply
+        self, shard: GroupPartition, group: Group, request: str, generation: int, reply: Reply
     ) -> None:
         """Record it if a request with a wrong generation was accepted."""
         if generation != group.generation:
             value = {"request": request, "from": reply.peer, "local_generation": group.generation}
             self._node.observe(
                 "request-accepted", key=group.group_id, value=value, generation=generation,
-                coordinator_epoch=home.epoch)
+                coordinator_epoch=shard.epoch)

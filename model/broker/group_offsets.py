@@ -32,23 +32,23 @@ class GroupOffsets(GroupLoader):
 
     def handle_offset_commit(self, request: OffsetCommitRequest, reply: Reply) -> None:
         """Handle OffsetCommit. The group validates it before anything is written."""
-        home, error = self.home_of(request.group)
-        if home is None:
+        shard, error = self.loaded_shard_of(request.group)
+        if shard is None:
             reply.send(OffsetCommitResponse(error))
             return
-        group = home.groups.get(request.group)
+        group = shard.groups.get(request.group)
         if group is None and request.generation >= 0:
-            self._refuse_commit(home, None, request, reply, errors.ILLEGAL_GENERATION)
+            self._refuse_commit(shard, None, request, reply, errors.ILLEGAL_GENERATION)
             return
-        group = home.group(request.group)
+        group = shard.group(request.group)
         error = self.commit_error(group, request)
         if error is not None:
-            self._refuse_commit(home, group, request, reply, error)
+            self._refuse_commit(shard, group, request, reply, error)
             return
         member = group.members.get(request.member_id)
         if member is not None:
-            self.on_heard_of(home, group, member)
-        self._append_commit(home, group, request, reply)
+            self.on_member_alive(shard, group, member)
+        self._append_commit(shard, group, request, reply)
 
     def commit_error(self, group: Group, request: OffsetCommitRequest) -> str | None:
         """Return the error for a commit, or None (ClassicGroup.validateOffsetCommit).
@@ -81,63 +81,63 @@ class GroupOffsets(GroupLoader):
         """Return whether a commit has another generation than the group."""
         return generation != group.generation
 
-    def on_heard_of(self, home: GroupPartition, group: Group, member: Member) -> None:
+    def on_member_alive(self, shard: GroupPartition, group: Group, member: Member) -> None:
         """Hook: the member has sent a valid commit, so it is alive."""
 
     def _refuse_commit(
-        self, home: GroupPartition, group: Group | None, request: OffsetCommitRequest, reply: Reply, error: str
+        self, shard: GroupPartition, group: Group | None, request: OffsetCommitRequest, reply: Reply, error: str
     ) -> None:
         self._node.observe(
             "offset-commit-refused", key=request.group, error=error,
             value={"member": request.member_id, "instance": request.instance_id}, generation=request.generation,
-            current_generation=-1 if group is None else group.generation, coordinator_epoch=home.epoch)
+            current_generation=-1 if group is None else group.generation, coordinator_epoch=shard.epoch)
         if group is not None:
             observe_unfenced(
                 self._node, group, "OffsetCommit", request.member_id, request.instance_id, error, reply)
-        reply.send(OffsetCommitResponse(error, home.epoch))
+        reply.send(OffsetCommitResponse(error, shard.epoch))
 
     def _append_commit(
-        self, home: GroupPartition, group: Group, request: OffsetCommitRequest, reply: Reply
+        self, shard: GroupPartition, group: Group, request: OffsetCommitRequest, reply: Reply
     ) -> None:
         records: list[KeyValue] = [
             (OffsetKey(request.group, partition), OffsetValue(
                 offset, leader_epoch, request.member_id, request.generation, self._node.wall_us))
             for partition, offset, leader_epoch in request.offsets]
         if not records:
-            reply.send(OffsetCommitResponse(None, home.epoch))
+            reply.send(OffsetCommitResponse(None, shard.epoch))
             return
-        write = self.append(home, records)
+        write = self.append(shard, records)
         if not write.refused:
-            self._take_offsets(home, write, records)
-            self._observe_commit(home, group, request, write)
+            self._take_offsets(shard, write, records)
+            self._observe_commit(shard, group, request, write)
             self._node.at_point("coordinator.commit-appended")
-        write.then(self._answer_commit, home, home.epoch, write, reply)
+        write.then(self._answer_commit, shard, shard.epoch, write, reply)
 
     @staticmethod
-    def _take_offsets(home: GroupPartition, write: Write, records: list[KeyValue]) -> None:
-        for place, (key, value) in enumerate(records):
+    def _take_offsets(shard: GroupPartition, write: Write, records: list[KeyValue]) -> None:
+        for index, (key, value) in enumerate(records):
             assert isinstance(key, OffsetKey)
-            home.take_offset(write.base_offset + place, key, value if isinstance(value, OffsetValue) else None)
-        home.settle(home.high_watermark)
+            shard.take_offset(write.base_offset + index, key, value if isinstance(value, OffsetValue) else None)
+        shard.settle(shard.high_watermark)
 
-    def _observe_commit(self, home: GroupPartition, group: Group, request: OffsetCommitRequest, write: Write) -> None:
+    def _observe_commit(self, shard: GroupPartition, group: Group, request: OffsetCommitRequest, write: Write) -> None:
         instance = request.instance_id
         value = {
             "member": request.member_id, "instance": instance,
             "current_member_of_instance": None if instance is None else group.static_members.get(instance),
             "offsets": {partition_name(partition): offset for partition, offset, _ in request.offsets},
             "record_offsets": {
-                partition_name(entry[0]): write.base_offset + place for place, entry in enumerate(request.offsets)},
-            "partition": f"{OFFSETS_TOPIC}-{home.index}",
+                partition_name(entry[0]): write.base_offset + index for index, entry in enumerate(request.offsets)},
+            "partition": f"{OFFSETS_TOPIC}-{shard.index}",
         }
         self._node.observe(
             "offset-commit-accepted", key=request.group, value=value, generation=request.generation,
-            current_generation=group.generation, coordinator_epoch=home.epoch)
+            current_generation=group.generation, coordinator_epoch=shard.epoch)
 
     @staticmethod
-    def _answer_commit(error: str | None, home: GroupPartition, epoch: int, write: Write, reply: Reply) -> None:
+    def _answer_commit(error: str | None, shard: GroupPartition, epoch: int, write: Write, reply: Reply) -> None:
         if error is None:
-            reply.send(OffsetCommitResponse(None, epoch, write.end_offset - 1, f"{OFFSETS_TOPIC}-{home.index}"))
+            reply.send(OffsetCommitResponse(None, epoch, write.end_offset - 1, f"{OFFSETS_TOPIC}-{shard.index}"))
         else:
             reply.send(OffsetCommitResponse(error, epoch))
 
@@ -145,53 +145,53 @@ class GroupOffsets(GroupLoader):
 
     def handle_offset_fetch(self, request: OffsetFetchRequest, reply: Reply) -> None:
         """Handle OffsetFetch. An unknown offset is -1, without an error."""
-        home, error = self.home_of(request.group)
-        if home is None:
+        shard, error = self.loaded_shard_of(request.group)
+        if shard is None:
             reply.send(OffsetFetchResponse(error))
             return
-        offsets = home.latest if request.require_stable else home.stable
+        offsets = shard.latest if request.require_stable else shard.stable
         found = [(partition, offsets.get((request.group, partition))) for partition in request.partitions]
         response = OffsetFetchResponse(
-            None, tuple((partition, -1 if value is None else value.offset) for partition, value in found), home.epoch,
+            None, tuple((partition, -1 if value is None else value.offset) for partition, value in found), shard.epoch,
             tuple(-1 if value is None else value.leader_epoch for _, value in found))
-        if request.require_stable and self.is_unstable(home):
+        if request.require_stable and self.is_unstable(shard):
             timeout_us = self._config.offsets_commit_timeout_us
-            timer = self._node.schedule(timeout_us, self._expire_fetch, home, reply)
-            home.fetches.append(WaitingFetch(home.end_offset, reply, response, timer))
+            timer = self._node.schedule(timeout_us, self._expire_fetch, shard, reply)
+            shard.fetches.append(WaitingFetch(shard.end_offset, reply, response, timer))
         else:
             reply.send(response)
 
-    def is_unstable(self, home: GroupPartition) -> bool:
+    def is_unstable(self, shard: GroupPartition) -> bool:
         """Return whether some written or loaded records are not committed yet."""
-        return home.high_watermark < home.end_offset
+        return shard.high_watermark < shard.end_offset
 
     @staticmethod
-    def _expire_fetch(home: GroupPartition, reply: Reply) -> None:
-        for fetch in home.fetches:
+    def _expire_fetch(shard: GroupPartition, reply: Reply) -> None:
+        for fetch in shard.fetches:
             if fetch.reply is reply:
-                home.fetches.remove(fetch)
-                reply.send(OffsetFetchResponse(errors.COORDINATOR_NOT_AVAILABLE, (), home.epoch))
+                shard.fetches.remove(fetch)
+                reply.send(OffsetFetchResponse(errors.COORDINATOR_NOT_AVAILABLE, (), shard.epoch))
                 return
 
-    def on_unloaded(self, home: GroupPartition) -> None:
-        fetches, home.fetches = home.fetches, []
+    def on_unloaded(self, shard: GroupPartition) -> None:
+        fetches, shard.fetches = shard.fetches, []
         for fetch in fetches:
             cancel(fetch.timer)
-            fetch.reply.send(OffsetFetchResponse(errors.NOT_COORDINATOR, (), home.epoch))
+            fetch.reply.send(OffsetFetchResponse(errors.NOT_COORDINATOR, (), shard.epoch))
 
     # --- deletion of topics -----------------------------------------------------------------------------------------
 
     def on_topic_deleted(self, topic: str) -> None:
         """Write tombstones for the offsets of a deleted topic in the loaded partitions, without waiting for them."""
-        for home in list(self._homes.values()):
-            keys = [OffsetKey(group, partition) for group, partition in home.latest if partition[0] == topic]
-            if home.loaded and keys:
-                self.delete_offsets(home, keys)
+        for shard in list(self._shards.values()):
+            keys = [OffsetKey(group, partition) for group, partition in shard.latest if partition[0] == topic]
+            if shard.loaded and keys:
+                self.delete_offsets(shard, keys)
 
-    def delete_offsets(self, home: GroupPartition, keys: list[OffsetKey]) -> Write:
+    def delete_offsets(self, shard: GroupPartition, keys: list[OffsetKey]) -> Write:
         """Append tombstones for these offsets."""
         tombstones: list[KeyValue] = [(key, None) for key in keys]
-        write = self.append(home, tombstones)
+        write = self.append(shard, tombstones)
         if not write.refused:
-            self._take_offsets(home, write, tombstones)
+            self._take_offsets(shard, write, tombstones)
         return write

@@ -67,7 +67,7 @@ class WaitingFetch(NamedTuple):
 
 
 class GroupPartition:
-    """The state of one partition while the coordinator loads or serves it.
+    """The state of one partition while the coordinator loads or serves it. Kafka calls it a shard.
 
     epoch: the coordinator epoch, which is the leader epoch of the partition.
     end_offset: the offset after the last record that the coordinator read or wrote.

@@ -32,7 +32,7 @@ from fencepost.model.protocol.group import JoinGroupResponse, SyncGroupResponse
 class GroupLog(Protocol):
     """Where a group's metadata is written."""
 
-    def append(self, home: GroupPartition, records: list[KeyValue]) -> Write:
+    def append(self, shard: GroupPartition, records: list[KeyValue]) -> Write:
         """Append with acks=all in the coordinator's epoch."""
 
 
@@ -46,45 +46,45 @@ class GroupRebalance:
 
     # --- sessions -------------------------------------------------------------------------------------------------
 
-    def begin_session(self, home: GroupPartition, group: Group, member: Member) -> None:
+    def begin_session(self, shard: GroupPartition, group: Group, member: Member) -> None:
         """Start or renew the member's session. The member is removed when the session times out."""
         member.deadline_us = self._node.now_us + member.session_timeout_us
         if member.timer is None:
-            member.timer = self._node.schedule(member.session_timeout_us, self._check_session, home, group, member)
+            member.timer = self._node.schedule(member.session_timeout_us, self._check_session, shard, group, member)
 
-    def _check_session(self, home: GroupPartition, group: Group, member: Member) -> None:
+    def _check_session(self, shard: GroupPartition, group: Group, member: Member) -> None:
         member.timer = None
         if group.state == DEAD or group.members.get(member.member_id) is not member:
             return
-        if self.is_awaited(member):
+        if self.is_awaiting_response(member):
             member.deadline_us = self._node.now_us + member.session_timeout_us
         left_us = member.deadline_us - self._node.now_us
         if left_us > 0:
-            member.timer = self._node.schedule(left_us, self._check_session, home, group, member)
+            member.timer = self._node.schedule(left_us, self._check_session, shard, group, member)
         else:
-            self.remove_member(home, group, member, "session-timeout")
+            self.remove_member(shard, group, member, "session-timeout")
 
-    def is_awaited(self, member: Member) -> bool:
+    def is_awaiting_response(self, member: Member) -> bool:
         """Return whether the member waits for a JoinGroup or SyncGroup response; it needs no heartbeats then."""
         return member.awaiting_join is not None or member.awaiting_sync is not None
 
-    def remove_member(self, home: GroupPartition, group: Group, member: Member, why: str) -> None:
+    def remove_member(self, shard: GroupPartition, group: Group, member: Member, why: str) -> None:
         """Remove a member that left or timed out, and rebalance the group."""
         self.answer_join(member, JoinGroupResponse(errors.UNKNOWN_MEMBER_ID))
         self.answer_sync(member, SyncGroupResponse(errors.UNKNOWN_MEMBER_ID))
         group.remove(member)
-        self.observe_removal(home, group, member, why)
+        self.observe_removal(shard, group, member, why)
         if group.state == PREPARING_REBALANCE:
-            self.complete_join_if_all_joined(home, group)
+            self.complete_join_if_all_joined(shard, group)
         else:
-            self.prepare_rebalance(home, group)
+            self.prepare_rebalance(shard, group)
 
-    def observe_removal(self, home: GroupPartition, group: Group, member: Member, why: str) -> None:
+    def observe_removal(self, shard: GroupPartition, group: Group, member: Member, why: str) -> None:
         """Record that the member was removed, and so may no longer commit."""
         value = {"member": member.member_id, "instance": member.instance_id, "why": why}
         self._node.observe(
             "group-member-removed", key=group.group_id, value=value, generation=group.generation,
-            coordinator_epoch=home.epoch)
+            coordinator_epoch=shard.epoch)
 
     # --- answering ------------------------------------------------------------------------------------------------
 
@@ -104,7 +104,7 @@ class GroupRebalance:
 
     # --- from one generation to the next --------------------------------------------------------------------------
 
-    def prepare_rebalance(self, home: GroupPartition, group: Group) -> None:
+    def prepare_rebalance(self, shard: GroupPartition, group: Group) -> None:
         """Start a rebalance, unless one has already started."""
         if group.state in (PREPARING_REBALANCE, DEAD):
             return
@@ -116,10 +116,10 @@ class GroupRebalance:
             delay_us = self._config.group_initial_rebalance_delay_us
             group.initial_delay_left_us = max(0, group.rebalance_timeout_us() - delay_us)
             group.new_member_added = False
-            group.join_timer = self._node.schedule(delay_us, self._initial_delay_over, home, group)
+            group.join_timer = self._node.schedule(delay_us, self._initial_delay_over, shard, group)
         else:
-            self._wait_for_members(home, group)
-            self.complete_join_if_all_joined(home, group)
+            self._wait_for_members(shard, group)
+            self.complete_join_if_all_joined(shard, group)
 
     @staticmethod
     def reset_assignment(group: Group, error: str) -> None:
@@ -128,26 +128,26 @@ class GroupRebalance:
             member.assignment = ()
             GroupRebalance.answer_sync(member, SyncGroupResponse(error))
 
-    def _wait_for_members(self, home: GroupPartition, group: Group) -> None:
-        group.join_timer = self._node.schedule(group.rebalance_timeout_us(), self._complete_join, home, group)
+    def _wait_for_members(self, shard: GroupPartition, group: Group) -> None:
+        group.join_timer = self._node.schedule(group.rebalance_timeout_us(), self._complete_join, shard, group)
 
-    def _initial_delay_over(self, home: GroupPartition, group: Group) -> None:
+    def _initial_delay_over(self, shard: GroupPartition, group: Group) -> None:
         if group.state == DEAD:
             return
         if group.new_member_added and group.initial_delay_left_us > 0:
             group.new_member_added = False
             delay_us = min(self._config.group_initial_rebalance_delay_us, group.initial_delay_left_us)
             group.initial_delay_left_us -= delay_us
-            group.join_timer = self._node.schedule(delay_us, self._initial_delay_over, home, group)
+            group.join_timer = self._node.schedule(delay_us, self._initial_delay_over, shard, group)
         else:
-            self._complete_join(home, group)
+            self._complete_join(shard, group)
 
-    def complete_join_if_all_joined(self, home: GroupPartition, group: Group) -> None:
+    def complete_join_if_all_joined(self, shard: GroupPartition, group: Group) -> None:
         """Complete the join early if all members have joined, except during the initial delay."""
         if group.state == PREPARING_REBALANCE and not group.initial_delay and group.have_all_joined():
-            self._complete_join(home, group)
+            self._complete_join(shard, group)
 
-    def _complete_join(self, home: GroupPartition, group: Group) -> None:
+    def _complete_join(self, shard: GroupPartition, group: Group) -> None:
         if group.state == DEAD:
             return
         cancel(group.join_timer)
@@ -158,24 +158,24 @@ class GroupRebalance:
         for member in replaced:
             group.remove(member)
         if group.members and not group.elect_joined_leader():
-            self._observe_expelled(home, group, replaced)
-            self._wait_for_members(home, group)
+            self._observe_expelled(shard, group, replaced)
+            self._wait_for_members(shard, group)
             return
         group.generation += 1
         if group.members:
-            self._begin_generation(home, group, [member.member_id for member in replaced])
+            self._begin_generation(shard, group, [member.member_id for member in replaced])
         else:
-            self._observe_expelled(home, group, replaced)
+            self._observe_expelled(shard, group, replaced)
             group.state, group.emptied_us = EMPTY, self._node.wall_us
             # The write may fail. That is harmless: after a failover the removed members would expire again.
-            self._log.append(home, [(GroupKey(group.group_id), group.persisted({}))])
+            self._log.append(shard, [(GroupKey(group.group_id), group.persisted({}))])
         self._node.at_point("coordinator.rebalanced")
 
-    def _observe_expelled(self, home: GroupPartition, group: Group, members: list[Member]) -> None:
+    def _observe_expelled(self, shard: GroupPartition, group: Group, members: list[Member]) -> None:
         for member in members:
-            self.observe_removal(home, group, member, "session-timeout")
+            self.observe_removal(shard, group, member, "session-timeout")
 
-    def _begin_generation(self, home: GroupPartition, group: Group, replaced: list[str]) -> None:
+    def _begin_generation(self, shard: GroupPartition, group: Group, replaced: list[str]) -> None:
         group.state = COMPLETING_REBALANCE
         value = {
             "members": {member.member_id: member.instance_id for member in group.members.values()},
@@ -183,35 +183,35 @@ class GroupRebalance:
         }
         self._node.observe(
             "group-generation", key=group.group_id, value=value, generation=group.generation,
-            coordinator_epoch=home.epoch)
+            coordinator_epoch=shard.epoch)
         for member in group.members.values():
-            self.answer_join(member, self.join_response(home, group, member))
-            self.begin_session(home, group, member)
+            self.answer_join(member, self.join_response(shard, group, member))
+            self.begin_session(shard, group, member)
 
     @staticmethod
-    def join_response(home: GroupPartition, group: Group, member: Member) -> JoinGroupResponse:
+    def join_response(shard: GroupPartition, group: Group, member: Member) -> JoinGroupResponse:
         """Return the response for the current generation. The leader also gets every member's topics."""
-        everybody: tuple[tuple[str, tuple[str, ...]], ...] = ()
+        subscriptions: tuple[tuple[str, tuple[str, ...]], ...] = ()
         if member.member_id == group.leader_id:
-            everybody = tuple((each.member_id, each.topics) for each in group.members.values())
+            subscriptions = tuple((each.member_id, each.topics) for each in group.members.values())
         return JoinGroupResponse(
-            None, group.generation, member.member_id, group.leader_id or "", everybody, home.epoch)
+            None, group.generation, member.member_id, group.leader_id or "", subscriptions, shard.epoch)
 
     # --- the assignment -------------------------------------------------------------------------------------------
 
-    def store_assignment(self, home: GroupPartition, group: Group, value: GroupValue) -> None:
+    def store_assignment(self, shard: GroupPartition, group: Group, value: GroupValue) -> None:
         """Persist the leader's assignment. The group becomes stable when it is committed."""
-        write = self._log.append(home, [(GroupKey(group.group_id), value)])
-        write.then(self._on_assignment_stored, home, group, value)
+        write = self._log.append(shard, [(GroupKey(group.group_id), value)])
+        write.then(self._on_assignment_stored, shard, group, value)
 
     def _on_assignment_stored(
-        self, error: str | None, home: GroupPartition, group: Group, value: GroupValue
+        self, error: str | None, shard: GroupPartition, group: Group, value: GroupValue
     ) -> None:
         if group.state != COMPLETING_REBALANCE or group.generation != value.generation:
             return
         if error is not None:
             self.reset_assignment(group, error)
-            self.prepare_rebalance(home, group)
+            self.prepare_rebalance(shard, group)
             return
         group.state = STABLE
         for persisted in value.members:
@@ -223,23 +223,23 @@ class GroupRebalance:
             for member in group.members.values()}
         self._node.observe(
             "group-assignment", key=group.group_id, value={"assignment": names}, generation=group.generation,
-            coordinator_epoch=home.epoch)
+            coordinator_epoch=shard.epoch)
         for member in group.members.values():
             if member.awaiting_sync is not None:
-                self.begin_session(home, group, member)
+                self.begin_session(shard, group, member)
             self.answer_sync(member, SyncGroupResponse(None, member.assignment))
 
     # --- loading and unloading ------------------------------------------------------------------------------------
 
-    def on_loaded(self, home: GroupPartition) -> None:
+    def on_loaded(self, shard: GroupPartition) -> None:
         """Start the sessions of the loaded members."""
-        for group in home.groups.values():
+        for group in shard.groups.values():
             for member in group.members.values():
-                self.begin_session(home, group, member)
+                self.begin_session(shard, group, member)
 
-    def on_unloaded(self, home: GroupPartition) -> None:
+    def on_unloaded(self, shard: GroupPartition) -> None:
         """Mark the groups as dead, and answer waiting members with NOT_COORDINATOR."""
-        for group in home.groups.values():
+        for group in shard.groups.values():
             group.state = DEAD
             cancel(group.join_timer)
             for member in group.members.values():

@@ -128,9 +128,9 @@ class MetadataLoader:
             real = real or not isinstance(record, (NoOpRecord, *CONTROL_RECORDS))
         image.epoch = batch.epoch
         if real:
-            self.tell_applied(offset, batch.epoch)
+            self.observe_applied(offset, batch.epoch)
 
-    def tell_applied(self, end_offset: int, epoch: int) -> None:
+    def observe_applied(self, end_offset: int, epoch: int) -> None:
         """Record the offset and digest of the broker's image in the history."""
         value = {"end_offset": end_offset, "digest": self.image.digest, "role": "broker"}
         self._node.observe("metadata-applied", value=value, leader_epoch=epoch)

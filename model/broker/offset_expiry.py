@@ -17,8 +17,8 @@ from fencepost.model.protocol.group import partition_name
 class OffsetExpiry(GroupOffsets):
     """Scans each loaded partition every `offsets.retention.check.interval.ms`."""
 
-    def on_loaded(self, home: GroupPartition) -> None:
-        self._expire_later(home)
+    def on_loaded(self, shard: GroupPartition) -> None:
+        self._expire_later(shard)
 
     def unused_since_us(self, group: Group, topic: str, commit: OffsetValue) -> int | None:
         """Return when an offset's retention period began; None while the offset is in use (KAFKA-4682)."""
@@ -28,24 +28,24 @@ class OffsetExpiry(GroupOffsets):
             return commit.commit_us
         return None
 
-    def _expire_later(self, home: GroupPartition) -> None:
-        self._node.schedule(self._config.offsets_retention_check_interval_us, self._expire, home)
+    def _expire_later(self, shard: GroupPartition) -> None:
+        self._node.schedule(self._config.offsets_retention_check_interval_us, self._expire, shard)
 
-    def _expire(self, home: GroupPartition) -> None:
-        if self._homes.get(home.index) is not home:
+    def _expire(self, shard: GroupPartition) -> None:
+        if self._shards.get(shard.index) is not shard:
             return
-        self._expire_later(home)
-        expired = [OffsetKey(*place) for place in home.latest if self._has_expired(home, OffsetKey(*place))]
-        if not expired or (write := self.delete_offsets(home, expired)).refused:
+        self._expire_later(shard)
+        expired = [OffsetKey(*place) for place in shard.latest if self._has_expired(shard, OffsetKey(*place))]
+        if not expired or (write := self.delete_offsets(shard, expired)).refused:
             return
         for record_offset, key in enumerate(expired, write.base_offset):
-            value = {"of": partition_name(key.partition), "partition": f"{OFFSETS_TOPIC}-{home.index}",
+            value = {"of": partition_name(key.partition), "partition": f"{OFFSETS_TOPIC}-{shard.index}",
                      "record_offset": record_offset}
-            self._node.observe("offset-expired", key=key.group, value=value, coordinator_epoch=home.epoch)
+            self._node.observe("offset-expired", key=key.group, value=value, coordinator_epoch=shard.epoch)
 
-    def _has_expired(self, home: GroupPartition, key: OffsetKey) -> bool:
-        commit = home.latest[key]
-        if home.stable.get(key) is not commit:
+    def _has_expired(self, shard: GroupPartition, key: OffsetKey) -> bool:
+        commit = shard.latest[key]
+        if shard.stable.get(key) is not commit:
             return False  # not committed yet
-        since_us = self.unused_since_us(home.groups[key.group], key.partition[0], commit)
+        since_us = self.unused_since_us(shard.groups[key.group], key.partition[0], commit)
         return since_us is not None and self._node.wall_us - since_us >= self._config.offsets_retention_us

@@ -38,12 +38,12 @@ class Partition(PartitionLog):
             self._begin_epoch(was_leader)
         else:
             self.followers = {
-                replica: self.followers.get(replica) or FollowerState(NEVER_US) for replica in self.followed_by()
+                replica: self.followers.get(replica) or FollowerState(NEVER_US) for replica in self.tracked_followers()
             }
             self.observe_isr("metadata")
         self.maybe_advance_high_watermark()
 
-    def followed_by(self) -> tuple[int, ...]:
+    def tracked_followers(self) -> tuple[int, ...]:
         """Return the followers that the leader tracks: the other replicas, and ISR members, which can be elected."""
         return tuple(replica for replica in self.replicas_and_isr() if replica != self._node.node_id)
 
@@ -65,7 +65,7 @@ class Partition(PartitionLog):
         now_us = self._node.wall_us
         self.followers = {
             replica: self.follower_at_epoch_start(replica, now_us if replica in self.isr else NEVER_US, was_leader)
-            for replica in self.followed_by()
+            for replica in self.tracked_followers()
         }
         value = {
             "topic_id": self.topic_id, "isr": list(self.isr), "replicas": list(self.replicas),
@@ -86,9 +86,9 @@ class Partition(PartitionLog):
         if not new_epoch:
             return False
         self.fetching_stopped = False
-        cut_to = self.truncation_before_asking()
-        if cut_to is not None:
-            self.truncate_to(cut_to)
+        truncation_offset = self.truncation_before_fetch()
+        if truncation_offset is not None:
+            self.truncate_to(truncation_offset)
         self.fail_waiting(errors.NOT_LEADER_OR_FOLLOWER)
         value = {
             "topic_id": self.topic_id, "leader": self.leader_id, "end_offset": self.log.end_offset,
@@ -98,7 +98,7 @@ class Partition(PartitionLog):
         self._node.at_point("broker.became-follower")
         return True
 
-    def truncation_before_asking(self) -> int | None:
+    def truncation_before_fetch(self) -> int | None:
         """Return the offset to truncate to before the first fetch. None: leader epochs decide later (KIP-101)."""
         return None
 
@@ -132,8 +132,8 @@ class Partition(PartitionLog):
             error = errors.NOT_LEADER_OR_FOLLOWER
         if error is None and request.replica_id >= 0 and request.replica_id not in self.followers:
             # The sender has the right epoch but is not a replica here, so one side has newer metadata.
-            told = request.current_leader_epoch != -1
-            error = errors.UNKNOWN_LEADER_EPOCH if told else errors.NOT_LEADER_OR_FOLLOWER
+            has_epoch = request.current_leader_epoch != -1
+            error = errors.UNKNOWN_LEADER_EPOCH if has_epoch else errors.NOT_LEADER_OR_FOLLOWER
         return error
 
     def is_idle(self, request: FetchRequest) -> bool:
@@ -178,10 +178,10 @@ class Partition(PartitionLog):
             return FetchResponse(
                 None, high_watermark, self.log.start_offset, (), diverging, leader_epoch=self.leader_epoch)
         end_offset = self.log.end_offset if request.replica_id >= 0 else high_watermark
-        sound_end = self.log.sound_end(request.fetch_offset, end_offset)
-        if sound_end == request.fetch_offset < end_offset:
+        intact_end = self.log.intact_end(request.fetch_offset, end_offset)
+        if intact_end == request.fetch_offset < end_offset:
             return FetchResponse(errors.CORRUPT_MESSAGE, high_watermark, self.log.start_offset)
-        end_offset = sound_end
+        end_offset = intact_end
         records = self.log.read(request.fetch_offset, request.max_records, end_offset)
         return FetchResponse(
             None, high_watermark, self.log.start_offset, records, leader_epoch=self.leader_epoch)

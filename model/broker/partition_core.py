@@ -23,7 +23,7 @@ class FollowerState:
     """The leader's view of a follower. `end_offset` is -1 until it fetches in this epoch. Times are wall clock."""
 
     __slots__ = (
-        "broker_epoch", "end_offset", "last_caught_up_us", "last_fetch_leader_end_offset", "last_fetch_us", "told",
+        "broker_epoch", "end_offset", "last_caught_up_us", "last_fetch_leader_end_offset", "last_fetch_us", "last_sent",
     )
 
     def __init__(self, caught_up_us: int) -> None:
@@ -33,7 +33,7 @@ class FollowerState:
         self.last_caught_up_us = caught_up_us
         self.broker_epoch = -1
         #: (connection, high watermark) of the last response in the incremental fetch session.
-        self.told: tuple[Any, int] | None = None
+        self.last_sent: tuple[Any, int] | None = None
 
 
 class PendingIsr(NamedTuple):
@@ -44,7 +44,7 @@ class PendingIsr(NamedTuple):
     partition_epoch: int
 
 
-class Waiting(NamedTuple):
+class DelayedProduce(NamedTuple):
     """A produce with acks=all that waits for the high watermark."""
 
     required_offset: int
@@ -79,7 +79,7 @@ class PartitionCore:
         self.pending: PendingIsr | None = None
         self.followers: dict[int, FollowerState] = {}
         self.high_watermark = 0
-        self.waiting: list[Waiting] = []
+        self.waiting: list[DelayedProduce] = []
         self.producers = ProducerState()
         self.fetching_stopped = False
 

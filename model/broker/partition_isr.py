@@ -158,9 +158,9 @@ class PartitionIsr(PartitionCore):
 
         A follower that is shutting down is not eligible, and must not hold the high watermark back (KAFKA-15021).
         """
-        return self.was_caught_up_lately(replica) and self.is_eligible(replica)
+        return self.was_caught_up_recently(replica) and self.is_eligible(replica)
 
-    def was_caught_up_lately(self, replica: int) -> bool:
+    def was_caught_up_recently(self, replica: int) -> bool:
         """Return whether a follower was caught up within the last replica.lag.time.max.ms."""
         follower = self.followers[replica]
         caught_up = self._node.wall_us - follower.last_caught_up_us <= self._config.replica_lag_time_max_us
@@ -189,7 +189,7 @@ class PartitionIsr(PartitionCore):
             self.complete_waiting()
             self._manager.on_high_watermark(self)
 
-    def look_at_high_watermark(self) -> None:
+    def recheck_high_watermark(self) -> None:
         """Recheck the high watermark periodically, because a follower that was about to join may have stopped.
 
         This runs every half replica.lag.time.max.ms. Kafka rechecks only after a write or a follower's progress.

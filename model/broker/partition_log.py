@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from fencepost.model.broker.partition_core import FOLLOWER, LEADER, Waiting, record_id
+from fencepost.model.broker.partition_core import FOLLOWER, LEADER, DelayedProduce, record_id
 from fencepost.model.broker.partition_isr import PartitionIsr
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import ProduceRequest, Record
@@ -24,9 +24,9 @@ class PartitionLog(PartitionIsr):
         base_offset = self.log.end_offset
         records = tuple(
             Record(
-                base_offset + place, self.leader_epoch, None if keys is None else keys[place], value, producer_id,
-                producer_epoch, base_sequence + place if producer_id >= 0 else -1, self._node.wall_us)
-            for place, value in enumerate(values))
+                base_offset + index, self.leader_epoch, None if keys is None else keys[index], value, producer_id,
+                producer_epoch, base_sequence + index if producer_id >= 0 else -1, self._node.wall_us)
+            for index, value in enumerate(values))
         for record in records:
             self.log.append(record)
             self.producers.learn(record)
@@ -41,11 +41,11 @@ class PartitionLog(PartitionIsr):
         """Append fetched records, which must start at the log end offset."""
         assert not records or records[0].offset == self.log.end_offset, f"{self.name}: gap before the fetched records"
         begin = 0
-        for place, record in enumerate(records):
+        for index, record in enumerate(records):
             self.log.append(record)
             if record.leader_epoch != records[begin].leader_epoch:
-                self._observe_append(records[begin:place], FOLLOWER)
-                begin = place
+                self._observe_append(records[begin:index], FOLLOWER)
+                begin = index
         if records:
             self._flush_if_due()
             self._observe_append(records[begin:], FOLLOWER)
@@ -75,7 +75,7 @@ class PartitionLog(PartitionIsr):
         self, records: tuple[Record, ...], required_offset: int, timeout_us: int, answer: Any, *context: Any
     ) -> None:
         """Call `answer(error or None, *context)` when the high watermark reaches `required_offset`, or on failure."""
-        self.waiting.append(Waiting(
+        self.waiting.append(DelayedProduce(
             required_offset, self.leader_epoch, answer, context, self._node.now_us + timeout_us, records))
         self._node.schedule(timeout_us, self._expire_waiting)
         self.complete_waiting()

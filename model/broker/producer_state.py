@@ -44,7 +44,7 @@ class ProducerState:
         if known is None or known[0] != request.producer_epoch:
             return None
         offsets = dict(known[1])
-        wanted = [request.base_sequence + place & MAX_SEQUENCE for place in range(len(request.values))]
+        wanted = [request.base_sequence + index & MAX_SEQUENCE for index in range(len(request.values))]
         if all(sequence in offsets for sequence in wanted):
             return offsets[wanted[0]]
         return None

@@ -128,7 +128,7 @@ class ReplicaLog:
         end = min(end_offset - self._file.start_offset, begin + limit)
         return tuple(self._file.entries[begin:end]) if end > begin else ()
 
-    def sound_end(self, from_offset: int, end_offset: int) -> int:
+    def intact_end(self, from_offset: int, end_offset: int) -> int:
         """Return the first corrupt offset that a reader from `from_offset` reaches, or `end_offset` if none."""
         damaged = self._file.damaged_from
         return end_offset if damaged is None or from_offset > damaged else min(end_offset, damaged)
@@ -151,5 +151,5 @@ class ReplicaLog:
             return UNDEFINED
         if epoch < self.epochs[0][0]:
             return epoch, self.epochs[0][1]
-        found = max(place for place, entry in enumerate(self.epochs) if entry[0] <= epoch)
+        found = max(index for index, entry in enumerate(self.epochs) if entry[0] <= epoch)
         return self.epochs[found][0], self.epochs[found + 1][1]

@@ -7,13 +7,13 @@ and, for the broker's own coordinators, `coordinator_log`.
 
 from typing import Any, Protocol
 
-from fencepost.model.broker.asking_fetcher import AskingFetcher
 from fencepost.model.broker.consumer_requests import ConsumerRequests
 from fencepost.model.broker.controller_channel import RequestChannel
 from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.fetcher import ReplicaFetcher
 from fencepost.model.broker.follower_fetches import FollowerFetches
 from fencepost.model.broker.high_watermark_checkpoint import HighWatermarkCheckpoint
+from fencepost.model.broker.legacy_fetcher import LegacyFetcher
 from fencepost.model.broker.log_directory import LogDirectory
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER
@@ -227,7 +227,7 @@ class ReplicaManager:
     def _fetcher(self, leader_id: int) -> ReplicaFetcher:
         fetcher = self._fetchers.get(leader_id)
         if fetcher is None:
-            type_ = ReplicaFetcher if self._config.truncation_on_fetch else AskingFetcher
+            type_ = ReplicaFetcher if self._config.truncation_on_fetch else LegacyFetcher
             fetcher = self._composer(type_)(self._node, self._config, self, leader_id)
             self._fetchers[leader_id] = fetcher
         return fetcher
@@ -242,15 +242,15 @@ class ReplicaManager:
     def _drop_waiting_fetches(self, partition: Partition) -> None:
         """Answer all waiting fetches after a role change."""
         self.follower_fetches.wake(partition)
-        self.consumer_requests.complete(partition, everyone=True)
+        self.consumer_requests.complete(partition, role_changed=True)
 
     def on_high_watermark(self, partition: Partition) -> None:
         """Wake the fetches and listeners after the leader's high watermark has advanced."""
         self.follower_fetches.note_change()
-        self.consumer_requests.complete(partition, everyone=False)
-        self.tell_high_watermark(partition)
+        self.consumer_requests.complete(partition, role_changed=False)
+        self.notify_high_watermark(partition)
 
-    def tell_high_watermark(self, partition: Partition) -> None:
+    def notify_high_watermark(self, partition: Partition) -> None:
         """Notify the listeners of the high watermark of a leader or follower."""
         for listener in self.partition_listeners:
             listener.on_high_watermark(
@@ -261,7 +261,7 @@ class ReplicaManager:
     def _shrink_isrs(self) -> None:
         for partition in list(self.partitions.values()):
             partition.maybe_shrink_isr()
-            partition.look_at_high_watermark()
+            partition.recheck_high_watermark()
         self._node.schedule(self._config.replica_lag_time_max_us // 2, self._shrink_isrs)
 
     def _flush_logs(self) -> None:

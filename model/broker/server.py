@@ -20,7 +20,7 @@ from fencepost.model.raft.replica import RaftReplica
 
 #: How a broker ends: by a clean shutdown; like a crash, because it had not finished starting; by a registration
 #: timeout.
-IN_ORDER, AT_ONCE, UNREGISTERED = "in order", "at once", "unregistered"
+CLEAN, ABORTED, UNREGISTERED = "clean", "aborted", "unregistered"
 
 
 class BrokerServer(KafkaApis):
@@ -55,7 +55,7 @@ class BrokerServer(KafkaApis):
         A broker that was never unfenced stops at once.
         """
         if self.lifecycle.state in (STARTING, RECOVERY):
-            self._end(AT_ONCE)
+            self._end(ABORTED)
         elif self._config.controlled_shutdown_enable:
             self.lifecycle.begin_controlled_shutdown()
         elif self.lifecycle.state == RUNNING:
@@ -107,7 +107,7 @@ class BrokerServer(KafkaApis):
 
     def on_shut_down(self) -> None:
         self.lifecycle.write_clean_shutdown()
-        self._end(IN_ORDER)
+        self._end(CLEAN)
 
     def on_registration_timeout(self) -> None:
         self._end(UNREGISTERED)

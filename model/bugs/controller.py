@@ -95,7 +95,7 @@ class WaitsForTheNewestRecord(ClusterControl):
 class AwaitsEveryChange(ClusterControl):
     """A broker that shuts down has to wait for all that is written while it does."""
 
-    def must_be_awaited(self, state: HeartbeatState) -> bool:
+    def sets_shutdown_offset(self, state: HeartbeatState) -> bool:
         """At every heartbeat."""
         return True
 
@@ -103,7 +103,7 @@ class AwaitsEveryChange(ClusterControl):
 class CountsHandledHeartbeatsOnly(ClusterControl):
     """A heartbeat that the controller is too busy to handle in time says nothing of its broker."""
 
-    def counts_unhandled(self) -> bool:
+    def renews_session_on_arrival(self) -> bool:
         """No."""
         return False
 

@@ -61,7 +61,7 @@ class NoCoordinatorEpoch(GroupCoordinator):
         """Never."""
         return False
 
-    def is_cache_current(self, home: GroupPartition, epoch: int) -> bool:
+    def is_cache_current(self, shard: GroupPartition, epoch: int) -> bool:
         """Always."""
         return True
 
@@ -77,7 +77,7 @@ class ServeAfterPartialLoad(GroupCoordinator):
 class CompleteByOffsetOnly(GroupCoordinator):
     """A high watermark completes writes whatever log it is of."""
 
-    def is_another_epochs(self, home: GroupPartition, leader_epoch: int) -> bool:
+    def is_from_other_epoch(self, shard: GroupPartition, leader_epoch: int) -> bool:
         """Nobody looks."""
         return False
 

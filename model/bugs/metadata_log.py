@@ -38,7 +38,7 @@ class KeepsWhatIsNotCommitted(QuorumController):
     for it could go back to whole operations only; the operations of campaigns fit into one batch, so here it always
     does."""
 
-    def take_back_uncommitted(self) -> None:
+    def roll_back_uncommitted(self) -> None:
         """Nothing."""
 
 

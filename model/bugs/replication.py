@@ -1,7 +1,7 @@
 """Known bugs of replication: what Kafka's data plane did, or would do without one of its guards."""
 
-from fencepost.model.broker.asking_fetcher import AskingFetcher
 from fencepost.model.broker.fetcher import ReplicaFetcher
+from fencepost.model.broker.legacy_fetcher import LegacyFetcher
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import FollowerState
 from fencepost.model.bugs.registry import KnownBug
@@ -19,7 +19,7 @@ class NoFetchEpochFencing(Partition):
 class TruncateToHighWatermark(Partition):
     """A new follower cuts its log to its own high watermark, which may trail."""
 
-    def truncation_before_asking(self) -> int | None:
+    def truncation_before_fetch(self) -> int | None:
         """Its high watermark."""
         return self.high_watermark
 
@@ -51,7 +51,7 @@ class EqualEpochClearsPending(Partition):
 class ForgetsLeavingReplicas(Partition):
     """Who is no replica any more counts no longer, be it in the ISR or not."""
 
-    def followed_by(self) -> tuple[int, ...]:
+    def tracked_followers(self) -> tuple[int, ...]:
         """The other replicas only, as in 3.9."""
         return tuple(replica for replica in self.replicas if replica != self._node.node_id)
 
@@ -84,13 +84,13 @@ class WaitsForWhoShutsDown(Partition):
 
     def may_join_soon(self, replica: int) -> bool:
         """Whether or not it may join."""
-        return self.was_caught_up_lately(replica)
+        return self.was_caught_up_recently(replica)
 
 
 class LooksWithTheNextWrite(Partition):
     """The high watermark goes on waiting for a follower that was about to join the ISR and is gone."""
 
-    def look_at_high_watermark(self) -> None:
+    def recheck_high_watermark(self) -> None:
         """Nobody does."""
 
 
@@ -120,18 +120,18 @@ class JudgesAnOlderFetch(Partition):
         follower.end_offset = end_offset
 
 
-class AsksOnce(AskingFetcher):
+class AsksOnce(LegacyFetcher):
     """A follower that does not know the epoch of the leader's answer takes its end all the same."""
 
-    def place_to_cut(self, partition: Partition, epoch: int, end_offset: int) -> tuple[int, bool]:
+    def truncation_offset(self, partition: Partition, epoch: int, end_offset: int) -> tuple[int, bool]:
         """Where the leader says, as if an answer had no epoch (KIP-101)."""
         return min(end_offset, partition.log.end_offset), True
 
 
-class CutsForAnotherLeaderOnly(AskingFetcher):
+class CutsForAnotherLeaderOnly(LegacyFetcher):
     """A follower whose leader is the one from before goes on fetching where it was."""
 
-    def must_cut_first(self, last_leader_id: int) -> bool:
+    def must_truncate_first(self, last_leader_id: int) -> bool:
         """Not in every new epoch."""
         return last_leader_id != self._leader_id
 

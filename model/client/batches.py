@@ -7,11 +7,11 @@ batches in flight. In a new producer epoch, the unacknowledged batches are renum
 
 from fencepost.model.protocol.data import ProduceResponse
 
-#: The states of a batch. WAITING: it is queued. LEAVING: it is next, but waits for metadata or for a retry backoff.
-WAITING, LEAVING, IN_FLIGHT, ACKNOWLEDGED = "waiting", "leaving", "in flight", "acknowledged"
+#: The states of a batch. WAITING: it is queued. PREPARING: it is next, but waits for metadata or for a retry backoff.
+WAITING, PREPARING, IN_FLIGHT, ACKNOWLEDGED = "waiting", "preparing", "in flight", "acknowledged"
 
 
-class Batch:
+class ProducerBatch:
     """Record values for one partition.
 
     sequence: the sequence number of the first value.
@@ -31,7 +31,7 @@ class Batch:
         self.answer: ProduceResponse | None = None
 
 
-class Batches:
+class ProducerBatches:
     """The batches of one produce operation, in record order.
 
     due: how many batches are ready to be sent.
@@ -43,12 +43,13 @@ class Batches:
     def __init__(self, values: list[str], number: int, sequence: int) -> None:
         size = len(values) // number
         self.all = [
-            Batch(tuple(values[place * size:(place + 1) * size]), sequence + place * size) for place in range(number)]
+            ProducerBatch(tuple(values[index * size:(index + 1) * size]), sequence + index * size)
+            for index in range(number)]
         self.due = 1
         self.refusal: str | None = None
 
     @property
-    def open(self) -> list[Batch]:
+    def open(self) -> list[ProducerBatch]:
         """The unacknowledged batches."""
         return [batch for batch in self.all if batch.state != ACKNOWLEDGED]
 
@@ -62,10 +63,10 @@ class Batches:
         """Whether an unacknowledged batch may have been written."""
         return any(batch.in_doubt for batch in self.open)
 
-    def next_to_leave(self, most_in_flight: int) -> Batch | None:
+    def next_to_send(self, most_in_flight: int) -> ProducerBatch | None:
         """Return the batch that may be sent now, or None."""
-        rest = next((batch for batch in self.all[:self.due] if batch.state in (WAITING, LEAVING)), None)
-        if rest is None or rest.state == LEAVING or self.refusal is not None or self.in_flight >= most_in_flight:
+        rest = next((batch for batch in self.all[:self.due] if batch.state in (WAITING, PREPARING)), None)
+        if rest is None or rest.state == PREPARING or self.refusal is not None or self.in_flight >= most_in_flight:
             return None
         return None if rest.sent and rest is not self.open[0] else rest
 
@@ -78,7 +79,7 @@ class Batches:
 
     def places(self) -> dict[str, list[int]]:
         """Return the offset of each record, and the leader epoch in which it was acknowledged."""
-        answers = [(batch.answer, place) for batch in self.all for place in range(len(batch.values))]
+        answers = [(batch.answer, index) for batch in self.all for index in range(len(batch.values))]
         return {
-            "offsets": [answer.base_offset + place for answer, place in answers if answer is not None],
+            "offsets": [answer.base_offset + index for answer, index in answers if answer is not None],
             "leader_epochs": [answer.leader_epoch for answer, _ in answers if answer is not None]}

@@ -82,7 +82,7 @@ class ClientNode(Node):
             *(other for other in self._operations[self._next:] if {**other, "at_us": 0} != {**operation, "at_us": 0})]
 
     @property
-    def to_come(self) -> Sequence[dict[str, Any]]:
+    def remaining(self) -> Sequence[dict[str, Any]]:
         """The operations that have not begun."""
         return self._operations[self._next:]
 

@@ -46,7 +46,7 @@ class Membership(Protocol):
         """Update the cached coordinator and the membership from the error of a response."""
 
 
-class Round:
+class PollFetches:
     """The fetches of one poll.
 
     left: the number of unanswered fetches.
@@ -110,7 +110,7 @@ class Consumer:
         self._member_for(operation).when_joined(operation, self._on_subscribed)
 
     def _on_subscribed(self, operation: Operation, member: Membership) -> None:
-        names = [partition_name(place) for place in member.assignment]
+        names = [partition_name(tp) for tp in member.assignment]
         epochs = {} if member.generation == NO_GENERATION else {"generation": member.generation}
         self._client.complete(operation, OK, {"assignment": names, "member": member.member_id}, None, **epochs)
 
@@ -125,7 +125,7 @@ class Consumer:
     def _find_positions(self, operation: Operation, member: Membership) -> None:
         if not operation.is_open:
             return
-        missing = tuple(place for place in member.assignment if place not in member.positions)
+        missing = tuple(tp for tp in member.assignment if tp not in member.positions)
         if missing:
             self._client.coordinators.find(member.group, operation, self._ask_positions, operation, member, missing)
         else:
@@ -150,9 +150,9 @@ class Consumer:
         error = errors.DISCONNECTED if response is None else response.error
         member.note_answer(coordinator, error)
         if response is not None and error is None:
-            for (place, offset), epoch in zip(response.offsets, response.leader_epochs, strict=True):
-                member.positions[place] = max(0, offset)
-                self.read_epochs.note_committed(place, epoch)
+            for (tp, offset), epoch in zip(response.offsets, response.leader_epochs, strict=True):
+                member.positions[tp] = max(0, offset)
+                self.read_epochs.note_committed(tp, epoch)
             self._fetch(operation, member, may_ask=True)
         elif error in AUTHORISATION_FAILED:
             client.complete(operation, FAIL, None, error)
@@ -164,72 +164,72 @@ class Consumer:
         client = self._client
         if not operation.is_open:
             return
-        leaders = [(place, *client.metadata.leader_of(*place, client.now_us)) for place in member.assignment]
-        known = [(place, leader, epoch) for place, leader, epoch in leaders if leader >= 0]
+        leaders = [(tp, *client.metadata.leader_of(*tp, client.now_us)) for tp in member.assignment]
+        known = [(tp, leader, epoch) for tp, leader, epoch in leaders if leader >= 0]
         if may_ask and len(known) < len(leaders):
             client.ask_metadata(self._fetch, operation, member, False)
             return
-        round_ = Round(operation, member, len(known))
+        fetches = PollFetches(operation, member, len(known))
         if not known:
-            self.finish(round_)
-        for place, leader, epoch in known:
-            question = self.read_epochs.question(place, epoch)
-            if question is None:
-                self._fetch_from(leader, epoch, round_, place)
+            self.finish(fetches)
+        for tp, leader, epoch in known:
+            validation = self.read_epochs.validation(tp, epoch)
+            if validation is None:
+                self._fetch_from(leader, epoch, fetches, tp)
             else:
                 client.request(
-                    leader, f"fetch {partition_name(place)}", question, client.config.request_timeout_us // 3,
-                    self._on_checked, leader, epoch, round_, place)
+                    leader, f"fetch {partition_name(tp)}", validation, client.config.request_timeout_us // 3,
+                    self._on_checked, leader, epoch, fetches, tp)
 
     def _on_checked(
-        self, response: OffsetsForLeaderEpochResponse | None, leader: int, epoch: int, round_: Round,
-        place: TopicPartition,
+        self, response: OffsetsForLeaderEpochResponse | None, leader: int, epoch: int, fetches: PollFetches,
+        tp: TopicPartition,
     ) -> None:
         if response is None or response.error is not None:
-            self._client.metadata.forget_leader(*place)
-            round_.left -= 1
-            if not round_.left:
-                self.finish(round_)
+            self._client.metadata.forget_leader(*tp)
+            fetches.left -= 1
+            if not fetches.left:
+                self.finish(fetches)
             return
-        positions = round_.member.positions
-        positions[place] = self.read_epochs.take_answer(place, epoch, response, positions.get(place, 0))
-        self._fetch_from(leader, epoch, round_, place)
+        positions = fetches.member.positions
+        positions[tp] = self.read_epochs.apply_validation(tp, epoch, response, positions.get(tp, 0))
+        self._fetch_from(leader, epoch, fetches, tp)
 
-    def _fetch_from(self, leader: int, epoch: int, round_: Round, place: TopicPartition) -> None:
+    def _fetch_from(self, leader: int, epoch: int, fetches: PollFetches, tp: TopicPartition) -> None:
         client = self._client
-        position = round_.member.positions.get(place, 0)
+        position = fetches.member.positions.get(tp, 0)
         request = FetchRequest(
-            place[0], place[1], None, -1, -1, epoch, position, -1, 0, client.config.fetch_max_wait_us,
+            tp[0], tp[1], None, -1, -1, epoch, position, -1, 0, client.config.fetch_max_wait_us,
             client.config.max_poll_records, client.principal)
         client.request(
-            leader, f"fetch {partition_name(place)}", request, client.config.request_timeout_us // 3,
-            self._on_fetched, round_, place)
+            leader, f"fetch {partition_name(tp)}", request, client.config.request_timeout_us // 3,
+            self._on_fetched, fetches, tp)
 
-    def _on_fetched(self, response: FetchResponse | None, round_: Round, place: TopicPartition) -> None:
-        round_.left -= 1
+    def _on_fetched(self, response: FetchResponse | None, fetches: PollFetches, tp: TopicPartition) -> None:
+        fetches.left -= 1
         error = errors.DISCONNECTED if response is None else response.error
         if response is None or (error is not None and error != errors.OFFSET_OUT_OF_RANGE):
             if error not in (errors.TOPIC_AUTHORIZATION_FAILED, errors.OFFSET_NOT_AVAILABLE):
-                self._client.metadata.forget_leader(*place)
+                self._client.metadata.forget_leader(*tp)
         elif error is not None:
-            round_.positions[place] = response.log_start_offset
+            fetches.positions[tp] = response.log_start_offset
         elif response.records:
-            round_.records[partition_name(place)] = [[record.offset, record.value] for record in response.records]
-            round_.positions[place] = response.records[-1].offset + 1
-            round_.epochs[place] = response.records[-1].leader_epoch
-        if not round_.left:
-            self.finish(round_)
+            fetches.records[partition_name(tp)] = [[record.offset, record.value] for record in response.records]
+            fetches.positions[tp] = response.records[-1].offset + 1
+            fetches.epochs[tp] = response.records[-1].leader_epoch
+        if not fetches.left:
+            self.finish(fetches)
 
-    def finish(self, round_: Round) -> None:
+    def finish(self, fetches: PollFetches) -> None:
         """Complete the poll when every fetch is answered."""
-        client, operation = self._client, round_.operation
+        client, operation = self._client, fetches.operation
         if not operation.is_open:
             return
-        round_.member.positions.update(round_.positions)
-        for place, epoch in round_.epochs.items():
-            self.read_epochs.note_read(place, epoch)
+        fetches.member.positions.update(fetches.positions)
+        for tp, epoch in fetches.epochs.items():
+            self.read_epochs.note_read(tp, epoch)
         client.busy_until_us = client.now_us + operation.data.get("busy_us", 0)
-        client.complete(operation, OK, {"records": round_.records})
+        client.complete(operation, OK, {"records": fetches.records})
 
     # --- committed offsets ----------------------------------------------------------------------------------------
 
@@ -239,17 +239,17 @@ class Consumer:
         if member is None or member.group != operation.data["group"] or member.generation == NO_GENERATION:
             client.skip()
             return
-        offsets = {place: offset for place, offset in member.positions.items() if offset > 0}
+        offsets = {tp: offset for tp, offset in member.positions.items() if offset > 0}
         if not offsets:
             client.skip()
             return
         value = {
-            "offsets": {partition_name(place): offset for place, offset in offsets.items()},
+            "offsets": {partition_name(tp): offset for tp, offset in offsets.items()},
             "member": member.member_id, "generation": member.generation,
         }
         request = messages.OffsetCommitRequest(
             member.group, member.generation, member.member_id, member.instance_id,
-            tuple((place, offset, self.read_epochs.read_in(place)) for place, offset in offsets.items()),
+            tuple((tp, offset, self.read_epochs.read_in(tp)) for tp, offset in offsets.items()),
             client.principal)
         client.invoke(operation, member.group, value, client.config.default_api_timeout_us)
         client.coordinators.find(member.group, operation, self.send_commit, operation, member, request)
@@ -292,7 +292,7 @@ class Consumer:
         """Handle a commit that was refused for some topics. It fails if it was refused for all."""
         kept = tuple(offset for offset in request.offsets if offset[0][0] not in response.refused)
         if kept:
-            committed = {partition_name(place): offset for place, offset, _ in kept}
+            committed = {partition_name(tp): offset for tp, offset, _ in kept}
             operation.value = {**operation.value, "offsets": committed, "refused": dict(response.refused)}
             self.on_commit_accepted(response, operation, member, replace(request, offsets=kept))
         else:
@@ -349,7 +349,7 @@ class Consumer:
         error = errors.DISCONNECTED if response is None else response.error
         client.coordinators.note_answer(operation.data["group"], coordinator, error)
         if response is not None and error is None:
-            offsets = {partition_name(place): offset for place, offset in response.offsets}
+            offsets = {partition_name(tp): offset for tp, offset in response.offsets}
             client.complete(operation, OK, {"offsets": offsets}, coordinator_epoch=response.coordinator_epoch)
         elif error in AUTHORISATION_FAILED:
             client.complete(operation, FAIL, None, error)

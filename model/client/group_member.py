@@ -209,14 +209,14 @@ class GroupMember:
     ) -> tuple[tuple[str, tuple[TopicPartition, ...]], ...]:
         """Assign each partition to a subscribed member, round robin in the order of the member ids."""
         subscribed = dict(sorted(members))
-        dealt: dict[str, list[TopicPartition]] = {member_id: [] for member_id in subscribed}
-        place = 0
+        assigned: dict[str, list[TopicPartition]] = {member_id: [] for member_id in subscribed}
+        index = 0
         for topic in sorted({topic for topics in subscribed.values() for topic in topics}):
-            takers = [member_id for member_id, topics in subscribed.items() if topic in topics]
+            subscribers = [member_id for member_id, topics in subscribed.items() if topic in topics]
             for partition in range(self._client.metadata.partitions_of(topic) or 0):
-                dealt[takers[place % len(takers)]].append((topic, partition))
-                place += 1
-        return tuple((member_id, tuple(partitions)) for member_id, partitions in dealt.items())
+                assigned[subscribers[index % len(subscribers)]].append((topic, partition))
+                index += 1
+        return tuple((member_id, tuple(partitions)) for member_id, partitions in assigned.items())
 
     # --- heartbeats -----------------------------------------------------------------------------------------------
 

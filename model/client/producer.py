@@ -20,7 +20,7 @@ Kafka, a broker handles the next request of a connection before it has answered 
 from typing import TYPE_CHECKING
 
 from fencepost.histories.event import OK
-from fencepost.model.client.batches import ACKNOWLEDGED, IN_FLIGHT, LEAVING, WAITING, Batch, Batches
+from fencepost.model.client.batches import ACKNOWLEDGED, IN_FLIGHT, PREPARING, WAITING, ProducerBatch, ProducerBatches
 from fencepost.model.client.classification import PRODUCE
 from fencepost.model.client.operation import Operation
 from fencepost.model.protocol import errors
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from fencepost.model.client.client_node import ClientNode
 
 #: Definite errors that are temporary.
-_WORTH_A_RETRY = (errors.NOT_ENOUGH_REPLICAS,)
+_RETRIABLE = (errors.NOT_ENOUGH_REPLICAS,)
 #: Errors for a correct sequence number: the leader has lost the earlier batches or the producer state, or the earlier
 #: batches are still in flight.
 _SEQUENCE_LOST = (errors.OUT_OF_ORDER_SEQUENCE_NUMBER, errors.UNKNOWN_PRODUCER_ID)
@@ -57,7 +57,7 @@ class Producer:
         #: because it has no state for the producer.
         self._sequences: dict[tuple[str, int], int] = {}
         #: The batches of the open operation.
-        self._batches = Batches([], 1, 0)
+        self._batches = ProducerBatches([], 1, 0)
 
     def bump_epoch(self) -> None:
         """Start the next epoch with sequences from 0. After the highest epoch, get a new producer id."""
@@ -77,21 +77,21 @@ class Producer:
             value["retries"] = True
         timeout_us = client.producer_config.delivery_timeout_us
         client.invoke(operation, f"{data['topic']}-{data['partition']}", value, timeout_us)
-        self._batches = Batches(records, number, self._next_sequence(operation))
-        self._go_on(operation)
+        self._batches = ProducerBatches(records, number, self._next_sequence(operation))
+        self._send_next(operation)
 
     def _next_sequence(self, operation: Operation) -> int:
         return self._sequences.get((operation.data["topic"], operation.data["partition"]), 0)
 
-    def _go_on(self, operation: Operation) -> None:
+    def _send_next(self, operation: Operation) -> None:
         """Send the next batch, if one may be sent."""
         if operation.is_open:
-            batch = self._batches.next_to_leave(self._client.producer_config.max_in_flight_requests)
+            batch = self._batches.next_to_send(self._client.producer_config.max_in_flight_requests)
             if batch is not None:
-                batch.state = LEAVING
+                batch.state = PREPARING
                 self._try(operation, batch)
 
-    def _try(self, operation: Operation, batch: Batch) -> None:
+    def _try(self, operation: Operation, batch: ProducerBatch) -> None:
         if operation.data["idempotent"] and self._producer_id < 0:
             self._ask_producer_id(operation, batch)
         else:
@@ -100,14 +100,16 @@ class Producer:
 
     # --- the producer id ------------------------------------------------------------------------------------------
 
-    def _ask_producer_id(self, operation: Operation, batch: Batch) -> None:
+    def _ask_producer_id(self, operation: Operation, batch: ProducerBatch) -> None:
         client = self._client
         if operation.is_open:
             client.request(
                 client.any_broker(), "producer-id", InitProducerIdRequest(client.principal),
                 client.producer_config.request_timeout_us // 3, self._on_producer_id, operation, batch)
 
-    def _on_producer_id(self, response: InitProducerIdResponse | None, operation: Operation, batch: Batch) -> None:
+    def _on_producer_id(
+        self, response: InitProducerIdResponse | None, operation: Operation, batch: ProducerBatch
+    ) -> None:
         if not operation.is_open:
             return
         if response is not None and response.error == errors.CLUSTER_AUTHORIZATION_FAILED:
@@ -122,7 +124,7 @@ class Producer:
 
     # --- a batch --------------------------------------------------------------------------------------------------
 
-    def _send(self, leader: int, leader_epoch: int, operation: Operation, batch: Batch) -> None:
+    def _send(self, leader: int, leader_epoch: int, operation: Operation, batch: ProducerBatch) -> None:
         data, client = operation.data, self._client
         batch.sent += 1
         batch.in_doubt += 1
@@ -140,16 +142,16 @@ class Producer:
         client.attempt(operation, leader, "producer", request, self._on_response, batch)
         if batch.sent == 1 and batch is not self._batches.all[-1]:
             # A real producer refreshes its metadata often, because of errors in its other partitions.
-            client.ask_metadata(self._go_on, operation)
+            client.ask_metadata(self._send_next, operation)
             client.schedule(data.get("linger_us", 0), self._on_due, operation)
-        self._go_on(operation)
+        self._send_next(operation)
 
     def _on_due(self, operation: Operation) -> None:
         if operation.is_open:
             self._batches.due += 1
-            self._go_on(operation)
+            self._send_next(operation)
 
-    def _on_response(self, response: ProduceResponse | None, operation: Operation, batch: Batch) -> None:
+    def _on_response(self, response: ProduceResponse | None, operation: Operation, batch: ProducerBatch) -> None:
         if not operation.is_open:
             return
         if response is not None and response.error is None:
@@ -158,13 +160,13 @@ class Producer:
             self._fail(errors.DISCONNECTED if response is None else str(response.error), operation, batch)
         refusal = self._batches.refusal
         if refusal is None:
-            self._go_on(operation)
+            self._send_next(operation)
         elif not self._batches.in_flight:
             if operation.data["idempotent"] and not operation.in_doubt:  # else `info` bumps the epoch
                 self.bump_epoch()
             self._client.refuse(operation, PRODUCE, refusal)
 
-    def _acknowledge(self, response: ProduceResponse, operation: Operation, batch: Batch) -> None:
+    def _acknowledge(self, response: ProduceResponse, operation: Operation, batch: ProducerBatch) -> None:
         data, batches = operation.data, self._batches
         batch.state, batch.answer = ACKNOWLEDGED, response
         if data["idempotent"]:
@@ -177,7 +179,7 @@ class Producer:
             self._client.complete(
                 operation, OK, {"base_offset": first.base_offset, **places}, leader_epoch=response.leader_epoch)
 
-    def _fail(self, error: str, operation: Operation, batch: Batch) -> None:
+    def _fail(self, error: str, operation: Operation, batch: ProducerBatch) -> None:
         """Handle a failed attempt: queue the batch for a retry, or fail the operation."""
         client, config = self._client, self._client.producer_config
         definite = client.settle(operation, PRODUCE, error)
@@ -189,17 +191,17 @@ class Producer:
         if not (operation.data["idempotent"] or operation.data.get("retries")) or batch.sent > config.retries:
             self._batches.refusal = error
         elif definite:
-            if error in _WORTH_A_RETRY or (error in _SEQUENCE_LOST and self._may_follow(operation, batch)):
-                batch.state = LEAVING
+            if error in _RETRIABLE or (error in _SEQUENCE_LOST and self._may_resend(operation, batch)):
+                batch.state = PREPARING
                 client.schedule(config.backoff_us(batch.sent - 1), self._end_backoff, operation, batch)
             else:
                 self._batches.refusal = error
 
-    def _end_backoff(self, operation: Operation, batch: Batch) -> None:
+    def _end_backoff(self, operation: Operation, batch: ProducerBatch) -> None:
         batch.state = WAITING
-        self._go_on(operation)
+        self._send_next(operation)
 
-    def _may_follow(self, operation: Operation, batch: Batch) -> bool:
+    def _may_resend(self, operation: Operation, batch: ProducerBatch) -> bool:
         """Return whether a batch with a refused sequence may be resent.
 
         It may if earlier batches are still pending, or if the producer can start a new epoch, which this method then

@@ -143,7 +143,7 @@ class DiskFaults:
         leader = max((each for each in hosting.values() if each.role == LEADER), key=_epoch, default=None)
         committed = max((partition.high_watermark for partition in hosting.values()), default=0)
         for broker in () if leader is None else leader.isr:
-            if broker != node_id and broker in hosting and hosting[broker].log.sound_end(0, committed) == committed:
+            if broker != node_id and broker in hosting and hosting[broker].log.intact_end(0, committed) == committed:
                 return None
         return f"node {node_id} may have the last copy of {name}"
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from fencepost.model.broker.server import IN_ORDER, UNREGISTERED, BrokerServer
+from fencepost.model.broker.server import CLEAN, UNREGISTERED, BrokerServer
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.kernel.composition import Composer
@@ -15,7 +15,7 @@ from fencepost.model.raft.replica import RaftReplica
 from fencepost.model.raft.voters import Membership, format_directory, formatted
 
 #: How long a process lives on after its last message, so that the message leaves the host.
-GOODBYE_US = 2_000
+LINGER_US = 2_000
 #: The supervisor restarts a process after the broker session timeout divided by this: 1.5 s for the default 9 s.
 RESTART_DIVISOR = 6
 
@@ -112,7 +112,7 @@ class KafkaNode(Node):
             self.shut_down()
             self.restart_in(self.config.broker_session_timeout_us // RESTART_DIVISOR)
             return
-        end = self.shut_down if how == IN_ORDER else self.kill
+        end = self.shut_down if how == CLEAN else self.kill
         if self.is_controller:
             self._end_controller(end)
         else:
@@ -123,7 +123,7 @@ class KafkaNode(Node):
         self.raft.shut_down(self._end_soon, end)
 
     def _end_soon(self, end: Callable[[], None]) -> None:
-        self.schedule(GOODBYE_US, end)
+        self.schedule(LINGER_US, end)
 
     def describe(self) -> dict[str, Any]:
         """The node's state as plain data."""

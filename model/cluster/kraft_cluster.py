@@ -32,10 +32,10 @@ class KRaftCluster(SimulatedCluster):
         self.controllers = shape.controller_ids()
         self._composer = composer
         #: The controllers in the properties files. The list grows if the quorum is dynamic.
-        self._named: Sequence[int] = list(self.controllers) if config.quorum_dynamic else self.controllers
+        self._configured: Sequence[int] = list(self.controllers) if config.quorum_dynamic else self.controllers
         self.nodes: dict[int, KafkaNode] = {
             node_id: KafkaNode(
-                node_id, self.simulation, self.network, config, composer, self._named,
+                node_id, self.simulation, self.network, config, composer, self._configured,
                 node_id in self.controllers, node_id in self.brokers,
             )
             for node_id in sorted({*self.controllers, *self.brokers})
@@ -53,7 +53,7 @@ class KRaftCluster(SimulatedCluster):
 
     def make_broker(self, node_id: int) -> KafkaNode:
         self.nodes[node_id] = KafkaNode(
-            node_id, self.simulation, self.network, self.config, self._composer, self._named, False, True)
+            node_id, self.simulation, self.network, self.config, self._composer, self._configured, False, True)
         return self.nodes[node_id]
 
     def header(self) -> dict[str, Any]:
@@ -72,11 +72,11 @@ class KRaftCluster(SimulatedCluster):
 
     def add_controller(self) -> int:
         node_id = max((*self.controllers, *self.brokers)) + 1
-        assert isinstance(self._named, list)
-        self._named.append(node_id)
-        self.controllers = tuple(self._named)
+        assert isinstance(self._configured, list)
+        self._configured.append(node_id)
+        self.controllers = tuple(self._configured)
         self.servers[node_id] = self.nodes[node_id] = KafkaNode(
-            node_id, self.simulation, self.network, self.config, self._composer, self._named, True, False)
+            node_id, self.simulation, self.network, self.config, self._composer, self._configured, True, False)
         self.node(node_id).start()
         return node_id
 

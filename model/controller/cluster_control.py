@@ -67,7 +67,7 @@ class ClusterControl:
         """Reset the heartbeat state: the session of every registered broker starts now."""
         self.heartbeats = HeartbeatManager(self._session_us)
         for broker_id in sorted(self._image.brokers):
-            self.heartbeats.contact(broker_id, self._image.brokers[broker_id].broker_epoch, now_us)
+            self.heartbeats.renew_session(broker_id, self._image.brokers[broker_id].broker_epoch, now_us)
 
     # --- registration ---------------------------------------------------------------------------------------------
 
@@ -146,13 +146,13 @@ class ClusterControl:
 
     # --- heartbeats -----------------------------------------------------------------------------------------------
 
-    def hear(self, request: BrokerHeartbeatRequest, now_us: int) -> None:
+    def note_heartbeat(self, request: BrokerHeartbeatRequest, now_us: int) -> None:
         """Record the arrival of a heartbeat, before it waits in the event queue."""
-        self.heartbeats.hear(request.broker_id, request.broker_epoch, now_us)
-        if self.counts_unhandled():
-            self.heartbeats.contact(request.broker_id, request.broker_epoch, now_us)
+        self.heartbeats.note_heartbeat(request.broker_id, request.broker_epoch, now_us)
+        if self.renews_session_on_arrival():
+            self.heartbeats.renew_session(request.broker_id, request.broker_epoch, now_us)
 
-    def counts_unhandled(self) -> bool:
+    def renews_session_on_arrival(self) -> bool:
         """Return True: a heartbeat renews the session even if the controller is too busy to answer (KAFKA-15019)."""
         return True
 
@@ -164,7 +164,7 @@ class ClusterControl:
         if registration is None or self.is_stale_heartbeat(request, registration):
             error = errors.STALE_BROKER_EPOCH
             raise ApiError(error, *(entry._replace(error=error) for entry in evidence))
-        self.heartbeats.contact(broker_id, registration.broker_epoch, now_us)
+        self.heartbeats.renew_session(broker_id, registration.broker_epoch, now_us)
         current = self._current_state(registration)
         following = self.next_state(request, registration, current)
         records: list[Any] = []
@@ -175,7 +175,7 @@ class ClusterControl:
             records, points = self._transition(registration, following)
         state = self.heartbeats.state(broker_id)
         state.metadata_offset = request.current_metadata_offset
-        evidence += self._awaited(request, registration, current, following)
+        evidence += self._offset_evidence(request, registration, current, following)
         result = Result(records, None, evidence, points)
         if following in (FENCED, SHUTDOWN_NOW):
             state.controlled_shutdown_offset = -1
@@ -229,7 +229,7 @@ class ClusterControl:
             for broker_id, broker in self._image.brokers.items()
             if not broker.fenced and not self.heartbeats.state(broker_id).shutting_down}
 
-    def _awaited(
+    def _offset_evidence(
         self, request: BrokerHeartbeatRequest, registration: BrokerRegistration, current: str, following: str,
     ) -> tuple[Evidence, ...]:
         """Return evidence of the offsets that brokers had applied when this one is unfenced or allowed to stop."""
@@ -250,10 +250,10 @@ class ClusterControl:
     def _note_controlled_shutdown(self, broker_id: int, offset: int) -> None:
         """Record the offset that every active broker must apply before this broker may stop."""
         state = self.heartbeats.state(broker_id)
-        if self.must_be_awaited(state):
+        if self.sets_shutdown_offset(state):
             state.controlled_shutdown_offset = offset
 
-    def must_be_awaited(self, state: HeartbeatState) -> bool:
+    def sets_shutdown_offset(self, state: HeartbeatState) -> bool:
         """Return whether this heartbeat sets the offset that a controlled shutdown waits for.
 
         Only the first one does, because that one moves the leaderships (KAFKA-14292).

@@ -33,7 +33,7 @@ class EventQueue:
         """Block the queue for `work_us`, then finish the current event with `step(*args)`."""
         if work_us:
             self._working = True
-            self._node.schedule(work_us, self._go_on, step, args)
+            self._node.schedule(work_us, self._continue, step, args)
         else:
             step(*args)
 
@@ -50,7 +50,7 @@ class EventQueue:
                 self._node.schedule(self.delay_us, self._run)
                 return
 
-    def _go_on(self, step: Callable[..., None], args: tuple[Any, ...]) -> None:
+    def _continue(self, step: Callable[..., None], args: tuple[Any, ...]) -> None:
         self._working = False
         step(*args)
         if self._node.incarnation == self._incarnation:

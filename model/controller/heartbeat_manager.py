@@ -51,7 +51,7 @@ class HeartbeatManager:
 
     # --- sessions -------------------------------------------------------------------------------------------------
 
-    def hear(self, broker_id: int, broker_epoch: int, now_us: int) -> None:
+    def note_heartbeat(self, broker_id: int, broker_epoch: int, now_us: int) -> None:
         """Record the arrival of a heartbeat, without renewing the session."""
         self._heard_us[broker_id, broker_epoch] = now_us
 
@@ -59,7 +59,7 @@ class HeartbeatManager:
         """Return when the last heartbeat arrived, or None if none did."""
         return self._heard_us.get((broker_id, broker_epoch))
 
-    def contact(self, broker_id: int, broker_epoch: int, now_us: int) -> None:
+    def renew_session(self, broker_id: int, broker_epoch: int, now_us: int) -> None:
         """Renew the broker's session."""
         self._contact_us[(broker_id, broker_epoch)] = now_us
 

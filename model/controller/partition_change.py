@@ -53,7 +53,7 @@ class PartitionChangeBuilder:
         """Return the record that changes the partition to the target state, or None if nothing changes."""
         before = self._partition
         self._complete_reassignment()
-        self._work_out_eligible_leaders()
+        self._update_eligible_leaders()
         leader, isr, recovery_state = self._elect()
         unclean = isr is not None
         if leader == NO_LEADER_CHANGE and not contains_all(self.target_replicas, before.replicas):
@@ -142,7 +142,7 @@ class PartitionChangeBuilder:
 
     # --- eligible leader replicas -----------------------------------------------------------------------------------
 
-    def _work_out_eligible_leaders(self) -> None:
+    def _update_eligible_leaders(self) -> None:
         """Update the ELR: below min ISR, replicas that leave the ISR cleanly join it; else it is empty (KIP-966)."""
         if not self._elr_enabled:
             return

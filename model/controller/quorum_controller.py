@@ -31,7 +31,7 @@ from fencepost.model.controller.late_requests import LateRequests
 from fencepost.model.controller.optimistic_state import OptimisticState
 from fencepost.model.controller.periodic_tasks import PeriodicTask, PeriodicTasks
 from fencepost.model.controller.replication_control import ReplicationControl
-from fencepost.model.controller.result import ApiError, Evidence, Result, described
+from fencepost.model.controller.result import ApiError, Evidence, Result, record_as_data
 from fencepost.model.controller.topic_control import TopicControl
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
@@ -61,7 +61,7 @@ from fencepost.model.raft.listener import RaftListener
 #: metadata.version 4.0-IV3.
 METADATA_VERSION_LEVEL = 25
 #: The operations that the Raft replica answers.
-_OF_THE_QUORUM = ("describe-quorum", "add-controller", "remove-controller")
+_RAFT_OPERATIONS = ("describe-quorum", "add-controller", "remove-controller")
 #: The claimed epoch of a controller that is not active.
 NOT_ACTIVE = -1
 
@@ -139,7 +139,7 @@ class QuorumController:
         self.next_write_offset = -1
         self._leader_change = (NOT_ACTIVE, -1)
         self._fails_next = False
-        self._has_way_back = True
+        self._can_roll_back = True
         self._snapshots = SnapshotSchedule(node, config, raft)
         raft.register(self)
         node.handlers.update({
@@ -186,7 +186,7 @@ class QuorumController:
             return
         now_us = self._node.now_us
         if self.is_active:
-            self.cluster.hear(request, now_us)
+            self.cluster.note_heartbeat(request, now_us)
         deadline_us = now_us + self._config.broker_heartbeat_interval_us // 2
         self.queue.append(self._write, BrokerHeartbeatResponse, reply, self._process_heartbeat, request, deadline_us)
 
@@ -199,8 +199,8 @@ class QuorumController:
 
     def handle_admin(self, request: AdminRequest, reply: Reply) -> None:
         """Handle an admin request that a client sent directly."""
-        if request.operation in _OF_THE_QUORUM and self._admin.is_super_user(request):
-            self._ask_quorum(request, reply)
+        if request.operation in _RAFT_OPERATIONS and self._admin.is_super_user(request):
+            self._handle_raft_request(request, reply)
         else:
             self.queue.append(self._write, AdminResponse, reply, self._admin.direct, request)
 
@@ -208,12 +208,12 @@ class QuorumController:
         """Handle an admin request that a broker has authorised and forwarded."""
         if self.is_abandoned(reply):
             return
-        if request.request.operation in _OF_THE_QUORUM:
-            self._ask_quorum(request.request, reply)
+        if request.request.operation in _RAFT_OPERATIONS:
+            self._handle_raft_request(request.request, reply)
         else:
             self.queue.append(self._write, AdminResponse, reply, self._admin.forwarded, request.request)
 
-    def _ask_quorum(self, request: AdminRequest, reply: Reply) -> None:
+    def _handle_raft_request(self, request: AdminRequest, reply: Reply) -> None:
         """Pass a request to the Raft replica, bypassing the event queue (ControllerApis.handleRaftRequest).
 
         NOT_CONTROLLER, the error of DescribeQuorum, makes a broker look for the current controller.
@@ -327,7 +327,7 @@ class QuorumController:
         base_offset = self._raft.append(self.controller_epoch, records)
         self._state.apply_appended(records, base_offset, self.controller_epoch)
         self.next_write_offset = end_offset = base_offset + len(records)
-        real = [described(record) for record in records if not isinstance(record, NoOpRecord)]
+        real = [record_as_data(record) for record in records if not isinstance(record, NoOpRecord)]
         if real:
             value = {"base_offset": base_offset, "end_offset": end_offset, "records": real}
             self._node.observe("metadata-write", value=value, controller_epoch=self.controller_epoch)
@@ -361,7 +361,7 @@ class QuorumController:
 
     def _claim(self, epoch: int) -> None:
         self.controller_epoch = epoch
-        self._has_way_back = True
+        self._can_roll_back = True
         self.next_write_offset = self._raft.next_offset
         self.cluster.activate(self._node.now_us)
         self._late.note_claim()
@@ -398,10 +398,10 @@ class QuorumController:
         for entry in deferred:
             if entry.reply is not None:
                 entry.reply.send(type(entry.response)(errors.NOT_CONTROLLER))
-        if not self._has_way_back:
+        if not self._can_roll_back:
             self._halt(f"no state is kept for offset {self._state.committed_end}, the last committed one")
             return
-        self.take_back_uncommitted()
+        self.roll_back_uncommitted()
         value = {"reverted_to": self._state.committed_end}
         self._node.observe("controller-renounced", value=value, controller_epoch=epoch)
 
@@ -413,7 +413,7 @@ class QuorumController:
         """Return True: a rollback to this committed batch is possible, also if it is a control batch (KAFKA-17608)."""
         return True
 
-    def take_back_uncommitted(self) -> None:
+    def roll_back_uncommitted(self) -> None:
         """Roll back uncommitted changes, because the next leader may not have them (KAFKA-13114)."""
         self._state.revert()
 
@@ -425,7 +425,7 @@ class QuorumController:
                 self._leader_change = (batch.epoch, batch.base_offset)
             if self.is_active:
                 self._state.commit_applied(batch)
-                self._has_way_back = self.is_state_kept_after(batch)
+                self._can_roll_back = self.is_state_kept_after(batch)
             elif not self._replay(batch):
                 self._halt(f"a record of the batch at offset {batch.base_offset} does not fit what was applied before")
                 return
@@ -445,7 +445,7 @@ class QuorumController:
 
     def _observe_applied(self, batch: RaftBatch) -> None:
         records = [
-            [offset, *described(record)] for offset, record in enumerate(batch.records, batch.base_offset)
+            [offset, *record_as_data(record)] for offset, record in enumerate(batch.records, batch.base_offset)
             if not isinstance(record, (NoOpRecord, *CONTROL_RECORDS))
         ]
         if records:

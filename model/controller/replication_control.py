@@ -31,7 +31,7 @@ from fencepost.model.protocol.controller import (
     BrokerHeartbeatRequest,
 )
 
-NOBODY = -1
+NO_BROKER = -1
 
 PartitionKey = tuple[str, int]
 
@@ -99,18 +99,18 @@ class ReplicationControl:
         return self._leader_and_isr_updates(self.partitions_without_leader(), add=broker_id)
 
     def _leader_and_isr_updates(
-        self, keys: list[PartitionKey], remove: int = NOBODY, add: int = NOBODY, unclean: int = NOBODY,
+        self, keys: list[PartitionKey], remove: int = NO_BROKER, add: int = NO_BROKER, unclean: int = NO_BROKER,
     ) -> list[Any]:
         """Return the change records. Broker `add` counts as active although it is still fenced in the image; brokers
         `remove` and `unclean` count as inactive.
         """
-        acceptable = (self._active_brokers() - {remove, unclean}) | ({add} if add != NOBODY else frozenset())
+        acceptable = (self._active_brokers() - {remove, unclean}) | ({add} if add != NO_BROKER else frozenset())
         records = []
         for key in keys:
             builder = self._builder(key, acceptable)
             builder.target_isr = tuple(
                 replica for replica in builder.target_isr if replica not in (remove, unclean))
-            if unclean != NOBODY:
+            if unclean != NO_BROKER:
                 builder.unclean_shutdown_replicas = (unclean,)
             record = builder.build()
             if record is not None:

@@ -53,7 +53,7 @@ def refused(error: str) -> Result:
     return Result(response=AdminResponse(error))
 
 
-def described(record: Any) -> list[Any]:
+def record_as_data(record: Any) -> list[Any]:
     """A record as plain data: [type, {field: value}]."""
     fields = {
         name: list(value) if isinstance(value, tuple) else value

@@ -36,7 +36,7 @@ class DriverMetadata(MetadataLoader):
     def _tell_leader(self, leader_id: int | None, epoch: int) -> None:
         self._driver.on_leader_change(leader_id == self._node.node_id, epoch)
 
-    def tell_applied(self, end_offset: int, epoch: int) -> None:
+    def observe_applied(self, end_offset: int, epoch: int) -> None:
         """See `MetadataLoader`."""
 
     def _load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:

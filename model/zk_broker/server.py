@@ -10,7 +10,7 @@ that it asks passes them on, once, which is one hop more and the same answer.
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.model.broker.controller_channel import ControllerChannel, SingleAttempts
+from fencepost.model.broker.controller_channel import ControllerChannel, NoRetryChannel
 from fencepost.model.broker.kafka_apis import KafkaApis
 from fencepost.model.configuration.modelled import KafkaConfig, ZooKeeperConfig
 from fencepost.model.kernel.composition import Composer
@@ -63,13 +63,13 @@ class ZkBrokerServer(KafkaApis):
         self.controller = composer(ZkController)(node, config, self.client, self.registrar, composer)
         self.lifecycle = composer(ZkBrokerLifecycle)(
             node, config, self.client, self.registrar, incarnation_id,
-            SingleAttempts(node, config, cache, "controlled-shutdown"), self)
+            NoRetryChannel(node, config, cache, "controlled-shutdown"), self)
         self._changes = composer(ChangeNotifications)(self.client, cache, self.controller.on_unclean_election_enabled)
         self.control = composer(ControlRequests)(
             node, config, self.replica_manager, cache, self._broker_epoch, self._changes.read_topics,
             self.coordinator.on_topic_deleted)
         self._admin = composer(ZkAdminManager)(node, config, self.client, self.controller, cache)
-        self._admin_channel = SingleAttempts(node, config, cache, "forwarding")
+        self._admin_channel = NoRetryChannel(node, config, cache, "forwarding")
 
     def start(self) -> None:
         """Begin the broker's life."""

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.histories.event import FAIL, INFO, OK
 from fencepost.model.client.classification import AUTHORISATION_FAILED
-from fencepost.model.client.consumer import Consumer, Round
+from fencepost.model.client.consumer import Consumer, PollFetches
 from fencepost.model.client.operation import Operation
 from fencepost.model.protocol import group as messages
 from fencepost.model.protocol import zookeeper as zk
@@ -38,13 +38,13 @@ class ZkConsumer(Consumer):
         """See `Consumer`."""
         return ZkGroupMember(self._client, group, topics, instance_id)
 
-    def finish(self, round_: Round) -> None:
+    def finish(self, fetches: PollFetches) -> None:
         """What was fetched before a rebalance is not handed out after it: the queues were cleared. This consumer knows
         nothing of leader epochs."""
-        round_.epochs = {}
-        if round_.held is not round_.member.positions:
-            round_.positions, round_.records = {}, {}
-        super().finish(round_)
+        fetches.epochs = {}
+        if fetches.held is not fetches.member.positions:
+            fetches.positions, fetches.records = {}, {}
+        super().finish(fetches)
 
     # --- committing ---------------------------------------------------------------------------------------------------
 

@@ -7,7 +7,7 @@ metadata, with its records and the digest of the image that follows, under the e
 from collections.abc import Iterable
 from typing import Any
 
-from fencepost.model.controller.result import described
+from fencepost.model.controller.result import record_as_data
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.zk_controller.metadata_records import MetadataRecords, TreeNode, offset_of
@@ -51,6 +51,6 @@ class ClusterMetadata:
         if records:
             value = {
                 "end_offset": end_offset, "digest": self.image.digest, "role": "controller",
-                "records": [[offset, *described(record)] for offset, record in records],
+                "records": [[offset, *record_as_data(record)] for offset, record in records],
             }
             self.node.observe("metadata-applied", value=value, leader_epoch=epoch_of(zxid))

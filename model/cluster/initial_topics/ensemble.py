@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any
 
-from fencepost.model.cluster.initial_topics.topics import LEADER_EPOCH, InitialTopic, plant_logs
+from fencepost.model.cluster.initial_topics.topics import LEADER_EPOCH, InitialTopic, write_logs
 from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zookeeper.data_tree import Snapshot
@@ -19,13 +19,13 @@ _FORMER_CONTROLLER = 0
 _FORMER_EPOCH = 1
 
 
-def plant_in_ensemble(cluster: ZkCluster, topics: tuple[InitialTopic, ...]) -> None:
+def write_zookeeper_topics(cluster: ZkCluster, topics: tuple[InitialTopic, ...]) -> None:
     """Write the topics to the disks of the ZooKeeper servers and brokers, before the cluster starts."""
     snapshot = _snapshot(topics, cluster.config.zookeeper_session_timeout_us)
     for server in cluster.ensemble.values():
         write_to_disk(server.disk, snapshot)
     for broker_id, node in cluster.nodes.items():
-        plant_logs(node.disk, broker_id, topics)
+        write_logs(node.disk, broker_id, topics)
 
 
 @lru_cache(maxsize=1)

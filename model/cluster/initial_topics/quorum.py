@@ -2,7 +2,7 @@
 
 from functools import lru_cache
 
-from fencepost.model.cluster.initial_topics.topics import LEADER_EPOCH, InitialTopic, plant_logs
+from fencepost.model.cluster.initial_topics.topics import LEADER_EPOCH, InitialTopic, write_logs
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.controller.quorum_controller import METADATA_VERSION_LEVEL
 from fencepost.model.kernel.disk import Disk
@@ -14,19 +14,19 @@ from fencepost.model.raft.snapshots import Snapshot, file_name
 _EPOCH = 1
 
 
-def plant_in_quorum(cluster: KRaftCluster, topics: tuple[InitialTopic, ...]) -> None:
+def write_kraft_topics(cluster: KRaftCluster, topics: tuple[InitialTopic, ...]) -> None:
     """Write the topics to the disks of the controllers and brokers, before the cluster starts.
 
     The snapshot registers no broker. Each broker registers when it starts, and stays in its ISRs.
     """
     snapshot = _snapshot(topics)
     for node_id, node in cluster.nodes.items():
-        plant_snapshot(node.disk, snapshot)
+        write_snapshot(node.disk, snapshot)
         if node.is_broker:
-            plant_logs(node.disk, node_id, topics)
+            write_logs(node.disk, node_id, topics)
 
 
-def plant_snapshot(disk: Disk, snapshot: Snapshot) -> None:
+def write_snapshot(disk: Disk, snapshot: Snapshot) -> None:
     """Write a durable metadata snapshot to an empty disk."""
     disk.cell(file_name(snapshot.snapshot_id), snapshot)
 

@@ -55,7 +55,7 @@ def _replicas(index: int, broker_ids: tuple[int, ...], replication_factor: int) 
     return tuple(broker_ids[(leader + offset) % brokers] for offset in (0, *others))
 
 
-def plant_logs(disk: Disk, broker_id: int, topics: tuple[InitialTopic, ...]) -> None:
+def write_logs(disk: Disk, broker_id: int, topics: tuple[InitialTopic, ...]) -> None:
     """Write the durable logs and checkpoints of the broker's replicas to its empty disk."""
     high_watermarks = {}
     for topic in topics:

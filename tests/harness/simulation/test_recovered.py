@@ -105,7 +105,7 @@ def test_services_follow_each_other_at_once() -> None:
 
 def test_what_comes_late_is_left_out_once_the_load_is_over() -> None:
     """But for what must be done, such as taking back a denial."""
-    to_come = [_operation(100), _operation(110, retry=True), _operation(250, "load"), _operation(300),
+    remaining = [_operation(100), _operation(110, retry=True), _operation(250, "load"), _operation(300),
                _operation(400, "service")]
-    assert without_load(to_come, 200) == [to_come[1], *to_come[3:]]
-    assert without_load(to_come, 0) == [*to_come[:2], *to_come[3:]]
+    assert without_load(remaining, 200) == [remaining[1], *remaining[3:]]
+    assert without_load(remaining, 0) == [*remaining[:2], *remaining[3:]]

@@ -173,7 +173,7 @@ def test_an_overtaken_resignation_does_not_unload_a_newer_coordinator() -> None:
         partition = group_partition(GROUP, 3)
         server.coordinator._elected(partition, 7)
         server.coordinator._resigned(partition, 6)
-        assert (partition in server.coordinator._homes) is served
+        assert (partition in server.coordinator._shards) is served
 
 
 def test_a_commit_outside_any_group_needs_an_empty_group(groups: Groups) -> None:

@@ -4,7 +4,7 @@ from typing import Any
 
 from scripted_brokers import REFUSED, Scene
 
-from fencepost.model.client.batches import ACKNOWLEDGED, IN_FLIGHT, WAITING, Batches
+from fencepost.model.client.batches import ACKNOWLEDGED, IN_FLIGHT, WAITING, ProducerBatches
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import MetadataRequest, ProduceRequest, ProduceResponse
 
@@ -96,15 +96,15 @@ def test_a_producer_that_is_not_idempotent_sends_one_batch() -> None:
 
 
 def test_nothing_new_leaves_while_a_batch_waits_to_go_again_nor_beyond_the_limit() -> None:
-    batches = Batches(["a", "b", "c"], 3, 0)
+    batches = ProducerBatches(["a", "b", "c"], 3, 0)
     batches.due = 3
     first, second, third = batches.all
     first.state, first.sent = IN_FLIGHT, 1
-    assert batches.next_to_leave(1) is None
-    assert batches.next_to_leave(2) is second
+    assert batches.next_to_send(1) is None
+    assert batches.next_to_send(2) is second
     second.sent = 1
-    assert batches.next_to_leave(5) is None, "the first is not acknowledged"
+    assert batches.next_to_send(5) is None, "the first is not acknowledged"
     first.state = ACKNOWLEDGED
-    assert batches.next_to_leave(5) is second
+    assert batches.next_to_send(5) is second
     second.state = ACKNOWLEDGED
-    assert (third.state, batches.next_to_leave(5)) == (WAITING, third)
+    assert (third.state, batches.next_to_send(5)) == (WAITING, third)

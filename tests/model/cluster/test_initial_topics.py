@@ -7,8 +7,8 @@ from live_cluster import SECOND, Hand
 
 from fencepost.harness.simulation.timing import physics
 from fencepost.histories.recorder import Recorder
-from fencepost.model.cluster.initial_topics.ensemble import plant_in_ensemble
-from fencepost.model.cluster.initial_topics.quorum import plant_in_quorum
+from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topics
+from fencepost.model.cluster.initial_topics.quorum import write_kraft_topics
 from fencepost.model.cluster.initial_topics.topics import striped_topics
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.cluster.zk_cluster import ZkCluster
@@ -27,11 +27,11 @@ def started(mode, recorder):
         cluster = ZkCluster(
             1, Shape(clients=0), config.kafka, config.client, config.zookeeper, config.consumer, physics("campaign"),
             Composer(), recorder)
-        plant_in_ensemble(cluster, TOPICS)
+        write_zookeeper_topics(cluster, TOPICS)
     else:
         cluster = KRaftCluster(
             1, Shape(clients=0), config.kafka, config.client, physics("campaign"), Composer(), recorder)
-        plant_in_quorum(cluster, TOPICS)
+        write_kraft_topics(cluster, TOPICS)
     cluster.start()
     cluster.run_until(4 * SECOND)
     return cluster

@@ -18,23 +18,23 @@ from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import OffsetsForLeaderEpochRequest, OffsetsForLeaderEpochResponse
 
 
-class AskingFetcher(ReplicaFetcher):
+class LegacyFetcher(ReplicaFetcher):
     """Fetches from one leader. A partition is fetched only after its log has been truncated."""
 
     def __init__(self, node: Node, config: KafkaConfig, manager: Any, leader_id: int) -> None:
         super().__init__(node, config, manager, leader_id)
-        self._uncut: dict[str, Partition] = {}
+        self._to_truncate: dict[str, Partition] = {}
 
     def add(self, partition: Partition, last_leader_id: int) -> None:
-        if partition.log.latest_epoch >= 0 and self.must_cut_first(last_leader_id):
-            self._uncut[partition.name] = partition
+        if partition.log.latest_epoch >= 0 and self.must_truncate_first(last_leader_id):
+            self._to_truncate[partition.name] = partition
         super().add(partition, last_leader_id)
 
     def remove(self, partition: Partition) -> None:
-        self._uncut.pop(partition.name, None)
+        self._to_truncate.pop(partition.name, None)
         super().remove(partition)
 
-    def must_cut_first(self, last_leader_id: int) -> bool:
+    def must_truncate_first(self, last_leader_id: int) -> bool:
         """Return True: logs may diverge in every new epoch, even under the same leader (KAFKA-7164).
 
         Another broker may have led in between.
@@ -47,7 +47,7 @@ class AskingFetcher(ReplicaFetcher):
 
     def _fetch(self) -> None:
         """Truncate the partitions one at a time, then fetch."""
-        for name, partition in self._uncut.items():
+        for name, partition in self._to_truncate.items():
             if not partition.fetching_stopped and self._delayed.get(name, 0) <= self._node.now_us:
                 request = OffsetsForLeaderEpochRequest(
                     partition.topic, partition.index, self._node.node_id, partition.leader_epoch,
@@ -65,19 +65,20 @@ class AskingFetcher(ReplicaFetcher):
         if response is None:
             self._node.schedule(self._config.replica_fetch_backoff_us, self._fetch)
             return
-        if self._uncut.get(partition.name) is partition and partition.leader_epoch == request.current_leader_epoch:
+        is_pending = self._to_truncate.get(partition.name) is partition
+        if is_pending and partition.leader_epoch == request.current_leader_epoch:
             if response.error == errors.FENCED_LEADER_EPOCH:
                 partition.fetching_stopped = True
             elif response.error is not None:
                 self._delayed[partition.name] = self._node.now_us + self._config.replica_fetch_backoff_us
             else:
-                end_offset, is_found = self.place_to_cut(partition, response.leader_epoch, response.end_offset)
+                end_offset, is_final = self.truncation_offset(partition, response.leader_epoch, response.end_offset)
                 partition.truncate_to(end_offset)
-                if is_found:
-                    del self._uncut[partition.name]
+                if is_final:
+                    del self._to_truncate[partition.name]
         self._fetch()
 
-    def place_to_cut(self, partition: Partition, epoch: int, end_offset: int) -> tuple[int, bool]:
+    def truncation_offset(self, partition: Partition, epoch: int, end_offset: int) -> tuple[int, bool]:
         """Return the truncation offset, given the end offset of an epoch in the leader's log, and whether it is final.
 
         If it is not, the follower must ask again (KIP-279, AbstractFetcherThread.getOffsetTruncationState).
