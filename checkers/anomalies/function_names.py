@@ -1,10 +1,10 @@
-"""How anomaly models read function names: each is used, counted as harmless, or refused.
+"""Maps the function names of a history to those of an anomaly model. Each name is used, skipped or rejected.
 
     >>> LOG = Functions("a log", {"send": ("produce",), "poll": ("consume",)}, harmless=("crash",))
     >>> LOG.name("Produce"), LOG.name("seek")
     ('send', None)
 
-Case does not matter in a name, and `_` is the same as `-`.
+Names are case-insensitive, and `_` equals `-`.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -20,7 +20,7 @@ READS = ("get", "r", "final-read", "strong-read")
 #: Other names of a transaction.
 TRANSACTIONS = ("transaction", "tx")
 #: Operations that neither change nor observe any object.
-_HARMLESS = ("sleep", "noop", "no-op")
+HARMLESS = ("sleep", "noop", "no-op")
 
 
 class Functions:
@@ -40,17 +40,17 @@ class Functions:
         self._spellings = spellings
         self._own = list(spellings)
         self._names = {spelling: name for name, others in spellings.items() for spelling in (name, *others)}
-        self._harmless = (*_HARMLESS, *harmless)
+        self._harmless = (*HARMLESS, *harmless)
         self._parts = parts
 
     def name(self, spelling: Any) -> str | None:
-        """The model's name for a function; None if the model does not have it."""
+        """Return the model's name for a function, or None if the model does not have it."""
         if not isinstance(spelling, str):
             return None
         return self._names.get(spelling) or self._names.get(_normalized(spelling))
 
     def read(self, calls: Iterable[Call], evidence: Evidence) -> list[Call]:
-        """The calls under the model's own function names. Harmless ones are counted in `evidence` and dropped.
+        """Return the calls with the model's function names. Harmless calls are counted in `evidence` and dropped.
 
         Raises HistoryError for any other function.
         """
@@ -66,17 +66,19 @@ class Functions:
         return kept
 
     def refusal(self, spelling: str, noun: str = "operation") -> str:
-        """The message for a name that the model does not have, with the options that map it."""
+        """Return the error message for an unknown name, with the options that map it."""
         meant = next(iter(nearest(spelling, self._own)), self._own[0])
         return (f"{self._subject} has no {noun} {spelling!r:.60} (it has {', '.join(self._own)}): map it, as with "
                 f"--function {spelling:.60}={meant}, skip it with --function {spelling:.60}=ignore, or choose another "
                 "--model")
 
-    def words(self) -> str:
-        """The names and their other spellings, as Markdown for the reference."""
-        names = ", ".join(f"`{name}`" + (f" (also {_quoted(others)})" if others else "")
-                          for name, others in self._spellings.items())
-        return f"Functions: {names}. Counted and skipped: {_quoted(self._harmless)}."
+    def markdown(self) -> str:
+        """Return the names and their aliases for the reference, without the aliases that all models share."""
+        names = ", ".join(
+            f"`{name}`" + (f" ({quoted(others)})" if others and others not in (READS, TRANSACTIONS) else "")
+            for name, others in self._spellings.items())
+        skipped = [name for name in self._harmless if name not in HARMLESS]
+        return f"Functions: {names}." + (f" Skipped: {quoted(skipped)}." if skipped else "")
 
     def _is_transaction(self, value: Any) -> bool:
         parts = self._parts
@@ -84,7 +86,7 @@ class Functions:
             isinstance(part, list | tuple) and part and parts.name(part[0]) for part in value)
 
 
-def _quoted(names: Iterable[str]) -> str:
+def quoted(names: Iterable[str]) -> str:
     return ", ".join(f"`{name}`" for name in names)
 
 
@@ -93,5 +95,5 @@ def _normalized(spelling: str) -> str:
 
 
 def wrong_shape(call: Call, expected: str, value: Any) -> HistoryError:
-    """The refusal of a value that the model does not understand; `expected` follows "should", as in "give a list"."""
+    """Return the error for a value of the wrong shape. `expected` follows "should", as in "give a list"."""
     return HistoryError(f"line {call.line}: {call.f} should {expected}, but its value is {value!r:.60}")

@@ -1,13 +1,17 @@
-"""What other tools call their models and workloads, and what judges the same history here.
+"""The names that other tools give their models and workloads, and the equivalent models of Fencepost.
 
-`OTHER_NAMES` are taken by the command line in place of the names here; `THEIRS` is the list of the reference.
+The command line accepts `OTHER_NAMES` as aliases. The reference lists `THEIRS`.
 """
 
 from typing import NamedTuple
 
 
 class Theirs(NamedTuple):
-    """One name of another tool. ours: the model here; empty where there is none. remark: what differs."""
+    """A model name of another tool.
+
+    ours: the equivalent model; empty if there is none.
+    remark: how the two differ.
+    """
 
     tool: str
     name: str
@@ -16,42 +20,40 @@ class Theirs(NamedTuple):
 
 
 _SAME = "the same"
+_STRICTER_SET = "also reports duplicates, and elements that were never added or whose add failed"
 
 THEIRS = (
     Theirs("Knossos", "register", "register", _SAME),
     Theirs("Knossos, elle-cli", "cas-register", "cas-register", _SAME),
     Theirs("Knossos, elle-cli", "mutex", "mutex", _SAME),
     Theirs("Knossos", "multi-register", "multi-register", _SAME),
-    Theirs("Knossos", "set", "set", "also judges elements that are removed or looked for one by one"),
+    Theirs("Knossos", "set", "set", "also checks removals and lookups of single elements"),
     Theirs("Knossos", "unordered-queue", "unordered-queue", _SAME),
     Theirs("Knossos", "fifo-queue", "fifo-queue", _SAME),
     Theirs("Knossos", "noop", "", "accepts everything"),
-    Theirs("Elle, elle-cli", "list-append", "list-append", "`cycle-search-timeout` is `--timeout`, for all of it"),
-    Theirs("Elle, elle-cli", "rw-register", "rw-register", "options that the models imply are assumed"),
-    Theirs("Jepsen", "linearizable-register", "cas-register", "keys are found in the values"),
+    Theirs("Elle, elle-cli", "list-append", "list-append", "`--timeout` replaces `cycle-search-timeout`"),
+    Theirs("Elle, elle-cli", "rw-register", "rw-register", "assumes the options that the isolation levels imply"),
+    Theirs("Jepsen", "linearizable-register", "cas-register", "reads keys from the values"),
     Theirs("Jepsen", "append", "list-append", "jepsen.tests.cycle.append"),
     Theirs("Jepsen", "wr", "rw-register", "jepsen.tests.cycle.wr"),
     Theirs("Jepsen", "kafka", "kafka",
            "also reports torn transactions; unknown if a value was sent twice or no final poll returned"),
-    Theirs("Jepsen, elle-cli", "bank", "bank", "without `total_amount` the first reading says what is due"),
-    Theirs("Jepsen, elle-cli", "long-fork", "long-fork", "needs no group size; a value that nobody wrote counts too"),
-    Theirs("Jepsen, elle-cli", "set-full", "set-full",
-           "an element that nobody added or whose add failed counts too, and so do repeats (see `allow_duplicates`)"),
-    Theirs("Jepsen, elle-cli", "set", "set-full", "its last read is the final one; `set` is Knossos' and stricter"),
-    Theirs("Jepsen, elle-cli", "counter", "counter", "stricter: readings must also fit together"),
-    Theirs("Jepsen", "queue", "unordered-queue", "also judges that an element was enqueued before it came out"),
+    Theirs("Jepsen, elle-cli", "bank", "bank", "without `total_amount`, the first read sets the total"),
+    Theirs("Jepsen, elle-cli", "long-fork", "long-fork", "needs no group size; also reports unwritten values"),
+    Theirs("Jepsen, elle-cli", "set-full", "set-full", _STRICTER_SET),
+    Theirs("Jepsen, elle-cli", "set", "set-full", "the last read is final; `--model set` is Knossos' stricter model"),
+    Theirs("Jepsen, elle-cli", "counter", "counter", "stricter: reads must also agree with each other"),
+    Theirs("Jepsen", "queue", "unordered-queue", "also checks that the enqueue came before the dequeue"),
     Theirs("Jepsen", "total-queue", "total-queue", "unknown if the queue was not drained"),
     Theirs("Jepsen, Maelstrom", "unique-ids", "unique-ids", _SAME),
-    Theirs("Jepsen", "causal-reverse", "causal-reverse", "a value that nobody wrote counts too"),
-    Theirs("elle-cli", "comments", "causal-reverse", "a value that nobody wrote counts too"),
+    Theirs("Jepsen", "causal-reverse", "causal-reverse", "also reports unwritten values"),
+    Theirs("elle-cli", "comments", "causal-reverse", "also reports unwritten values"),
     Theirs("elle-cli", "sequential", "subkeys", "`--model sequential` is sequential consistency of registers"),
-    Theirs("Jepsen", "causal", "register", "with `--initial 0`: one process a key, whose reads must see its writes"),
+    Theirs("Jepsen", "causal", "register", "with `--initial 0`; one process per key must read its own writes"),
     Theirs("Jepsen", "adya-g2", "g2", "jepsen.tests.adya"),
-    Theirs("Maelstrom", "lin-kv", "cas-register", "keys are found in the values"),
-    Theirs("Maelstrom", "broadcast", "set-full",
-           "repeats in a read are allowed, as there; a message that nobody sent, or whose broadcast failed, counts"),
-    Theirs("Maelstrom", "g-set", "set-full",
-           "an element that nobody added or whose add failed counts too, and so do repeats (see `allow_duplicates`)"),
+    Theirs("Maelstrom", "lin-kv", "cas-register", "reads keys from the values"),
+    Theirs("Maelstrom", "broadcast", "set-full", "allows duplicates; also reports unsent and failed messages"),
+    Theirs("Maelstrom", "g-set", "set-full", _STRICTER_SET),
     Theirs("Maelstrom", "g-counter", "pn-counter", "unknown if no final read returned"),
     Theirs("Maelstrom", "pn-counter", "pn-counter", "unknown if no final read returned"),
     Theirs("Maelstrom", "echo", "echo", _SAME),
@@ -60,13 +62,13 @@ THEIRS = (
     Theirs("Porcupine", "kv", "kv", _SAME),
     Theirs("Porcupine", "etcd", "etcd", _SAME),
     Theirs("MIT 6.5840", "KvModel", "versioned-kv", "for the labs without versions use `kv`"),
-    Theirs("etcd's robustness tests", "operations.json", "etcd-requests", "watches are not judged"),
+    Theirs("etcd's robustness tests", "operations.json", "etcd-requests", "watches are not checked"),
 )
 
-#: What means something else here, or needs more than another name.
+#: Not accepted as aliases: these names mean something else in Fencepost, or need options too.
 _NOT_TAKEN = ("set", "sequential", "append", "wr", "queue", "causal", "operations.json")
 
-#: Their names that are none here -> ours.
+#: Alias -> the name of the model in Fencepost.
 OTHER_NAMES = {
     theirs.name: theirs.ours for theirs in THEIRS
     if theirs.ours and theirs.name != theirs.ours

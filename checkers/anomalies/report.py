@@ -1,7 +1,7 @@
-"""What an analysis of anomalies says: which were found, which of them count, and what they rule out.
+"""The result of an anomaly analysis: the anomalies, which of them count, and which consistency models they rule out.
 
-An anomaly that the contract asked about permits is reported as `allowed`, with the reason, and does not decide the
-verdict: Kafka, say, never isolates writes, so interleaved sends are worth knowing and are no fault.
+An anomaly that the requested guarantee permits is reported as `allowed`, with the reason, and does not affect the
+verdict. For example, Kafka never isolates writes, so interleaved sends are reported but are not a violation.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -16,19 +16,19 @@ from fencepost.histories.escaping import printable
 from fencepost.histories.pairing import Call
 from fencepost.histories.suggestions import did_you_mean
 
-#: Anomalies of one kind that `words` shows; all of them are in the data.
+#: How many anomalies of one kind `words` shows. The JSON has all of them.
 SHOWN_PER_KIND = 5
 
 
 @dataclass(frozen=True, slots=True)
 class Anomaly:
-    """One case of one anomaly.
+    """One occurrence of an anomaly.
 
     kind: its name, such as "lost-write" or "G-single-realtime".
-    message: in words, which operations show it and why it is one.
-    operations: the indexes of these operations' invocations in the history, in the order in which the words name them.
-    data: what a program wants of it (key, values, offsets, the edges of a cycle), as plain data.
-    allowed: why it does not count against the verdict; None if it does.
+    message: which operations show it, and why it is an anomaly.
+    operations: the history indexes of these operations' invocations.
+    data: details as plain data: key, values, offsets, the edges of a cycle.
+    allowed: why it does not affect the verdict; None if it does.
     """
 
     kind: str
@@ -38,16 +38,16 @@ class Anomaly:
     allowed: str | None = None
 
     def words(self) -> str:
-        """The finding in words, its name first."""
-        excuse = "" if self.allowed is None else f"  (allowed: {self.allowed})"
-        return f"{self.kind}{excuse}: {self.message}"
+        """Return the anomaly as text, starting with its name."""
+        allowed = "" if self.allowed is None else f"  (allowed: {self.allowed})"
+        return f"{self.kind}{allowed}: {self.message}"
 
     def in_one_line(self) -> "Anomaly":
-        """The same with control characters escaped, so that a newline in a key or a process name forges no line."""
+        """Return a copy with control characters escaped, so that a newline in a key cannot forge an output line."""
         return replace(self, message=printable(self.message))
 
     def to_json(self) -> dict[str, Any]:
-        """The finding as plain data."""
+        """Return the anomaly as plain data."""
         return {
             "kind": self.kind, "message": self.message, "operations": list(self.operations), "allowed": self.allowed,
             "data": self.data}
@@ -55,14 +55,14 @@ class Anomaly:
 
 @dataclass(slots=True)
 class AnomalyReport:
-    """What an analysis found in a history.
+    """The result of analysing one history.
 
-    verdict: `invalid` if an anomaly counts; `unknown` if the history does not let anything be inferred; else `valid`.
-    anomalies: every case, the allowed ones too.
-    counts: cases of each kind.
-    notes: what a reader should know of how the verdict came about.
-    impossible_models: the consistency models that the anomalies rule out, each before the models that imply it.
-    weakest_impossible: those of them that imply no other of them: the most that can be said in the fewest words.
+    verdict: `invalid` if an anomaly counts; `unknown` if the history is not enough evidence; otherwise `valid`.
+    anomalies: every occurrence, including the allowed ones.
+    counts: the number of occurrences of each kind.
+    notes: the reasons for the verdict, and its limits.
+    impossible_models: the consistency models that the anomalies rule out, weaker models first.
+    weakest_impossible: the weakest of these. The others are ruled out because they imply one of them.
     evidence: what was checked, what was left out, and why the verdict cannot be `valid`.
     """
 
@@ -80,7 +80,7 @@ class AnomalyReport:
         return sorted({anomaly.kind for anomaly in self.anomalies if anomaly.allowed is None})
 
     def words(self) -> str:
-        """The whole report in words."""
+        """Return the report as text."""
         lines = []
         for kind in sorted(self.counts):
             cases = [anomaly for anomaly in self.anomalies if anomaly.kind == kind]
@@ -92,7 +92,7 @@ class AnomalyReport:
         return "\n".join([*lines, *map(printable, self.notes)]) or "no anomaly"
 
     def to_json(self) -> dict[str, Any]:
-        """The whole report as plain data."""
+        """Return the report as plain data."""
         return {
             "verdict": self.verdict, "anomalies": [anomaly.to_json() for anomaly in self.anomalies],
             "counts": dict(self.counts), "notes": list(self.notes),
@@ -101,12 +101,12 @@ class AnomalyReport:
 
 
 class AnomalyModel(NamedTuple):
-    """A kind of history whose anomalies can be looked for, as the command line knows it.
+    """An anomaly checker for one kind of history, as `--model` selects it.
 
-    description: what the histories hold, in one line.
-    analyse: takes the calls and keyword options, gives the report.
-    options: what each option of `analyse` does, by its name.
-    kinds: what each anomaly that it can report is, by its name: a sentence, an example, and what `info` means for it.
+    description: what the histories contain, in one line.
+    analyse: takes the calls and keyword options, and returns the report.
+    options: the description of each option of `analyse`, by name.
+    kinds: the definition of each anomaly that it can report, by name.
     functions: the function names that it reads, for the reference.
     """
 
@@ -117,12 +117,13 @@ class AnomalyModel(NamedTuple):
     functions: Functions | None = None
 
     def read_options(self, given: Iterable[str]) -> dict[str, Any]:
-        """The keyword options of `analyse` that these texts, "name=value", stand for.
+        """Parse "name=value" texts into the keyword options of `analyse`.
 
-        Those that may be true or false take "yes", "no", "true" or "false", and "yes" may be left out; those that are
-        numbers take one; the others take names with commas between them, and add up if they are repeated. `initial`
-        has an option of its own at the command line.
-        Raises InputError for an unknown option or a value that it cannot have.
+        A boolean option takes "yes", "no", "true" or "false"; its name alone means "yes". A numeric option takes an
+        integer. The others take comma-separated names, which accumulate if the option is repeated. `initial` is not
+        accepted, because it has its own command-line flag.
+
+        Raises InputError for an unknown option or an invalid value.
         """
         options: dict[str, Any] = {}
         for text in given:
@@ -153,10 +154,9 @@ def _whole_number(text: str, value: str) -> int:
 
 
 def report(anomalies: Iterable[Anomaly], *, evidence: Evidence, notes: Sequence[str] = ()) -> AnomalyReport:
-    """The report on these anomalies.
+    """Build the report from these anomalies.
 
-    evidence: what the analysis checked and left out. With a gap, or with nothing checked, the verdict is `unknown`
-        unless an anomaly counts.
+    If no anomaly counts, and `evidence` has a gap or shows that nothing was checked, the verdict is `unknown`.
     """
     found = list(anomalies)
     counts: dict[str, int] = {}
@@ -168,5 +168,5 @@ def report(anomalies: Iterable[Anomaly], *, evidence: Evidence, notes: Sequence[
 
 
 def completed_value(call: Call) -> Any:
-    """What is known of a call's micro-operations: its completion's value if that has any, else its invocation's."""
+    """Return a call's micro-operations: from its completion if that has a list, otherwise from its invocation."""
     return call.result if isinstance(call.result, list | tuple) else call.argument

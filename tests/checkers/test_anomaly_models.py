@@ -26,19 +26,21 @@ def test_the_page_lists_exactly_the_anomalies_that_can_be_reported() -> None:
     page = anomalies_page.render()
     for name, model in ANOMALY_MODELS.items():
         section = page.split(f"\n## {name}\n")[1].split("\n## ")[0]
-        assert re.findall(r"^### (.+)$", section, re.M) == list(model.kinds)
-        assert ("| option |" in section) == bool(model.options)
+        variants = [base + variant for variant, bases in re.findall(r"^- `(-\w+)` variants: (.+)\.$", section, re.M)
+                    for base in bases.split(", ")]
+        assert sorted([*re.findall(r"\*\*(.+?)\*\*", section), *variants]) == sorted(model.kinds)
+        assert sorted(re.findall(r"`--(?:option )?(\w+)`", section)) == sorted(model.options)
 
 
 def test_a_report_counts_what_is_not_allowed() -> None:
-    bad, permitted = Anomaly("G0", "a cycle", (1, 2)), Anomaly("G1a", "a read", (3,), {}, "nobody minds")
+    bad, permitted = Anomaly("G0", "a cycle", (1, 2)), Anomaly("G1a", "a read", (3,), {}, "it is harmless")
     enough, gap = Evidence({"reads": 1}), Evidence({"reads": 1}, gaps=["nothing to go by"])
     assert report([bad, permitted], evidence=enough).verdict == "invalid"
     assert report([bad, permitted], evidence=enough).kinds == ["G0"]
     assert report([permitted], evidence=enough).verdict == "valid"
     assert report([permitted], evidence=gap).verdict == report([], evidence=Evidence()).verdict == "unknown"
     assert report([bad], evidence=gap).verdict == "invalid"
-    assert "allowed: nobody minds" in report([permitted], evidence=enough).words()
+    assert "allowed: it is harmless" in report([permitted], evidence=enough).words()
 
 
 def test_words_show_the_first_cases_of_each_kind() -> None:
@@ -74,7 +76,7 @@ JSON = st.recursive(
 @settings(max_examples=400, deadline=None)
 @given(st.sampled_from(["kafka", "list-append", "rw-register"]), st.sampled_from(["send", "poll", "txn", "assign"]),
        st.lists(st.tuples(st.sampled_from(["ok", "info", "fail"]), JSON, JSON), max_size=3), JSON)
-def test_whatever_a_history_holds_it_is_judged_or_refused(
+def test_whatever_a_history_holds_it_is_checked_or_rejected(
     model: str, f: str, values: list[tuple[str, Any, Any]], extra: Any
 ) -> None:
     history = ClientHistory()
@@ -130,7 +132,7 @@ class TestCommandLine:
         assert [anomaly["kind"] for anomaly in data["allowed"]] == ["G2-item"]
 
     @pytest.mark.parametrize(("model", "option", "words"), [
-        ("list-append", "consistency_models=eventual", "'eventual' is no consistency model"),
+        ("list-append", "consistency_models=eventual", "'eventual' is not a known consistency model"),
         ("kafka", "final_polls=never", "must be final_polls=yes"), ("register", "speed=9", "has no options")])
     def test_bad_options_get_one_line(
         self, fencepost: Command, write_skew: Path, model: str, option: str, words: str

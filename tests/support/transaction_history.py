@@ -54,15 +54,15 @@ def _written(lines: tuple[str, ...], *, overlapping: bool) -> list[Call]:
 
 
 def example(words: str, *, sequential: bool) -> list[Call]:
-    """The history in the words of an anomaly: lines of `process N   micro-operations   type   <- comment`."""
+    """Parse the example of an anomaly: lines of `process N   micro-operations   type   <- comment`."""
     lines = re.findall(r"^ *process (\d)   (.*?)   +(ok|fail|info)\b(.*)$", words, re.M)
     written = [f"{process} {type_}: {text}{comment}" for process, text, type_, comment in lines]
     return (one_by_one if sequential else overlapping)(*written)
 
 
 def level_of(words: str) -> list[str]:
-    """The level under which the example in the words of an anomaly is to be checked."""
-    return re.findall(r"^`([\w-]+)` forbids it", words, re.M) or ["strict-serializable"]
+    """Return the isolation level under which the example of an anomaly must be checked."""
+    return re.findall(r"consistency_models=([\w-]+)", words) or ["strict-serializable"]
 
 
 class SerialStore:

@@ -1,21 +1,22 @@
-"""Anomalies of append-only logs with offsets, such as Kafka's partitions, in send/poll histories.
+"""Finds anomalies in send/poll histories of append-only logs with offsets, such as Kafka's partitions.
 
-They are those of Jepsen's Kafka workload, by its names (see `jepsen.tests.kafka` of jepsen-io/jepsen, and the report on
-Redpanda 21.10.1); each has a function of its own here, whose docstring defines it by a small history. A history's
-operations are described in `fencepost.checkers.anomalies.logs.operations`, and what may be inferred from which of them,
-`info` ones above all, in `fencepost.checkers.anomalies.logs.view`.
+The anomalies and their names come from Jepsen's Kafka workload (`jepsen.tests.kafka` of jepsen-io/jepsen, and the
+report on Redpanda 21.10.1). `definitions` defines them, `operations` describes the history format, and `view` explains
+what can be inferred from which operation.
 
-What Kafka's contract permits is reported and does not decide the verdict: sends of different producers interleave
-(int-send-skip), a group may move its subscribers' partitions (poll-skip and nonmonotonic-poll of a subscribed process),
-and at read_uncommitted consumers see what is not committed (G1a, G1c, precommitted-read).
+Anomalies that Kafka permits are reported but do not affect the verdict:
+
+- Sends of different producers interleave (int-send-skip).
+- A group may reassign partitions (poll-skip and nonmonotonic-poll of a subscribed process).
+- At read_uncommitted, consumers see uncommitted records (G1a, G1c, precommitted-read).
 """
 
 from collections.abc import Callable, Iterable, Iterator
-from inspect import getdoc
 
 from fencepost.checkers.anomalies.logs.between_operations import nonmonotonic_polls, nonmonotonic_sends, poll_skips
 from fencepost.checkers.anomalies.logs.committed_reads import aborted_reads, precommitted_reads
-from fencepost.checkers.anomalies.logs.cycles import CYCLE_WORDS, dependency_cycles
+from fencepost.checkers.anomalies.logs.cycles import dependency_cycles
+from fencepost.checkers.anomalies.logs.definitions import KINDS
 from fencepost.checkers.anomalies.logs.losses import NO_FINAL_POLL, lost_writes, torn_transactions, unseen
 from fencepost.checkers.anomalies.logs.offsets import duplicates, inconsistent_offsets
 from fencepost.checkers.anomalies.logs.operations import FUNCTIONS, log_operations, shown
@@ -33,7 +34,7 @@ from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.core.pace import paced
 from fencepost.histories.pairing import INFO, OK, Call
 
-#: The anomalies that `analyse` can report beside cycles, by their names, with what finds each.
+#: The detector of each anomaly that is not a cycle.
 DETECTORS: dict[str, Callable[[LogView], Iterator[Anomaly]]] = {
     "lost-write": lost_writes,
     "unseen": unseen,
@@ -56,15 +57,16 @@ def analyse(
     calls: Iterable[Call], *, read_uncommitted: bool = False, final_polls: bool = True,
     write_dependencies: bool = False, budget: Budget | None = None,
 ) -> AnomalyReport:
-    """The anomalies of a send/poll history.
+    """Find the anomalies of a send/poll history.
 
-    read_uncommitted: whether consumers ran at that isolation level, where G1a, G1c and precommitted-read are allowed.
-    final_polls: whether the history ends with polls that meant to catch up with every log; else unseen is allowed.
-    write_dependencies: whether to look for cycles through the order of sends too; all such cycles are allowed.
-    budget: how much work it may cost; None for any.
+    read_uncommitted: whether consumers ran at that isolation level, which allows G1a, G1c and precommitted-read.
+    final_polls: whether the history ends with polls that should catch up with every log. If not, unseen is allowed.
+    write_dependencies: whether to look for cycles through the order of sends too. All such cycles are allowed.
+    budget: the limit on the work; None for no limit.
+
     Without an anomaly, the verdict is `unknown` if no record was polled, a polled record has no sender or no known
     offset, a value was sent twice, the final polls did not return, or the budget ran out. Raises HistoryError for an
-    unknown function or micro-operation, or a value of another shape.
+    unknown function or micro-operation, or a value of the wrong shape.
     """
     meter = budget or Unlimited()
     evidence = Evidence()
@@ -110,7 +112,7 @@ def _count(view: LogView, evidence: Evidence, budget: Budget) -> None:
 
 def _find_gaps(view: LogView, found: list[Anomaly], evidence: Evidence) -> None:
     if not any(operation.type == OK and operation.has_poll for operation in view.operations):
-        evidence.gap("nothing was tested: no poll was ever answered" if view.writers else
+        evidence.gap("nothing was tested: no poll succeeded" if view.writers else
                      "nothing was tested: the history has no send and no successful poll")
     elif not any(view.polled.values()) and all(anomaly.allowed is not None for anomaly in found):
         evidence.gap("nothing was tested: no poll returned a record")
@@ -120,8 +122,8 @@ def _find_gaps(view: LogView, found: list[Anomaly], evidence: Evidence) -> None:
     if view.unsent:
         key, record, operation = view.unsent[0]
         evidence.gap(
-            f"polled records sent by nobody: {len(view.unsent)}, first {shown([record])} of log {key} by "
-            f"{operation.words()}: either the history lacks its senders, or the log holds what nobody wrote")
+            f"polled records that no operation sent: {len(view.unsent)}, first {shown([record])} of log {key} by "
+            f"{operation.words()}: either the history lacks the sends, or the log is corrupt")
     resent = [(key, value, sends) for key, values in view.resent.items() for value, sends in values.items()]
     if resent:
         key, value, (first, second, *_) = resent[0]
@@ -131,12 +133,13 @@ def _find_gaps(view: LogView, found: list[Anomaly], evidence: Evidence) -> None:
 
 
 MODEL = AnomalyModel(
-    "logs with offsets, such as Kafka's partitions: send, poll, txn, assign, subscribe, with Jepsen's anomalies",
+    "send/poll histories of logs with offsets, such as Kafka's partitions (Jepsen's Kafka workload)",
     analyse,
     {
-        "read_uncommitted": "consumers ran at read_uncommitted: G1a, G1c and precommitted-read are allowed",
-        "final_polls": "the history ends with polls that caught up with every log; if not, unseen and "
-                       "torn-transaction are allowed",
-        "write_dependencies": "look for cycles through the order of sends too, all of which are allowed",
+        "read_uncommitted": "consumers ran at read_uncommitted, which allows G1a, G1c, precommitted-read and "
+                            "torn-transaction",
+        "final_polls": "the history ends with polls that caught up with every log (default); `no` allows unseen and "
+                       "torn-transaction",
+        "write_dependencies": "also look for cycles through the order of sends",
     },
-    {**{name: getdoc(detect) or "" for name, detect in DETECTORS.items()}, **CYCLE_WORDS}, FUNCTIONS)
+    KINDS, FUNCTIONS)

@@ -1,12 +1,12 @@
-"""What one process sees and does from one operation to the next: poll-skip, nonmonotonic-poll, nonmonotonic-send.
+"""Anomalies between consecutive operations of one process: poll-skip, nonmonotonic-poll, nonmonotonic-send.
 
-A consumer goes on where it stopped: its next poll of a log begins right behind the last record that an `ok` operation
-of the process polled from it. Operations that failed, or of which nobody knows (`info`), do not move that position
-(their offsets were not committed), but must themselves begin there. `assign` and `subscribe` (unless they failed)
-forget the positions of all logs that they do not name; one that seeks to the beginning forgets them all. What the
-process sent is forgotten for logs that they do not name, and not by a seek: that moves consumers only. While a process
-is subscribed, the group may move its partitions at any time, so that what its polls skip or repeat is reported and
-allowed.
+A consumer's next poll of a log must begin right after the last record that an `ok` operation of the process polled from
+it. Failed and indeterminate operations must begin there too, but do not advance the position, because their offsets
+were not committed.
+
+An `assign` or `subscribe` that did not fail resets the poll and send positions of all logs that it does not name. A
+seek to the beginning resets all poll positions, but no send position. While a process is subscribed, the group may
+reassign its partitions at any time, so its skipped and repeated records are reported as allowed.
 """
 
 from collections.abc import Iterator
@@ -17,20 +17,11 @@ from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import FAIL, OK
 
-_MOVED = "a group may move its subscribers' partitions between their operations"
+_REASSIGNED = "a group may reassign partitions between the operations of a subscriber"
 
 
 def poll_skips(view: LogView) -> Iterator[Anomaly]:
-    """poll-skip: a process's poll left out records between its previous poll's last record and its first one.
-
-        process 0   send  x [0, 1], [1, 2], [2, 3]    ok
-        process 1   poll  x [[0, 1]]                  ok
-        process 1   poll  x [[2, 3]]                  ok     <- skipped 2 at offset 1
-
-    Gaps in the offsets are no skip: only records that the history shows count. An assignment that drops the log, or
-    seeks to the beginning, makes a new start; a subscribed process may skip. `info`: an operation that failed or of
-    which nobody knows must begin where the process stopped, and the next one must begin there again.
-    """
+    """Find poll-skip: a poll skipped known records after the previous poll of its process."""
     for key, log, earlier, later, allowed in _successive_polls(view):
         last, first = earlier.polls[key][-1], later.polls[key][0]
         if log.distance(last, first) > 1:
@@ -38,7 +29,7 @@ def poll_skips(view: LogView) -> Iterator[Anomaly]:
             yield Anomaly(
                 "poll-skip",
                 f"{earlier.words()} polled log {key} up to {last.words()}, and the next poll of the process, "
-                f"{later.words()}, went on with {first.words()}: it skipped "
+                f"{later.words()}, continued with {first.words()}: it skipped "
                 f"{shown(skipped, log.distance(last, first) - 1)}",
                 (earlier.number, later.number),
                 {"key": key, "values": [plain_value(last.value), plain_value(first.value)],
@@ -46,14 +37,7 @@ def poll_skips(view: LogView) -> Iterator[Anomaly]:
 
 
 def nonmonotonic_polls(view: LogView) -> Iterator[Anomaly]:
-    """nonmonotonic-poll: a process's poll began at or before the last record of its previous one.
-
-        process 0   send  x [0, 1], [1, 2], [2, 3]    ok
-        process 1   poll  x [[0, 1], [1, 2]]          ok
-        process 1   poll  x [[1, 2], [2, 3]]          ok     <- 2 once more
-
-    An assignment that drops the log makes a new start; a subscribed process may go back. `info`: as for poll-skip.
-    """
+    """Find nonmonotonic-poll: a poll began at or before the last record of the previous poll of its process."""
     for key, log, earlier, later, allowed in _successive_polls(view):
         last, first = earlier.polls[key][-1], later.polls[key][0]
         if log.distance(last, first) < 1:
@@ -66,14 +50,9 @@ def nonmonotonic_polls(view: LogView) -> Iterator[Anomaly]:
 
 
 def nonmonotonic_sends(view: LogView) -> Iterator[Anomaly]:
-    """nonmonotonic-send: what a process sent in one operation lies before what it had sent in an earlier one.
+    """Find nonmonotonic-send: a record precedes one that its process sent in an earlier operation.
 
-        process 0   send  x [3, 1], [4, 2]    ok
-        process 0   send  x [1, 3], [2, 4]    ok       <- 3 before 2
-
-    A producer's sends keep their order, even where others' lie between them. `info`: sends of which nobody knows take
-    part; their place is known once anybody polled them. An assignment that drops the log makes a new start, a seek
-    makes none.
+    Indeterminate sends count too, once a poll shows their position.
     """
     for process_operations in _by_process(view).values():
         last_operation: dict[str, LogOperation] = {}
@@ -99,14 +78,14 @@ def _nonmonotonic_send(key: str, earlier: LogOperation, later: LogOperation, las
 
 
 def _successive_polls(view: LogView) -> Iterator[tuple[str, KnownLog, LogOperation, LogOperation, str | None]]:
-    """(key, its log, the operation whose polls went before, the one that goes on, why it is allowed to jump)."""
+    """Yield (key, log, earlier operation, next operation, the reason why a jump is allowed or None)."""
     for process_operations in _by_process(view).values():
         last_operation: dict[str, LogOperation] = {}
         allowed = None
         for operation in process_operations:
             if operation.assigned is not None:
                 last_operation = _kept(last_operation, operation)
-                allowed = _MOVED if operation.f == SUBSCRIBE else None
+                allowed = _REASSIGNED if operation.f == SUBSCRIBE else None
                 continue
             for key, records in operation.polls.items():
                 if records:

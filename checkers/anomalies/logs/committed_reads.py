@@ -1,6 +1,6 @@
-"""Polls of what was not committed: G1a (aborted read) and precommitted-read.
+"""Polls of uncommitted records: G1a (aborted read) and precommitted-read.
 
-A transactional producer's records become visible when its transaction commits, and to nobody before, itself included.
+The records of a transaction become visible only when it commits, even to the transaction itself.
 """
 
 from collections.abc import Iterator
@@ -13,12 +13,9 @@ from fencepost.histories.event import FAIL, OK
 
 
 def aborted_reads(view: LogView) -> Iterator[Anomaly]:
-    """G1a, aborted read: an `ok` operation polled a value whose send is known to have failed.
+    """Find G1a: an `ok` operation polled a value whose send failed.
 
-        process 0   send  x 2                 fail
-        process 1   poll  x [[0, 2]]          ok       <- 2 was never sent
-
-    `info`: an indeterminate send may have committed, so polling it is no anomaly but proof that it did.
+    Polling an indeterminate send is not an anomaly. It proves that the send committed.
     """
     for operation in view.operations:
         if operation.type == OK:
@@ -36,11 +33,9 @@ def aborted_reads(view: LogView) -> Iterator[Anomaly]:
 
 
 def precommitted_reads(view: LogView) -> Iterator[Anomaly]:
-    """precommitted-read: a transaction polled what it had itself sent, before it can have committed.
+    """Find precommitted-read: a transaction polled a record that it had sent itself.
 
-        process 0   txn   send x [0, 1], poll x [[0, 1]]      ok    <- 1 was visible to its own transaction
-
-    `info`: whatever became of the transaction, its poll came before its end, so every kind of completion counts.
+    The poll came before the end of the transaction, so it counts whether the result is `ok`, `fail` or `info`.
     """
     for operation in view.operations:
         for key, records in operation.polls.items():

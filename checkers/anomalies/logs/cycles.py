@@ -1,9 +1,8 @@
-"""Cycles of dependencies between operations on logs: G0 and G1c, with their process and realtime variants.
+"""Dependency cycles between log operations: G0 and G1c, with their process and realtime variants.
 
-An operation depends on the one whose record it polled (wr), and on the one whose record lies right before one of its
-own (ww). The latter are looked at only on request: transactions' sends interleave, so that cycles with ww edges are
-normal, and those of wr edges alone are not. Anti-dependencies are never drawn, for a poll owes nobody the end of the
-log. Cycles are found as those of transactions are (`fencepost.checkers.anomalies.transactions.cycles`).
+An operation depends on the sender of a record that it polled (wr), and on the sender of the record right before one of
+its own (ww). The ww edges are optional: sends of transactions interleave, so cycles with ww edges are normal. There are
+no anti-dependencies, because a poll need not reach the end of the log. The search is in `transactions.cycles`.
 """
 
 from collections.abc import Iterable, Iterator
@@ -19,52 +18,11 @@ from fencepost.checkers.anomalies.transactions.graph import WR, WW, DependencyGr
 from fencepost.checkers.core.budget import Budget
 from fencepost.histories.event import FAIL
 
-_INTERLEAVED = "Kafka never isolates sends: those of concurrent producers interleave"
-
-#: What each kind is, for the reference.
-CYCLE_WORDS = {
-    "G0": """G0, write cycle: two operations' sends lie in different orders in two logs. (With write_dependencies.)
-
-    process 0   txn   send x [0, 1], send y [1, 2]    ok
-    process 1   txn   send x [1, 3], send y [0, 4]    ok       <- behind process 0's on x, before it on y
-
-Always allowed: sends are not isolated. `info`: indeterminate sends count where somebody saw them.""",
-    "G0-process": """G0-process: G0 in which process edges take part. (With write_dependencies.)
-
-    process 0   send  x [1, 1]            ok
-    process 0   send  x [0, 2]            ok       <- lies before what the process had sent before
-
-Always allowed here; nonmonotonic-send reports it. `info`: as for G0.""",
-    "G0-realtime": """G0-realtime: G0 in which realtime edges take part. (With write_dependencies.)
-
-    process 0   send  x [1, 1]            ok
-    process 1   send  x [0, 2]            ok       <- lies before what had been acknowledged before it was sent
-
-Always allowed. `info`: no realtime edge leads on from an indeterminate operation.""",
-    "G1c": """G1c, circular information flow: two transactions each polled what the other sent.
-
-    process 0   txn   send x [0, 1], poll y [[0, 2]]    ok
-    process 1   txn   send y [0, 2], poll x [[0, 1]]    ok       <- one of them saw what was not committed
-
-Allowed with read_uncommitted, and with write_dependencies. `info`: polls count whatever became of the transaction,
-unless it failed; indeterminate sends count where somebody polled them.""",
-    "G1c-process": """G1c-process: G1c in which process edges take part: a process polled what it sent only afterwards.
-
-    process 0   poll  x [[0, 1]]          ok
-    process 0   send  x [0, 1]            ok       <- had been polled before
-
-`info`: no process edge leads on from an indeterminate operation.""",
-    "G1c-realtime": """G1c-realtime: G1c in which realtime edges take part: what was polled was sent only afterwards.
-
-    process 0   poll  x [[0, 1]]          ok
-    process 1   send  x [0, 1]            ok       <- had been polled before
-
-`info`: no realtime edge leads on from an indeterminate operation.""",
-}
+INTERLEAVED = "Kafka does not isolate sends, so the records of concurrent producers interleave"
 
 
 def dependency_cycles(view: LogView, write_dependencies: bool, budget: Budget) -> Iterator[Anomaly]:
-    """The cycles, in sentences. Raises Exhausted, after those found so far, when the budget runs out."""
+    """Yield the explained cycles. Raises Exhausted, after the cycles found so far, when the budget runs out."""
     operations = [
         operation for operation in view.operations
         if operation.type != FAIL and (operation.sends or operation.polls)]
@@ -76,7 +34,7 @@ def dependency_cycles(view: LogView, write_dependencies: bool, budget: Budget) -
     graph.link_processes()
     graph.link_real_time()
     for cycle in find_cycles(graph, budget):
-        allowed = _INTERLEAVED if cycle.kind.startswith("G0") else view.contract.information_cycles
+        allowed = INTERLEAVED if cycle.kind.startswith("G0") else view.contract.information_cycles
         yield replace(explain(graph, cycle, _wording), allowed=allowed)
 
 

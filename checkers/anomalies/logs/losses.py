@@ -1,4 +1,4 @@
-"""Records that nobody got: lost-write, unseen and torn-transaction."""
+"""Records that were never polled: lost-write, unseen and torn-transaction."""
 
 from collections.abc import Iterator
 
@@ -8,21 +8,17 @@ from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import INFO, OK
 
-#: Why a record that nobody polled may still be there. It is a gap in the evidence too.
+#: Why a record that was never polled may still exist. This is also a gap in the evidence.
 NO_FINAL_POLL = "no process ended with a successful poll that began after the send"
 
 
 def lost_writes(view: LogView) -> Iterator[Anomaly]:
-    """lost-write: a record that must have been committed was polled by nobody, though later ones of its log were.
+    """Find lost-write: a committed record was never polled, although a later record of its log was.
 
-        process 0   send  x [0, 1]            ok
-        process 0   send  x [1, 2]            ok
-        process 1   poll  x [[1, 2]]          ok       <- nobody ever polls 1
-
-    The last records of a log may simply not have been polled yet, so only those up to the last polled position are
-    owed. Where a value lies at several offsets, or several at one, the benefit of the doubt goes to the log: how far it
-    was polled is measured at first positions, what is owed at last ones. `info`: an indeterminate send is owed
-    only if an `ok` poll returned something that its operation sent; only `ok` polls count as polls.
+    Only records up to the last polled position are required, because later ones may not have been polled yet. If a
+    value is at several offsets, the check is lenient: a polled value counts at its first position, and a missing value
+    at its last. Only `ok` polls count. An indeterminate send is required only if a poll returned a record of its
+    operation.
     """
     for key, log in view.logs.items():
         polled = view.polled.get(key, {})
@@ -41,7 +37,7 @@ def _lost(view: LogView, key: str, log: KnownLog, value: object, furthest: objec
     writer, reader = view.writers[key][value], view.polled[key][furthest]
     lost = Record(log.offsets[log.positions[value][0]], value)
     further = Record(log.offsets[log.positions[furthest][0]], furthest)
-    certainty = "was acknowledged" if writer.type == OK else "must have committed, for others of its sends were polled"
+    certainty = "was acknowledged" if writer.type == OK else "must have committed, because its other sends were polled"
     return Anomaly(
         "lost-write",
         f"{lost.words()} of log {key}, sent by {writer.words()}, {certainty}, but no poll ever returned it, though "
@@ -51,14 +47,10 @@ def _lost(view: LogView, key: str, log: KnownLog, value: object, furthest: objec
 
 
 def unseen(view: LogView) -> Iterator[Anomaly]:
-    """unseen: acknowledged records of a log were polled by nobody until the history's end.
+    """Find unseen: an acknowledged record was not polled by the end of the history.
 
-        process 0   send  x [0, 1]            ok
-        process 1   poll  x []                ok       <- and nothing else until the end
-
-    The history must end with polls of every log from its beginning until they have caught up. If no process ends with
-    a successful poll that began after the send, the verdict is unknown. `info`: only `ok` sends are owed, and only `ok`
-    polls count.
+    The history must end with polls that read every log from its beginning to its end. If no process ends with a
+    successful poll that began after the send, the verdict is unknown. Only `ok` sends and `ok` polls count.
     """
     missing: dict[str, dict[Record, LogOperation]] = {}
     for operation in view.operations:
@@ -70,8 +62,8 @@ def unseen(view: LogView) -> Iterator[Anomaly]:
         is_due = any(map(view.precedes_final_poll, senders.values()))
         yield Anomaly(
             "unseen",
-            f"{len(records)} acknowledged record{'s' if len(records) > 1 else ''} of log {key} had been polled by "
-            f"nobody when the history ended: {shown(records)}",
+            f"no poll returned {len(records)} acknowledged record{'s' if len(records) > 1 else ''} of log {key} by the "
+            f"end of the history: {shown(records)}",
             tuple(dict.fromkeys(sender.number for sender in senders.values())),
             {"key": key, "count": len(records),
              "values": [plain_value(record.value) for record in records[:KEPT_VALUES]]},
@@ -79,13 +71,10 @@ def unseen(view: LogView) -> Iterator[Anomaly]:
 
 
 def torn_transactions(view: LogView) -> Iterator[Anomaly]:
-    """torn-transaction: one record of an indeterminate transaction was polled, and another never was.
+    """Find torn-transaction: one record of an indeterminate transaction was polled, and another never was.
 
-        process 0   txn   send x [0, 1], send y [0, 2]    info
-        process 1   poll  x [[0, 1]]                      ok       <- it committed, but nobody ever polls 2
-
-    Like unseen, this needs final polls of every log. Allowed with read_uncommitted, where a poll proves no commit.
-    Jepsen does not report it. `info`: only `ok` polls count; the missing part of an `ok` transaction is unseen.
+    Like unseen, this needs final polls of every log. It is allowed with read_uncommitted, where a poll does not prove a
+    commit. Missing records of an `ok` transaction are reported as unseen.
     """
     for operation in view.operations:
         seen = view.first_polled(operation) if operation.type == INFO else None

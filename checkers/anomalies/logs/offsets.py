@@ -1,4 +1,4 @@
-"""One record an offset, one offset a record: inconsistent-offsets and duplicate."""
+"""Checks that offsets and records match one to one: inconsistent-offsets and duplicate."""
 
 from collections.abc import Iterator
 
@@ -9,32 +9,21 @@ from fencepost.histories.event import FAIL
 
 
 def inconsistent_offsets(view: LogView) -> Iterator[Anomaly]:
-    """inconsistent-offsets: two values were seen at one offset of one log.
-
-        process 0   send  x [0, 1]            ok
-        process 1   send  x [0, 2]            ok       <- offset 0 was already 1's
-
-    `info`: a send with an offset counts here only if an `ok` poll returned something that its operation sent.
-    """
+    """Find inconsistent-offsets: two values were seen at one offset of a log."""
     for key, log in view.logs.items():
         for offset, values in zip(log.offsets, log.values, strict=True):
             if len(values) > 1:
-                told = "; ".join([f"{value!r} by {witness.words()}" for value, witness in values.items()])
+                seen = "; ".join([f"{value!r} by {witness.words()}" for value, witness in values.items()])
                 yield Anomaly(
-                    "inconsistent-offsets", f"offset {offset} of log {key} was seen to hold {told}",
+                    "inconsistent-offsets", f"different values were seen at offset {offset} of log {key}: {seen}",
                     tuple([witness.number for witness in values.values()]),
                     {"key": key, "offset": offset, "values": plain_value(tuple(values))})
 
 
 def duplicates(view: LogView) -> Iterator[Anomaly]:
-    """duplicate: one value lies at several offsets of its log, though it was sent once.
+    """Find duplicate: a value is at more offsets of its log than it was sent.
 
-        process 0   send  x [1, 7]            ok
-        process 1   poll  x [[3, 7]]          ok       <- 7 lies at offset 1 and at offset 3
-
-    To poll one offset twice is no duplicate but a nonmonotonic-poll. `info`: polls of any operation count, and sends
-    that must have taken effect; the offset that a failed send got does not. A value that was sent several times may
-    lie at as many offsets.
+    Polling one offset twice is a nonmonotonic-poll, not a duplicate. The offset of a failed send does not count.
     """
     for key, log in view.logs.items():
         for value, positions in log.positions.items():

@@ -1,14 +1,14 @@
-"""Reading send/poll histories: what each operation sent to and polled from which log.
+"""Parses send/poll histories into the records that each operation sent to and polled from each log.
 
-Operations are Jepsen's. `send`, `poll` and `txn` hold a list of micro-operations:
+The format is Jepsen's. `send`, `poll` and `txn` hold a list of micro-operations:
 
-    ["send", key, value]      completed as   ["send", key, [offset, value]]     (the offset null where it is unknown)
+    ["send", key, value]      completed as   ["send", key, [offset, value]]     (offset null if unknown)
     ["poll"]                  completed as   ["poll", {key: [[offset, value], ...], ...}]
 
-`assign` and `subscribe` hold the list of keys that the process consumes from then on. `FUNCTIONS` has the other
-spellings, such as `produce` and `consume`, and the harmless operations; any other name is refused. A negative offset
-is an unknown one: Kafka's producer returns -1 with acks=0. A key names one log, a topic's partition, and is compared by
-its text, because JSON objects have only text for keys. A value is sent once to each log.
+`assign` and `subscribe` hold the list of keys that the process consumes from then on. `FUNCTIONS` lists the aliases and
+the harmless operations; any other name is rejected. A negative offset means unknown: Kafka's producer returns -1 with
+acks=0. A key names one log (a partition). Keys are compared as text, because JSON objects have only text keys. Each
+value must be sent to a log only once.
 """
 
 from collections.abc import Iterable, Iterator
@@ -31,18 +31,17 @@ FUNCTIONS = Functions(
     "a log", {**_SPELLINGS, "txn": TRANSACTIONS, "assign": (), SUBSCRIBE: ()},
     harmless=("crash", "debug-topic-partitions", "flush"), parts=_PARTS)
 
-#: The values that an anomaly keeps in its data; the others are only counted.
+#: How many values an anomaly keeps in its data. The rest are only counted.
 KEPT_VALUES = 32
 
 
 class Record(NamedTuple):
-    """A record as a client saw it; `offset` None where the client did not get one."""
+    """A record as a client saw it. `offset` is None if the client did not get one."""
 
     offset: int | None
     value: Any
 
     def words(self) -> str:
-        """The record in words."""
         return f"{self.value!r}" if self.offset is None else f"{self.value!r} at offset {self.offset}"
 
 
@@ -51,11 +50,11 @@ class LogOperation(NamedTuple):
 
     number: the index of its invocation in the history.
     type: `ok`, `fail` or `info`.
-    call, ret: its interval; `ret` None if it is indeterminate.
-    sends, polls: by key, the records in the order in which they were sent or came back.
-    assigned: the keys of an `assign` or `subscribe`; None of any other operation.
-    rebalanced: keys whose assignment changed while it ran (Jepsen's rebalance log).
-    rewinds: whether an assignment seeks to the beginning, so that every position is given up.
+    call, ret: when it was invoked and completed; `ret` is None if it is indeterminate.
+    sends, polls: the records by key, in the order in which they were sent or returned.
+    assigned: the keys of an `assign` or `subscribe`; None for other operations.
+    rebalanced: the keys whose assignment changed while it ran (Jepsen's rebalance log).
+    rewinds: whether an assignment seeks to the beginning, which resets every position.
     has_poll: whether it polled, with or without records.
     """
 
@@ -73,11 +72,11 @@ class LogOperation(NamedTuple):
     has_poll: bool = False
 
     def words(self) -> str:
-        """Which operation it is, in words."""
+        """Return the name of the operation in messages."""
         return f"operation {self.number} (process {self.process}, {self.type})"
 
     def content(self) -> str:
-        """What it sent and polled, in words."""
+        """Describe what it sent and polled."""
         return ", ".join([
             f"{did} {shown(records)} {to} log {key}"
             for did, to, by_key in (("sent", "to", self.sends), ("polled", "from", self.polls))
@@ -85,16 +84,16 @@ class LogOperation(NamedTuple):
 
 
 def shown(records: list[Record], total: int | None = None, limit: int = 8) -> str:
-    """The first few records in words. total: how many there are, if `records` is only the beginning."""
+    """Format the first few records. `total` is the full count, if `records` holds only the first ones."""
     words = ", ".join([record.words() for record in records[:limit]])
     more = (total or len(records)) - limit
     return f"{words} and {more} more" if more > 0 else words
 
 
 def log_operations(calls: Iterable[Call], evidence: Evidence, spend: Spend) -> list[LogOperation]:
-    """The operations on logs, in the order in which they were invoked; harmless ones are counted in `evidence`.
+    """Parse the calls, in invocation order. Harmless operations are counted in `evidence`.
 
-    Raises HistoryError for an unknown function or micro-operation, or a value of another shape.
+    Raises HistoryError for an unknown function or micro-operation, or a value of the wrong shape.
     """
     return [_assignment(call) if call.f in _ASSIGNMENTS else _transaction(call)
             for call in paced(FUNCTIONS.read(calls, evidence), spend)
@@ -116,7 +115,7 @@ def _transaction(call: Call) -> LogOperation:
     value = _micro_operations(call)
     sends, polls, has_poll = _read(call, value)
     if value is not call.argument and isinstance(call.argument, list | tuple):
-        # A completion may stop short of its invocation; the sends that it omits were still attempted.
+        # A completion may list fewer sends than its invocation. The omitted sends were still attempted.
         for key, records in _read(call, call.argument)[0].items():
             completed = sends.setdefault(key, [])
             if len(completed) < len(records):
@@ -139,7 +138,7 @@ def _micro_operations(call: Call) -> Any:
 
 
 def _read(call: Call, value: Any) -> tuple[dict[str, list[Record]], dict[str, list[Record]], bool]:
-    """The sends and the polled records of these micro-operations, and whether one of them is a poll."""
+    """Return the sent records, the polled records, and whether there is a poll."""
     sends: dict[str, list[Record]] = {}
     polls: dict[str, list[Record]] = {}
     has_poll = False
@@ -161,7 +160,7 @@ def _read(call: Call, value: Any) -> tuple[dict[str, list[Record]], dict[str, li
                 raise ValueError
         except (TypeError, ValueError, AttributeError):
             raise HistoryError(
-                f"line {call.line}, operation {call.index}: {micro_operation!r:.80} is no micro-operation on a log; "
+                f"line {call.line}, operation {call.index}: {micro_operation!r:.80} is not a log micro-operation; "
                 'write ["send", key, [offset, value]] or ["poll", {key: [[offset, value], ...]}]') from None
         if f is None:
             raise HistoryError(
@@ -170,7 +169,7 @@ def _read(call: Call, value: Any) -> tuple[dict[str, list[Record]], dict[str, li
 
 
 def _rebalanced(log: Any) -> Iterator[str]:
-    """The keys of a rebalance log: a list of objects with a list of `keys` each."""
+    """Yield the keys of a rebalance log, which is a list of objects that each have a list of `keys`."""
     for rebalance in log if isinstance(log, list) else ():
         keys = rebalance.get("keys") if isinstance(rebalance, dict) else None
         for key in keys if isinstance(keys, list) else ():
@@ -185,7 +184,7 @@ def _polled(record: Any) -> Record:
 
 
 def _sent(value: Any) -> Record:
-    """A send's third part: the value, or [offset, value]; a value of two that does not begin so is a value."""
+    """Parse the third part of a send: [offset, value] if it looks like that, otherwise a bare value."""
     if isinstance(value, list | tuple) and len(value) == 2 and (value[0] is None or type(value[0]) is int):
         return _polled(value)
     return Record(None, hashable(value))

@@ -1,16 +1,13 @@
-"""What a history shows of each log: which values lay at which offsets, who sent them and who polled them.
+"""Reconstructs each log from a history: the value at each offset, and the operations that sent and polled it.
 
-Where each inference comes from:
+- Polls count even if their operation is `fail` or `info`. Kafka shows consumers only committed records, so a polled
+  record existed even if the polling transaction aborted.
+- Sends count if they must have taken effect: the operation is `ok`, or it is `info` and an `ok` poll returned one of
+  its records (the sends of a transaction commit together). Other sends say nothing about the log.
+- If a value was sent more than once, a poll does not show which send it saw. Nothing is inferred about its sender.
 
-- **Polls** count whatever became of their operation, `fail` and `info` too: Kafka shows consumers committed records
-  only, and a record that was shown was there, even if the transaction that looked at it then aborted.
-- **Sends** count when they must have taken effect: their operation is `ok`, or it is `info` and an `ok` poll returned
-  something that it sent (all of a transaction's sends commit together). A send that failed, or that nobody can prove,
-  says nothing about the log.
-- **A value that was sent more than once** does not show which send a poll saw. Nothing is inferred from its sender.
-
-Offsets may have gaps (transaction markers take offsets that no client sees), so that the analysis works with a record's
-*position*: its rank among the offsets of the log that are known to hold something.
+Offsets may have gaps, because transaction markers take offsets that no client sees. The analysis therefore uses a
+record's *position*: its rank among the offsets that are known to hold a record.
 """
 
 from collections.abc import Container
@@ -24,13 +21,12 @@ _CERTAINTY = {FAIL: 0, INFO: 1, OK: 2}
 
 
 class KnownLog:
-    """One log, as far as the history shows it.
+    """The part of one log that the history shows.
 
-    offsets: those known to hold something, ascending; a record's position is the index here.
-    values: at each position, every value that was seen there, each with the first operation that showed it, in the
-        order of the history; one, in a correct log.
-    positions: of each value, ascending; one, in a correct log.
-    resent: the values that were sent more than once; only an offset locates one of them.
+    offsets: the offsets known to hold a record, ascending. A record's position is its index here.
+    values: for each position, the values seen there (one in a correct log), each with the first operation that saw it.
+    positions: for each value, its positions in ascending order (one in a correct log).
+    resent: the values that were sent more than once. Only an offset can locate these.
     """
 
     def __init__(self, held: dict[int, dict[object, LogOperation]], resent: Container[object]) -> None:
@@ -44,7 +40,7 @@ class KnownLog:
                 self.positions.setdefault(value, []).append(position)
 
     def position(self, record: Record) -> int | None:
-        """Where the record lies; None if nobody can tell (not seen, or seen at several offsets and told none)."""
+        """Return the record's position, or None if it was never seen at an offset or is ambiguous."""
         if record.offset is not None:
             position = self._by_offset.get(record.offset)
             if position is not None and record.value in self.values[position]:
@@ -53,12 +49,12 @@ class KnownLog:
         return positions[0] if len(positions) == 1 and record.value not in self.resent else None
 
     def distance(self, earlier: Record, later: Record) -> int:
-        """By how many positions the second lies behind the first; 1, as it should be, if nobody can tell."""
+        """Return the position of `later` minus that of `earlier`; 1, the correct distance, if either is unknown."""
         first, second = self.position(earlier), self.position(later)
         return 1 if first is None or second is None else second - first
 
     def between(self, earlier: Record, later: Record) -> list[Record]:
-        """The first `KEPT_VALUES` records that are known to lie between the two; `distance` gives their number."""
+        """Return the first `KEPT_VALUES` records known to lie between the two."""
         first, second = self.position(earlier), self.position(later)
         if first is None or second is None:
             return []
@@ -66,7 +62,7 @@ class KnownLog:
 
 
 class Contract(NamedTuple):
-    """Why something that is no fault everywhere is none here; None where it is one."""
+    """For each group of anomalies, the reason why it is allowed; None if it is a violation."""
 
     uncommitted_reads: str | None = None
     unseen: str | None = None
@@ -74,15 +70,15 @@ class Contract(NamedTuple):
 
 
 class LogView:
-    """Every log of a history.
+    """All logs of a history.
 
-    operations: all of them, as invoked.
-    contract: what the history is judged by.
-    writers: by key and value, the operation that sent it; of several, the one most certain to have taken effect.
-    resent: by key and value, all operations that sent it, where there are several.
+    operations: all operations, in invocation order.
+    contract: which anomalies are allowed.
+    writers: by key and value, the operation that sent it; if several did, the one most certain to have taken effect.
+    resent: by key and value, all operations that sent it, if there are several.
     polled: by key and value, the first `ok` operation that polled it.
-    logs: by key, what is known of the log.
-    unsent: (key, record, operation) of each polled value that no operation sent.
+    logs: by key, the known part of the log.
+    unsent: (key, record, operation) for each polled value that no operation sent.
     """
 
     def __init__(self, operations: list[LogOperation], contract: Contract, spend: Spend) -> None:
@@ -100,16 +96,16 @@ class LogView:
             (key, record, operation) for operation in paced(operations, spend)
             for key, records in operation.polls.items()
             for record in records if record.value not in self.writers.get(key, {})]
-        #: When the last poll began that succeeded and was its process's last; None if there is none.
+        #: The start of the latest successful poll that is the last poll of its process; None if there is none.
         last_polls = {operation.process: operation for operation in operations if operation.has_poll}
         self._final_poll = max((poll.call for poll in last_polls.values() if poll.type == OK), default=None)
 
     def took_effect(self, operation: LogOperation) -> bool:
-        """Whether what it sent must have been committed."""
+        """Whether the operation's sends must have committed."""
         return operation.type == OK or operation.number in self._proven
 
     def first_polled(self, operation: LogOperation) -> tuple[str, Record] | None:
-        """The first record that only this operation sent and that an `ok` poll returned, with its key."""
+        """Return (key, record) of the first record that only this operation sent and that an `ok` poll returned."""
         return next((
             (key, record) for key, records in operation.sends.items() for record in records
             if record.value in self.polled.get(key, {}) and not self.is_resent(key, record.value)), None)

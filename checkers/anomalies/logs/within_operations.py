@@ -1,68 +1,45 @@
-"""What one operation sees and does: int-poll-skip, int-nonmonotonic-poll, int-send-skip, int-nonmonotonic-send.
+"""Anomalies within one operation: int-poll-skip, int-nonmonotonic-poll, int-send-skip, int-nonmonotonic-send.
 
-Each looks at the records of one operation and one log, two by two in their order; where a record lies is known as
-`fencepost.checkers.anomalies.logs.view` says.
+Each detector compares consecutive records of one operation in one log, whatever the operation's result. The poll
+detectors skip logs that the operation's rebalance log lists as reassigned.
 """
 
 from collections.abc import Iterator
 from itertools import pairwise
 
+from fencepost.checkers.anomalies.logs.cycles import INTERLEAVED
 from fencepost.checkers.anomalies.logs.operations import LogOperation, Record, shown
 from fencepost.checkers.anomalies.logs.view import LogView
 from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.linearizability.counterexample import plain_value
 
-_INTERLEAVED = "Kafka never isolates sends: those of concurrent producers interleave"
-
 
 def internal_poll_skips(view: LogView) -> Iterator[Anomaly]:
-    """int-poll-skip: two successive records that one operation polled have known records between them.
-
-        process 0   send  x [1, 1], [2, 2], [3, 3]    ok
-        process 1   poll  x [[1, 1], [3, 3]]          ok     <- skipped 2
-
-    Logs of which the operation's rebalance log says that their assignment changed are left out. `info`: what an
-    operation was shown counts whatever became of it.
-    """
+    """Find int-poll-skip: known records lie between two consecutive records that one operation polled."""
     for operation, key, earlier, later in _polled_pairs(view):
         if view.logs[key].distance(earlier, later) > 1:
             yield _skip("int-poll-skip", "polled", view, operation, key, earlier, later, None)
 
 
 def internal_nonmonotonic_polls(view: LogView) -> Iterator[Anomaly]:
-    """int-nonmonotonic-poll: of two successive records that one operation polled, the second does not lie behind.
-
-        process 0   send  x [1, 1], [2, 2], [3, 3]    ok
-        process 1   poll  x [[3, 3], [1, 1]]          ok     <- 1 after 3
-
-    Rebalances and `info`: as for int-poll-skip.
-    """
+    """Find int-nonmonotonic-poll: one operation polled a record twice, or out of order."""
     for operation, key, earlier, later in _polled_pairs(view):
         if view.logs[key].distance(earlier, later) < 1:
             yield _backwards("int-nonmonotonic-poll", "polled", operation, key, earlier, later)
 
 
 def internal_send_skips(view: LogView) -> Iterator[Anomaly]:
-    """int-send-skip: between two successive records that one operation sent to a log, another's lie.
+    """Find int-send-skip: other records lie between two consecutive records that one operation sent.
 
-        process 0   send  x [1, 1], [3, 3]            ok     <- 2 lies between
-        process 1   send  x [2, 2]                    ok
-
-    Always allowed: a transaction makes its sends visible together, not adjacent. `info`: sends of which nobody knows
-    are looked at too; their place is known once anybody polled them.
+    This is always allowed: a transaction makes its sends visible together, but not adjacent.
     """
     for operation, key, earlier, later in _sent_pairs(view):
         if view.logs[key].distance(earlier, later) > 1:
-            yield _skip("int-send-skip", "sent", view, operation, key, earlier, later, _INTERLEAVED)
+            yield _skip("int-send-skip", "sent", view, operation, key, earlier, later, INTERLEAVED)
 
 
 def internal_nonmonotonic_sends(view: LogView) -> Iterator[Anomaly]:
-    """int-nonmonotonic-send: of two successive records that one operation sent, the second does not lie behind.
-
-        process 0   send  x [3, 1], [1, 2]            ok     <- 2 was sent after 1 and lies before it
-
-    `info`: as for int-send-skip.
-    """
+    """Find int-nonmonotonic-send: the records of one operation are not in the order in which it sent them."""
     for operation, key, earlier, later in _sent_pairs(view):
         if view.logs[key].distance(earlier, later) < 1:
             yield _backwards("int-nonmonotonic-send", "sent", operation, key, earlier, later)
@@ -100,6 +77,6 @@ def _skip(
 
 def _backwards(kind: str, did: str, operation: LogOperation, key: str, earlier: Record, later: Record) -> Anomaly:
     return Anomaly(
-        kind, f"{operation.words()} {did} {earlier.words()} of log {key} and then {later.words()}, which does not lie "
-        "behind it", (operation.number,),
+        kind, f"{operation.words()} {did} {earlier.words()} of log {key} and then {later.words()}, which is not later "
+        "in the log", (operation.number,),
         {"key": key, "values": [plain_value(earlier.value), plain_value(later.value)]})

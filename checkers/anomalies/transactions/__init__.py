@@ -1,79 +1,32 @@
-"""Anomalies of transactions, inferred from what clients saw of lists (`list_append`) or of registers (`rw_register`).
+"""Finds transaction anomalies from the reads of lists (`list_append`) or registers (`rw_register`).
 
-The method is Elle's (Kingsbury and Alvaro, VLDB 2020): what was read shows in which order versions followed each other,
-that shows which transactions depend on which, and a circle of dependencies is an anomaly in Adya's sense. Each anomaly
-forbids some consistency models, and so the history is known not to satisfy them. The weak levels have checks of
-their own (`weak_levels`). What is reported did happen; `completeness` says for which levels the converse holds.
+The method is Elle's (Kingsbury and Alvaro, VLDB 2020). Reads show the order of versions, the version order gives the
+dependencies between transactions, and a dependency cycle is one of Adya's anomalies. Each anomaly rules out some
+consistency models. The weak levels have their own checks (`weak_levels`). Every reported anomaly is real;
+`completeness` says for which levels every anomaly is found.
 """
 
-from collections.abc import Callable, Iterator, Mapping
-from inspect import getdoc
-from typing import Any
-
-from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel
-from fencepost.checkers.anomalies.transactions import (
-    list_append,
-    list_order,
-    observations,
-    register_versions,
-    rw_register,
-)
-from fencepost.checkers.anomalies.transactions.consistency import NONMONOTONIC, PROCESS
-from fencepost.checkers.anomalies.transactions.cycle_kinds import cycle_kinds, for_registers, register_write_cycles
-from fencepost.checkers.anomalies.transactions.visibility_words import VISIBILITY_KINDS
+from fencepost.checkers.anomalies.report import AnomalyModel
+from fencepost.checkers.anomalies.transactions import list_append, rw_register
+from fencepost.checkers.anomalies.transactions.definitions import LIST_KINDS, REGISTER_KINDS
 
 _OPTIONS = {
-    "consistency_models": "the [isolation levels](isolation-levels.md) that the history should satisfy; "
-                          "strict-serializable unless others are named",
-    "anomalies": "names of further anomalies that count",
+    "consistency_models": "the [isolation levels](isolation-levels.md) to check (default: strict-serializable)",
+    "anomalies": "further anomalies that count",
 }
-_SHARED: dict[str, Callable[[Any], Iterator[Anomaly]]] = {
-    "G1a": observations.aborted_reads,
-    "G1b": observations.intermediate_reads,
-    "lost-update": observations.lost_updates,
-}
-
-
-def _words(detectors: Mapping[str, Callable[[Any], Iterator[Anomaly]]]) -> dict[str, str]:
-    return {name: getdoc(detect) or "" for name, detect in detectors.items()}
-
 
 LIST_APPEND = AnomalyModel(
-    "transactions of appends to lists and reads of them, with Elle's anomalies",
-    list_append.analyse, _OPTIONS,
-    {
-        **_words({
-            "duplicate-elements": list_order.duplicate_elements,
-            "incompatible-order": list_order.incompatible_orders,
-            "dirty-update": list_order.dirty_updates,
-            "garbage-read": list_order.garbage_reads,
-            "misordered-appends": list_order.misordered_appends,
-            **_SHARED,
-            "internal": list_append.internal_inconsistencies,
-            "future-read": list_append.future_reads,
-        }),
-        # Lists show the order of commits, so they have this variant only together with a plain case or a G1c-process.
-        **{name: words for name, words in VISIBILITY_KINDS.items() if name != NONMONOTONIC + PROCESS},
-        **cycle_kinds(),
-    })
+    "transactions that append to lists and read them (Elle's list-append)", list_append.analyse, _OPTIONS, LIST_KINDS)
 
 RW_REGISTER = AnomalyModel(
-    "transactions of writes to registers and reads of them, with Elle's anomalies",
+    "transactions that write and read registers (Elle's rw-register)",
     rw_register.analyse,
     {
         **_OPTIONS,
-        "wfr_keys": "a transaction that read a version of a key and wrote another wrote the later one",
-        "sequential_keys": "each process sees the versions of a key in their order",
-        "linearizable_keys": "each key is linearizable: versions follow each other in real time",
-        "transaction_order": "the field of `ok` completions that holds the database's order of commits as a number, "
-                             "such as `transaction_order=commit-ts`; the versions of each key follow it",
-        "implied_keys": "what `consistency_models` imply of the three `_keys` options is assumed, and what "
-                        "contradicts it counts; the command line does so unless told `no`",
+        "wfr_keys": "assume that a transaction's write of a key is later than the version that it read",
+        "sequential_keys": "assume that each process sees the versions of a key in order",
+        "linearizable_keys": "assume that each key is linearizable",
+        "transaction_order": "the numeric field of `ok` completions that gives the commit order, such as `commit-ts`",
+        "implied_keys": "assume the `_keys` options that the isolation levels imply (the command line's default)",
     },
-    {
-        **_words({"cyclic-versions": register_versions.cyclic_versions}),
-        **{name: for_registers(words) for name, words in _words(_SHARED).items()},
-        **_words({"internal": rw_register.internal_inconsistencies, "future-read": rw_register.future_reads}),
-        **{name: for_registers(words) for name, words in (VISIBILITY_KINDS | cycle_kinds()).items()},
-        **register_write_cycles(),
-    })
+    REGISTER_KINDS)

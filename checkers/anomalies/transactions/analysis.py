@@ -1,4 +1,4 @@
-"""What the analyses of lists and of registers share: from a history to its findings, within a budget."""
+"""The steps that the list and register analyses share: collect evidence and anomalies within a budget."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
@@ -22,18 +22,15 @@ _Item = TypeVar("_Item")
 
 
 def metered(items: Iterable[_Item], budget: Budget) -> Iterator[_Item]:
-    """The items, with the budget told of each."""
+    """Yield the items, and spend one unit of the budget for each."""
     for item in items:
         budget.spend(1)
         yield item
 
 
 @dataclass(slots=True)
-class Findings:
-    """What an analysis has found so far.
-
-    forbidden: the kinds of anomaly that count.
-    """
+class AnalysisState:
+    """The results of an analysis so far. `forbidden` holds the kinds of anomaly that count."""
 
     forbidden: set[str]
     budget: Budget
@@ -48,14 +45,14 @@ class Findings:
 
     @contextmanager
     def within_budget(self) -> Iterator[None]:
-        """End the block with a gap if the budget runs out. What was found until then stays."""
+        """If the budget runs out, end the block and record a gap. Earlier findings are kept."""
         try:
             yield
         except Exhausted as exhausted:
             self.evidence.gap(f"not everything was looked at within {exhausted}")
 
     def admit(self, history: Observations) -> bool:
-        """Record the evidence of the history. False if nothing can be inferred from it."""
+        """Record the evidence of the history. Return False if nothing can be inferred from it."""
         if history.repeated:
             self.evidence.gap(history.repeated[0])
             return False
@@ -63,7 +60,7 @@ class Findings:
         return True
 
     def add(self, anomalies: Iterable[Anomaly]) -> None:
-        """Record the anomalies one by one, so that they survive the end of the budget."""
+        """Record the anomalies one by one, so that they are kept if the budget runs out."""
         for anomaly in anomalies:
             self.anomalies.append(anomaly)
 
@@ -72,7 +69,7 @@ class Findings:
     ) -> None:
         """Record the anomalies that need no graph (`direct`), then the cycles of the graph.
 
-        The edges of processes and of real time are added here, if a forbidden anomaly needs them.
+        Adds the process and realtime edges if a forbidden anomaly needs them.
         """
         real_time = any(kind.endswith(REALTIME) for kind in self.forbidden)
         if real_time or any(kind.endswith(PROCESS) for kind in self.forbidden):

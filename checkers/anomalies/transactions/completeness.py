@@ -13,7 +13,7 @@ _ABORTED = "write cycles that show only through aborted appends or through reads
 _UNREAD = "anomalies that depend on the order of appends that no read shows"
 _UNORDERED = "anomalies that depend on an order of writes that neither reads nor key options show"
 
-#: level -> what is not looked for in lists and in registers alike.
+#: Level -> what its check misses, for both lists and registers.
 _NOT_LOOKED_FOR = {
     "cursor-stability": "G-cursor cycles other than two updates of the same version",
     "monotonic-view": "G-monotonic cycles through more than one other transaction",
@@ -27,13 +27,13 @@ _NOT_LOOKED_FOR = {
 _SNAPSHOTS = (
     "consistent-view", "forward-consistent-view", "update-serializable", "prefix", "parallel-snapshot-isolation",
     "snapshot-isolation", "strong-session-snapshot-isolation", "strong-snapshot-isolation")
-#: Any order that the graph permits will do for unread appends here, so these are complete for lists.
+#: Complete for lists: unread appends can take any order that the graph permits.
 _SERIAL = (
     "repeatable-read", "view-serializable", "serializable", "strong-session-serializable", "strict-serializable")
 
 
 def not_looked_for(levels: Iterable[str], anomalies: Iterable[str] = (), *, lists: bool) -> dict[str, str]:
-    """level -> what its check does not look for, for those of the levels and named anomalies that are incomplete."""
+    """Return what the check misses, for each of these levels and anomalies whose check is incomplete."""
     incomplete = {}
     for level in map(canonical, levels):
         missing = [_NOT_LOOKED_FOR[level]] if level in _NOT_LOOKED_FOR else []

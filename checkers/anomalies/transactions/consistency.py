@@ -1,11 +1,16 @@
-"""Consistency models: which is stronger than which, and which anomalies each of them forbids.
+"""The hierarchy of consistency models, and the anomalies that each model forbids.
 
-Sources: Adya, *Weak Consistency* (1999), for the levels PL-1 to PL-3, PL-SS and snapshot isolation; Cerone, Bernardi
-and Gotsman (CONCUR 2015) for read atomic, causal, prefix and parallel snapshot isolation; Bailis et al. (VLDB 2014) for
-monotonic atomic view and cursor stability; Daudjee and Salem (2004, 2006) for the strong and strong session models; and
-Elle's rendering of them all. "Repeatable read" is Adya's PL-2.99. Strong models respect real time, strong session
-models the order of each process; no other model has session order. Biswas and Enea's (OOPSLA 2019) read committed, read
-atomic and causal consistency are the strong session variants of monotonic atomic view, read atomic and causal.
+Sources:
+
+- Adya, *Weak Consistency* (1999): PL-1 to PL-3, PL-SS and snapshot isolation. "Repeatable read" is PL-2.99.
+- Cerone, Bernardi and Gotsman (CONCUR 2015): read atomic, causal, prefix and parallel snapshot isolation.
+- Bailis et al. (VLDB 2014): monotonic atomic view and cursor stability.
+- Daudjee and Salem (2004, 2006): the strong and strong session models.
+- Elle's version of all these.
+
+Strong models respect real time, and strong session models the order of each process. No other model has session order.
+Biswas and Enea's (OOPSLA 2019) read committed, read atomic and causal consistency are the strong session variants of
+monotonic atomic view, read atomic and causal.
 """
 
 from collections.abc import Iterable
@@ -17,7 +22,7 @@ from fencepost.histories.errors import InputError
 if TYPE_CHECKING:
     import networkx as nx
 
-#: model -> the models that hold wherever it does, the direct ones.
+#: Model -> the models that it directly implies.
 _WEAKER = {
     "strict-serializable": ("strong-session-serializable", "strong-snapshot-isolation"),
     "strong-session-serializable": ("serializable", "strong-session-snapshot-isolation"),
@@ -68,10 +73,10 @@ SINGLE_OBJECT = (
 PROCESS, REALTIME = "-process", "-realtime"
 NONMONOTONIC, FRACTURED, CAUSALITY = "nonmonotonic-read", "fractured-read", "causality-violation"
 NON_PREFIX, G_UPDATE = "non-prefix-read", "G-update"
-#: The anomalies of reads that miss a visible write, each before those of which it is a special case.
+#: The anomalies of reads that miss a visible write, special cases first.
 VISIBILITY = tuple(kind + variant for variant in ("", PROCESS) for kind in (NONMONOTONIC, FRACTURED, CAUSALITY))
 
-#: model -> the anomalies that it forbids beyond those of weaker models and those that imply them.
+#: Model -> the anomalies that it forbids, in addition to their special cases and to what weaker models forbid.
 _FORBIDS = {
     "read-uncommitted": ("G0", "duplicate-elements", "cyclic-versions", "garbage-read", "misordered-appends"),
     "read-committed": ("G1a", "G1b", "G1c"),
@@ -99,7 +104,7 @@ _FORBIDS = {
     "strict-serializable": ("G2-item-realtime",),
 }
 
-#: anomaly -> anomalies of which it is a special case. Those of cycles repeat for their process and realtime variants.
+#: Anomaly -> the anomalies of which it is a special case. The entries of cycles also hold for their variants.
 _SPECIAL_CASE_OF = {
     "G0": ("G1c",), "G-single": ("G-nonadjacent",), "G-nonadjacent": ("G2-item",), "future-read": ("G1c",),
     "incompatible-order": ("G1a",), "dirty-update": ("G1a",), "lost-update": ("G2-item",),
@@ -111,8 +116,8 @@ _SPECIAL_CASE_OF = {
 }
 _VARIANTS = ("", "-process", "-realtime")
 
-#: Elle's and Adya's other names for these anomalies, alone or together. Of what has none here (GSIa, ...) no history of
-#: reads and writes gives evidence, and Elle never reports it.
+#: Elle's and Adya's other names for these anomalies or groups of them. An empty entry (GSIa, ...) cannot be seen in a
+#: history of reads and writes, and Elle never reports it.
 OTHER_NAMES: dict[str, tuple[str, ...]] = {
     **{f"G1{variant}": ("G1a", "G1b", f"G1c{variant}") for variant in _VARIANTS},
     **{f"G2{variant}": (f"G2-item{variant}",) for variant in _VARIANTS},
@@ -129,7 +134,7 @@ OTHER_NAMES: dict[str, tuple[str, ...]] = {
     "strong-session-serializable-cycle-exists": ("G2-item-process",),
     "GSIa": (), "G-monotonic": (), "G-MSR": (), "predicate-read-miss": (),
 }
-#: Those of which only the cases named count, and not what is a special case of them.
+#: Names that stand for exactly the listed anomalies, without their special cases.
 _EXACT = ("write-skew",)
 
 CYCLES = ("G0", "G1c", "G-single", "G-nonadjacent", "G2-item")
@@ -138,7 +143,7 @@ CYCLES = ("G0", "G1c", "G-single", "G-nonadjacent", "G2-item")
 @cache
 def _anomalies() -> "nx.DiGraph":
     """Edges from each anomaly to those of which it is a special case."""
-    import networkx as nx  # here, as in `graph`
+    import networkx as nx  # slow to import
 
     graph = nx.DiGraph()
     graph.add_edges_from([(case, general) for case, generals in _SPECIAL_CASE_OF.items() for general in generals])
@@ -153,37 +158,37 @@ def _anomalies() -> "nx.DiGraph":
 @cache
 def _models() -> "nx.DiGraph":
     """Edges from each model to those that it implies."""
-    import networkx as nx  # here, as in `graph`
+    import networkx as nx  # slow to import
 
     return nx.DiGraph([(model, weaker) for model, below in _WEAKER.items() for weaker in below])
 
 
 @cache
 def models() -> tuple[str, ...]:
-    """Every model, each before those that it implies."""
-    import networkx as nx  # here, as in `graph`
+    """Return all models, stronger ones first."""
+    import networkx as nx  # slow to import
 
     return tuple(nx.lexicographical_topological_sort(_models()))
 
 
 def canonical(model: str) -> str:
-    """The model's name here. Raises InputError for an unknown one."""
+    """Resolve an alias of a model. Raises InputError for an unknown model."""
     name = model.lower().replace("_", "-").replace(" ", "-")
     name = name.lstrip(":")
     name = _ALIASES.get(name, name)
     if name not in _models() and name not in SINGLE_OBJECT:
-        raise InputError(
-            f"{model!r} is no consistency model; known are {', '.join((*models(), *SINGLE_OBJECT, *_ALIASES))}")
+        raise InputError(f"{model!r} is not a known consistency model; choose from "
+                         f"{', '.join((*models(), *SINGLE_OBJECT, *_ALIASES))}")
     return name
 
 
 def implied(anomaly: str) -> frozenset[str]:
-    """The anomaly and those of which it is a special case."""
+    """Return the anomaly and all anomalies of which it is a special case."""
     return _with_descendants(_anomalies(), anomaly)
 
 
 def forbidden(consistency_models: Iterable[str], anomalies: Iterable[str] = ()) -> set[str]:
-    """The anomalies that cannot occur where all of these models hold; more of them may be named.
+    """Return the anomalies that these models forbid, plus the named `anomalies` and their special cases.
 
     Raises InputError for an unknown model or anomaly.
     """
@@ -193,7 +198,7 @@ def forbidden(consistency_models: Iterable[str], anomalies: Iterable[str] = ()) 
         (exact if name in _EXACT else general).update(OTHER_NAMES.get(name, (name,)))
     for model in consistency_models:
         name = canonical(model)
-        # What was read shows the order of versions, so that the two are the same here.
+        # Reads show the version order, so view and conflict serializability are the same here.
         name = "serializable" if name == "view-serializable" else name
         for weaker in sorted(_with_descendants(_models(), name)) if name not in SINGLE_OBJECT else ():
             general.update(_FORBIDS.get(weaker, ()))
@@ -201,16 +206,16 @@ def forbidden(consistency_models: Iterable[str], anomalies: Iterable[str] = ()) 
 
 
 def _named(anomaly: str) -> str:
-    """The anomaly's name in its own letters. Raises InputError for an unknown one."""
+    """Return the canonical spelling of an anomaly. Raises InputError for an unknown one."""
     known: dict[str, str] = {name.lower(): name for name in (*_anomalies(), *OTHER_NAMES)}
     name = known.get(anomaly.lower().lstrip(":").replace("_", "-"))
     if name is None:
-        raise InputError(f"{anomaly!r} is no anomaly; known are {', '.join(sorted(known.values()))}")
+        raise InputError(f"{anomaly!r} is not a known anomaly; choose from {', '.join(sorted(known.values()))}")
     return name
 
 
 def impossible(anomalies: Iterable[str]) -> list[str]:
-    """The models that these anomalies rule out, each before the models that imply it."""
+    """Return the models that these anomalies rule out, weaker ones first."""
     shown = set[str]().union(*[implied(anomaly) for anomaly in anomalies])
     direct = [model for model in models() if shown.intersection(_FORBIDS.get(model, ()))]
     ruled_out = set[str]().union(*[_with_ancestors(_models(), model) for model in direct])
@@ -218,12 +223,12 @@ def impossible(anomalies: Iterable[str]) -> list[str]:
 
 
 def implying(model: str) -> list[str]:
-    """The model and those that imply it, each before the models that imply it."""
+    """Return the model and all models that imply it, weaker ones first."""
     return [one for one in reversed(models()) if one in _with_ancestors(_models(), model)]
 
 
 def weakest(consistency_models: Iterable[str]) -> list[str]:
-    """Those of the models that imply no other of them."""
+    """Return the given models that imply none of the other given models."""
     named = set(consistency_models)
     return [
         model for model in models()
@@ -232,7 +237,7 @@ def weakest(consistency_models: Iterable[str]) -> list[str]:
 
 @cache
 def _with_descendants(graph: "nx.DiGraph", node: str) -> frozenset[str]:
-    import networkx as nx  # here, as in `graph`
+    import networkx as nx  # slow to import
 
     found: set[str] = nx.descendants(graph, node)
     return frozenset({node, *found})
@@ -240,7 +245,7 @@ def _with_descendants(graph: "nx.DiGraph", node: str) -> frozenset[str]:
 
 @cache
 def _with_ancestors(graph: "nx.DiGraph", node: str) -> frozenset[str]:
-    import networkx as nx  # here, as in `graph`
+    import networkx as nx  # slow to import
 
     found: set[str] = nx.ancestors(graph, node)
     return frozenset({node, *found})

@@ -1,13 +1,13 @@
-"""Cycles of dependencies, by the anomaly that each is.
+"""Finds dependency cycles and classifies each as an anomaly.
 
-Transactions that depend on each other in a cycle have no serial order. How bad that is depends on the edges it takes:
-G0 of ww edges alone, G1c of ww and wr, G-single of these and one rw, G-nonadjacent of several rw no two of which meet,
-G2-item of rw that do. With process edges in it the cycle is a variant `-process`, with realtime edges `-realtime`.
+Transactions in a cycle have no serial order. The edges decide the kind: G0 has only ww edges, G1c has ww and wr edges,
+G-single adds one rw edge, G-nonadjacent several rw edges that are not adjacent, and G2-item adjacent rw edges. Process
+edges make it a `-process` variant, and realtime edges a `-realtime` variant.
 
-Each strongly connected component is searched for every kind, the worst first, and a kind that one already found is a
-special case of is left out. What is found is the shortest such cycle of the component, within a limit on the work.
-Whether there is one is decided whatever the limit, with one exception: in a component that has a G0 or G1c, a
-G-nonadjacent may stay unfound. Nothing is lost by it that the worse one does not rule out as well.
+Each strongly connected component is searched for every kind, the most severe first. A kind is skipped if a special case
+of it was already found. The search returns the shortest cycle that it finds within a work limit. The limit never
+affects whether a cycle is found. One case can be missed: a G-nonadjacent in a component that has a G0 or G1c. That is
+harmless, because those rule out every model that it would.
 """
 
 from collections.abc import Iterator
@@ -37,13 +37,13 @@ from fencepost.checkers.anomalies.transactions.search import (
 from fencepost.checkers.anomalies.transactions.shortening import order_between, shortened
 from fencepost.checkers.core.budget import Budget
 
-#: Edges that may be walked to shorten the cycle of one kind in one component.
+#: How many edges may be visited to shorten one cycle in one component.
 _EFFORT = 500_000
-#: The rw edges of G-single cycles among which the simplest is chosen.
+#: How many rw edges are compared to find the simplest G-single cycle.
 _CANDIDATES = 2_000
-#: Variant -> the orders beside data that its cycles may use.
+#: Variant -> the order edges that its cycles may use, in addition to data edges.
 _VARIANTS = {"": 0, PROCESS_VARIANT: PROCESS, REALTIME_VARIANT: PROCESS | REALTIME}
-#: Variant -> the edges without which it cannot be.
+#: Variant -> the kind of edge that it requires.
 _NEEDS = {PROCESS_VARIANT: PROCESS, REALTIME_VARIANT: REALTIME}
 
 
@@ -59,7 +59,7 @@ class Cycle(NamedTuple):
 
 
 def find_cycles(graph: DependencyGraph, budget: Budget) -> Iterator[Cycle]:
-    """A short cycle of each kind in each component, but of kinds that others of the component imply.
+    """Yield a short cycle of each kind in each component, except kinds that another cycle there implies.
 
     Raises Exhausted, after the cycles found so far, when the budget runs out.
     """
@@ -99,7 +99,7 @@ class _Component:
                     for nodes in search():
                         cycle = self._classify(nodes, WR if base != "G0" else 0)
                         self.found |= implied(cycle.kind)
-                        yield _from_the_first(cycle.kind, *shortened(*cycle, self._transactions))
+                        yield _rotated_to_first(cycle.kind, *shortened(*cycle, self._transactions))
 
     def _write_cycles(self) -> Iterator[list[int]]:
         return self._plain_cycles(WW | self.order)
@@ -114,7 +114,7 @@ class _Component:
             yield shortest_cycle(within(adjacency, component), component, effort)
 
     def _single(self) -> Iterator[list[int]]:
-        """An rw edge whose way back takes none; one whose way back is time alone is the simplest to tell."""
+        """Find an rw edge with a return path free of rw edges. Prefer one order edge, which is easiest to explain."""
         adjacency = self._adjacency(WW | WR | self.order)
         edges = list(islice(returning(adjacency, self._anti_dependencies(), self._budget.spend), _CANDIDATES))
         simplest = next((edge for edge in edges if self._is_ordered(*reversed(edge))), None)
@@ -123,7 +123,7 @@ class _Component:
             yield best
 
     def _nonadjacent(self) -> Iterator[list[int]]:
-        """Cycles of the graph in which each transaction is doubled: reached by an rw edge (odd) or otherwise (even)."""
+        """Search a graph with two nodes per transaction: reached by an rw edge (odd), or otherwise (even)."""
         doubled: Adjacency = {}
         for before, out in self._adjacency(WW | WR | self.order).items():
             by_rw = self._graph.is_junction(before)
@@ -154,7 +154,7 @@ class _Component:
             yield best
 
     def _groups(self, adjacency: Adjacency) -> dict[int, int]:
-        """By node, the number of the strongly connected component that it is in, for those that are in one."""
+        """Return the component number of each node that is on a cycle."""
         components = strong_components(adjacency, self._budget.spend)
         return {node: place for place, nodes in enumerate(components) for node in nodes}
 
@@ -163,7 +163,7 @@ class _Component:
             before: [after for after, has in out.items() if has & kinds] for before, out in self.edges.items()}
 
     def _anti_dependencies(self) -> list[tuple[int, int]]:
-        """The edges that are rw and nothing milder in this variant."""
+        """Return the rw edges that have no other kind usable in this variant."""
         milder = WW | WR | self.order
         return [
             (before, after) for before, out in self.edges.items() for after, has in out.items()
@@ -174,7 +174,7 @@ class _Component:
             self._transactions[before], self._transactions[after], self.order) != 0
 
     def _classify(self, nodes: list[int], reading: int) -> Cycle:
-        """The cycle of these nodes, each edge taken for the mildest kind that it has. `reading`: WR if that may be."""
+        """Classify a cycle, preferring any other kind of edge to rw. `reading` is WR if wr edges may be used, or 0."""
         mildness = (WW, reading, PROCESS & self.order, REALTIME & self.order, RW)
         edges = []
         for place, before in enumerate(nodes):
@@ -194,14 +194,14 @@ class _Component:
         return Cycle(base + variant, nodes, edges)
 
 
-def _from_the_first(kind: str, nodes: list[int], edges: list[int]) -> Cycle:
-    """The cycle told from the transaction that was invoked first."""
+def _rotated_to_first(kind: str, nodes: list[int], edges: list[int]) -> Cycle:
+    """Rotate the cycle so that it starts at the transaction that was invoked first."""
     start = nodes.index(min(nodes))
     return Cycle(kind, nodes[start:] + nodes[:start], edges[start:] + edges[:start])
 
 
 def _shortest_return(adjacency: Adjacency, edges: Iterator[tuple[int, int]] | list[tuple[int, int]]) -> list[int]:
-    """The shortest cycle of one of the edges and a path back, as far as the effort goes; empty if there is no edge."""
+    """Return the shortest cycle through one of the edges that the work limit finds; empty if there is no edge."""
     effort = Effort(_EFFORT)
     best: list[int] = []
     for before, after in edges:
@@ -212,10 +212,10 @@ def _shortest_return(adjacency: Adjacency, edges: Iterator[tuple[int, int]] | li
 
 
 def _without_repeats(path: list[int]) -> list[int]:
-    """A cycle of the doubled graph that passes no transaction twice, made of a part of this one; empty if none is left.
+    """Reduce a cycle of the doubled graph to one that visits no transaction twice; empty if that is impossible.
 
-    Where a transaction is passed both by an rw edge and otherwise, the part that leaves it after the rw edge and comes
-    back otherwise is a cycle of its own. It will not do if it holds no rw edge.
+    If a transaction is reached both by an rw edge and otherwise, the part between the two visits is itself a cycle.
+    That part is usable only if it has an rw edge.
     """
     places: dict[int, int] = {}
     for place, node in enumerate(path):

@@ -14,7 +14,7 @@ from fencepost.histories.event import OK
 
 
 def evidence_of(history: Observations, spend: Spend) -> Evidence:
-    """The counts and gaps of a history. Raises what `spend` raises."""
+    """Count the checked reads and find the gaps. Propagates the exceptions of `spend`."""
     evidence = Evidence()
     reads = observing = 0
     for place, (_, key, value) in paced(history.reads(), spend):
@@ -31,7 +31,7 @@ def evidence_of(history: Observations, spend: Spend) -> Evidence:
         f"{transaction.words()} completed with other micro-operations than it was invoked with: {transaction.mismatch}"
         for transaction in history.possible if transaction.mismatch][:1])
     if not reads:
-        evidence.gap("nothing was read by a transaction that is known to have committed: nothing was tested")
+        evidence.gap("nothing was tested: no `ok` transaction has a read")
     elif not observing:
         evidence.gap(*_without_observed_writes(history))
     evidence.check("reads", reads)
@@ -40,10 +40,10 @@ def evidence_of(history: Observations, spend: Spend) -> Evidence:
 
 
 def _without_observed_writes(history: Observations) -> list[str]:
-    """The gap of a history in which no read shows a write of another transaction.
+    """Return the gap for a history in which no read shows a write of another transaction.
 
-    There is none if the history consists of concurrent transactions that write and miss each other's writes: that is
-    write skew, which some levels permit and others forbid.
+    There is no gap if concurrent writing transactions merely miss each other's writes. That is write skew, which some
+    levels permit and others forbid.
     """
     writers: dict[Any, list[Transaction]] = {}
     for transaction in history.possible:

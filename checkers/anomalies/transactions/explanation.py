@@ -1,4 +1,4 @@
-"""A cycle as an anomaly: which transactions, and for each edge a sentence that says why it is there."""
+"""Explains a cycle: lists its transactions, and gives the reason for each edge in one sentence."""
 
 from collections.abc import Callable
 from typing import Any
@@ -9,12 +9,12 @@ from fencepost.checkers.anomalies.transactions.graph import EDGE_NAMES, PROCESS,
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.escaping import printable
 
-#: (ww, wr or rw, the evidence, name of the transaction before, name of the one after) -> the sentence.
+#: (edge kind, evidence, name of the earlier transaction, name of the later one) -> the reason for the edge.
 Wording = Callable[[int, Evidence, str, str], str]
 
 
 def explain(graph: DependencyGraph, cycle: Cycle, wording: Wording) -> Anomaly:
-    """The cycle in sentences. `wording` says what the data edges mean for the object in question."""
+    """Turn a cycle into an anomaly. `wording` explains the data edges for lists, registers or logs."""
     transactions = [graph.transactions[node] for node in cycle.nodes]
     names = [f"T{place + 1}" for place in range(len(transactions))]
     lines = [

@@ -1,6 +1,6 @@
-"""The dependency graph of transactions: who must come before whom, and why.
+"""The dependency graph of transactions.
 
-An edge from T1 to T2 says that T1 comes before T2 in every order that explains the history. Its kinds (Adya's):
+An edge from T1 to T2 means that T1 comes before T2 in every order that explains the history. The kinds are Adya's:
 
 - ww: T2 wrote the version of a key that follows one that T1 wrote;
 - wr: T2 read a version that T1 wrote;
@@ -8,12 +8,12 @@ An edge from T1 to T2 says that T1 comes before T2 in every order that explains 
 - process: one process ran T1 before T2;
 - realtime: T1 completed before T2 was invoked.
 
-Process and realtime edges are the fewest whose paths give the whole order. `info`: a transaction of which nobody knows
-comes after what had completed before it was invoked, and before nothing: it may still take effect. Its writes take part
-like any other's, for nothing can come after them unless somebody saw them.
+Process and realtime edges are stored as a transitive reduction. An indeterminate transaction has no outgoing process or
+realtime edge, because it may still take effect. Its writes count like any others, because nothing follows them unless a
+read saw them.
 
-If many transactions read a version and many others overwrote it, their rw edges go through a *junction*: a node that is
-no transaction, with an rw edge from each reader and a ww edge to each writer. That keeps the graph linear in size.
+If many transactions read a version and many others overwrote it, their rw edges go through a *junction*: an extra node
+with an rw edge from each reader and a ww edge to each writer. That keeps the size of the graph linear.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -23,7 +23,6 @@ from fencepost.checkers.core.pace import Spend, paced, unhurried
 from fencepost.histories.event import OK
 
 WW, WR, RW, PROCESS, REALTIME = 1, 2, 4, 8, 16
-#: What each kind of edge is called.
 EDGE_NAMES = {WW: "ww", WR: "wr", RW: "rw", PROCESS: "process", REALTIME: "realtime"}
 #: A junction is used where it saves more than this many edges.
 JUNCTION_SAVES = 16
@@ -38,7 +37,7 @@ class Node(Protocol):
 
     @property
     def process(self) -> Any:
-        """Who ran it."""
+        """The client process that ran it."""
 
     @property
     def type(self) -> str:
@@ -50,20 +49,21 @@ class Node(Protocol):
 
     @property
     def ret(self) -> int | None:
-        """When it completed; None if nobody knows whether it took effect."""
+        """When it completed; None if it is indeterminate."""
 
     def words(self) -> str:
-        """Which one it is, in words."""
+        """Return its name in messages."""
 
     def content(self) -> str:
-        """What it did, in words."""
+        """Describe its micro-operations."""
 
 
 class Evidence(NamedTuple):
-    """Why an edge is there.
+    """The reason for a data edge.
 
-    key, value, following: the key, its version (written or read by the first), and the version that follows that.
-    because: why the one is taken to follow the other, in words, where the versions do not show it.
+    key, value: the version that the earlier transaction wrote or read.
+    following: the next version.
+    because: why `following` is assumed to be later, if the versions do not show it.
     """
 
     key: Any
@@ -73,11 +73,12 @@ class Evidence(NamedTuple):
 
 
 class DependencyGraph:
-    """Transactions by their place in `transactions`, and for each edge the kinds that it has, as bits.
+    """A graph whose nodes are indexes into `transactions`.
 
-    edges: before -> after -> kinds.
-    evidence: of each (before, after, ww or wr or rw), the first that was found.
-    Whatever goes through all of it asks the budget by `spend` on its way, and raises what that raises.
+    edges: before -> after -> the kinds of the edge, as bits.
+    evidence: the first reason found for each (before, after, data edge kind).
+
+    Methods that traverse the whole graph call `spend` and propagate its exceptions.
     """
 
     def __init__(self, transactions: Sequence[Node], spend: Spend = unhurried) -> None:
@@ -107,7 +108,7 @@ class DependencyGraph:
             self._link_each_other(both, writers)
 
     def _link_each_other(self, nodes: list[int], evidence: Mapping[int, Evidence]) -> None:
-        """In halves, because one junction would lead from each of them back to itself."""
+        """Link the nodes half against half, because a single junction would link each node to itself."""
         if len(nodes) > 1:
             halves = nodes[:len(nodes) // 2], nodes[len(nodes) // 2:]
             for half, other in (halves, halves[::-1]):
@@ -151,16 +152,16 @@ class DependencyGraph:
             self.link(before, after, REALTIME)
 
     def components(self) -> list[list[int]]:
-        """The strongly connected components of more than one transaction: where the cycles are."""
+        """Return the strongly connected components of more than one node. All cycles lie within these."""
         return strong_components(self.edges, self._spend)
 
 
 def strong_components(edges: Mapping[int, Iterable[int]], spend: Spend = unhurried) -> list[list[int]]:
-    """The strongly connected components of more than one node, in a fixed order."""
-    left = _without_ends(edges, spend)
+    """Return the strongly connected components of more than one node, in a deterministic order."""
+    left = _without_sources(edges, spend)
     if not left:
         return []
-    import networkx as nx  # here, and not for everybody who imports the checkers: it takes a tenth of a second
+    import networkx as nx  # imported late, because it takes a tenth of a second
 
     graph = nx.DiGraph()
     graph.add_edges_from((before, after) for before, out in paced(left.items(), spend) for after in out)
@@ -168,15 +169,14 @@ def strong_components(edges: Mapping[int, Iterable[int]], spend: Spend = unhurri
     return sorted([sorted(found) for found in components if len(found) > 1])
 
 
-def _without_ends(edges: Mapping[int, Iterable[int]], spend: Spend) -> dict[int, list[int]]:
-    """The edges without those of nodes that nothing leads to, again and again: of a graph without cycles nothing is
-    left, and it is never copied."""
+def _without_sources(edges: Mapping[int, Iterable[int]], spend: Spend) -> dict[int, list[int]]:
+    """Repeatedly remove the nodes without incoming edges. An acyclic graph ends up empty and is never copied."""
     leading: dict[int, int] = {}
     for out in paced(edges.values(), spend):
         for after in out:
             leading[after] = leading.get(after, 0) + 1
     first = [node for node in edges if node not in leading]
-    for place, node in enumerate(first):  # which grows meanwhile
+    for place, node in enumerate(first):  # the list grows during the loop
         if place % 1_000 == 0:
             spend(0)
         for after in edges.get(node, ()):
@@ -188,9 +188,9 @@ def _without_ends(edges: Mapping[int, Iterable[int]], spend: Spend) -> dict[int,
 
 
 def real_time_order(transactions: Mapping[int, Node], spend: Spend = unhurried) -> list[tuple[int, int]]:
-    """(before, after) of nodes, the fewest whose paths give: before completed ere after was invoked.
+    """Return the transitive reduction of "completed before the other was invoked", as (before, after) pairs.
 
-    Intervals are closed: what is invoked at the time at which another completes overlaps it.
+    Intervals are closed: a transaction invoked exactly when another completes overlaps it.
     """
     moments = []
     for node, transaction in paced(transactions.items(), spend):

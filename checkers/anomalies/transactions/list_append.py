@@ -1,19 +1,18 @@
-"""Transactions that append to lists and read them: Elle's list-append.
+"""Checks transactions that append to lists and read them: Elle's list-append.
 
-Reads show the order of versions (`fencepost.checkers.anomalies.transactions.list_order`), so that nearly
-every dependency can be
-inferred. What is read beyond an anomaly that breaks this order (incompatible-order, duplicate-elements) is taken by the
-longest read. Source: Kingsbury and Alvaro, *Elle* (VLDB 2020), and elle.list-append of jepsen-io/elle.
+Reads show the version order (see `list_order`), so nearly every dependency can be inferred. If an anomaly breaks that
+order (incompatible-order, duplicate-elements), the longest read decides it. Source: Kingsbury and Alvaro, *Elle* (VLDB
+2020), and elle.list-append of jepsen-io/elle.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from fencepost.checkers.anomalies.report import Anomaly
-from fencepost.checkers.anomalies.transactions.analysis import Findings, metered
+from fencepost.checkers.anomalies.transactions.analysis import AnalysisState, metered
+from fencepost.checkers.anomalies.transactions.conclusion import DEFAULT_MODELS, IsolationReport, conclude
 from fencepost.checkers.anomalies.transactions.consistency import PROCESS, VISIBILITY, forbidden
 from fencepost.checkers.anomalies.transactions.graph import WR, WW, DependencyGraph, Evidence
-from fencepost.checkers.anomalies.transactions.judgement import DEFAULT_MODELS, IsolationReport, conclude
 from fencepost.checkers.anomalies.transactions.list_order import (
     Elements,
     ListOrder,
@@ -42,16 +41,17 @@ def analyse(
     calls: Iterable[Call], *, consistency_models: Sequence[str] = DEFAULT_MODELS, anomalies: Sequence[str] = (),
     budget: Budget | None = None,
 ) -> IsolationReport:
-    """The anomalies of a history of transactions on lists.
+    """Find the anomalies of a history of list transactions.
 
-    consistency_models: what the history should satisfy; anomalies that none of them forbids are allowed.
-    anomalies: names of anomalies that count beside those.
-    budget: how much work it may cost; None for any.
-    The verdict is `unknown` if the history is no evidence (see `evidence`), an element was appended to one key twice,
-    or the budget ran out. Raises HistoryError for a micro-operation that is neither an append nor a read, and
+    consistency_models: the levels to check. Anomalies that none of them forbids are allowed.
+    anomalies: further anomalies that count.
+    budget: the limit on the work; None for no limit.
+
+    The verdict is `unknown` if the history is not enough evidence (see `evidence`), an element was appended to one key
+    twice, or the budget ran out. Raises HistoryError for a micro-operation that is neither an append nor a read, and
     InputError for an unknown model or anomaly.
     """
-    findings = Findings(forbidden(consistency_models, anomalies), budget or Unlimited())
+    findings = AnalysisState(forbidden(consistency_models, anomalies), budget or Unlimited())
     with findings.within_budget():
         history = Observations(transactions(metered(calls, findings.budget), "append"), tuple)
         if findings.admit(history):
@@ -65,9 +65,12 @@ def analyse(
     return conclude(findings, consistency_models, anomalies, lists=True)
 
 
-def _check_visibility(history: Observations, graph: DependencyGraph, findings: Findings) -> None:
-    """In lists, a read that misses a visible append closes a G-single cycle: there is none in a graph without cycles,
-    and none is left to find where G-single is forbidden."""
+def _check_visibility(history: Observations, graph: DependencyGraph, findings: AnalysisState) -> None:
+    """Check the weak levels, unless the cycle search has already decided them.
+
+    In lists, a read that misses a visible append closes a G-single cycle. So nothing is left to find if the graph has
+    no cycle, or if G-single is forbidden.
+    """
     kinds = [
         kind for kind in VISIBILITY if kind in findings.forbidden
         and "G-single" + (PROCESS if kind.endswith(PROCESS) else "") not in findings.forbidden]
@@ -80,7 +83,7 @@ def _check_visibility(history: Observations, graph: DependencyGraph, findings: F
 
 
 def _graph(order: ListOrder, budget: Budget) -> DependencyGraph:
-    """The graph with the ww, wr and rw edges."""
+    """Build the graph with the ww, wr and rw edges."""
     possible = order.history.possible
     graph = DependencyGraph(possible, budget.spend)
     readers: dict[tuple[Any, Elements], list[int]] = {}
@@ -105,24 +108,20 @@ def _graph(order: ListOrder, budget: Budget) -> DependencyGraph:
 
 
 def wording(kind: int, evidence: Evidence, before: str, after: str) -> str:
-    """What an edge means for lists."""
+    """Explain a data edge between list transactions."""
     key, value, following, _ = evidence
     if kind == WW:
         return f"{after} appended {following!r} to {key} after {before} had appended {value!r}"
     if kind == WR:
-        return f"{after} read {key} with {value!r}, which {before} had appended, at its end"
+        return f"{after} read {key} ending in {value!r}, which {before} had appended"
     read = f"[..., {value[0]!r}]" if value else "[]"
     return f"{before} read {key} = {read}, which {after} overwrote by appending {following!r}"
 
 
 def internal_inconsistencies(history: Observations) -> Iterator[Anomaly]:
-    """internal: a read contradicts what the same transaction read or wrote before.
+    """Find internal: a read of an `ok` transaction contradicts its own earlier reads or appends.
 
-        process 0   append x 1                                  ok
-        process 1   r x [1], append x 2, r x [1]                ok       <- where is 2?
-
-    What it read first may be anything; after an append, a read ends with the appended elements. `info`: only `ok`
-    transactions are looked at.
+    The first read may return anything. After an append, a read must end with the appended elements.
     """
     for transaction in history.possible:
         if transaction.type == OK:
@@ -130,13 +129,13 @@ def internal_inconsistencies(history: Observations) -> Iterator[Anomaly]:
             if wrong is not None:
                 (_, key, value), expected = wrong
                 yield Anomaly(
-                    "internal", f"{transaction.words()} read {key} = {shown(value)}, but after what it had read and "
-                    f"appended before, it should have read {expected}",
+                    "internal", f"{transaction.words()} read {key} = {shown(value)}, but after its own earlier reads "
+                    f"and appends it should have read {expected}",
                     (transaction.number,), {"key": plain_value(key), "value": plain_value(value), "expected": expected})
 
 
 def _contradiction(transaction: Transaction) -> tuple[MicroOperation, str] | None:
-    """The first read that contradicts, and what it should have been, in words."""
+    """Return the first contradicting read, and its expected value as text."""
     whole: dict[Any, tuple[Any, ...]] = {}
     appended: dict[Any, tuple[Any, ...]] = {}
     for operation in transaction.operations:
@@ -155,12 +154,7 @@ def _contradiction(transaction: Transaction) -> tuple[MicroOperation, str] | Non
 
 
 def future_reads(history: Observations) -> Iterator[Anomaly]:
-    """future-read: a transaction read an element that it appended only afterwards.
-
-        process 0   r x [1], append x 1       ok       <- 1 was read before it was written
-
-    `info`: only `ok` transactions are looked at.
-    """
+    """Find future-read: an `ok` transaction read an element that it appended later."""
     for transaction in history.possible:
         if transaction.type == OK:
             read: dict[Any, set[Any]] = {}

@@ -1,8 +1,8 @@
-"""The order of versions of lists that are only ever appended to, from what was read of them.
+"""Infers the version order of append-only lists from reads.
 
-A read shows every append before it, in order: `[1, 3]` says that 1 was appended first, then 3. So the longest read of a
-key gives the order of its versions. Appends that it does not show came after those that it shows, in an order that
-nobody knows. Wherever a read is no beginning of the longest one, there is no such order: incompatible-order.
+A read shows all earlier appends in order: `[1, 3]` means that 1 was appended before 3. So the longest read of a key
+gives its version order. Appends that it does not show came later, in an unknown order. If another read is not a prefix
+of the longest one, no such order exists: that is incompatible-order.
 """
 
 from collections import Counter
@@ -19,7 +19,7 @@ Elements = tuple[Any, ...]
 
 
 class ListOrder:
-    """The versions of every key. `longest` is the longest read of each and who read it."""
+    """The version order of every key. `longest` maps each key to its longest read and the reader."""
 
     def __init__(self, history: Observations) -> None:
         self.history = history
@@ -32,7 +32,7 @@ class ListOrder:
         self._last = {key: elements[-1:] for key, (elements, _) in self.longest.items()}
 
     def preceding(self, key: Any, element: Any) -> Elements:
-        """The element before this one, as a tuple of one; the last one known if no read shows this; empty at first."""
+        """Return the previous element as a 1-tuple, or () for the first. An unread element follows the last read."""
         preceding: Elements | None = self._preceding.get(key, {}).get(element)
         return self._last.get(key, ()) if preceding is None else preceding
 
@@ -43,21 +43,17 @@ def _preceding(elements: Elements) -> dict[Any, Elements]:
 
 
 def incompatible_orders(order: ListOrder) -> Iterator[Anomaly]:
-    """incompatible-order: two reads of a list, neither of which is a beginning of the other.
+    """Find incompatible-order: neither of two reads of a list is a prefix of the other. One case per key.
 
-        process 0   append x 1, append x 2, append x 3    ok
-        process 1   r x [1, 2]                            ok
-        process 2   r x [1, 3, 2]                         ok     <- 2 came before 3, and after it
-
-    Elle takes it for a dirty read. One case a key. `info`: only reads of `ok` transactions count.
+    Elle treats it as a dirty read.
     """
-    told: set[Any] = set()
+    reported: set[Any] = set()
     for transaction in order.history.possible:
         for f, key, value in transaction.operations:
-            if f == READ and value and key not in told:
+            if f == READ and value and key not in reported:
                 longest, reader = order.longest[key]
                 if longest[:len(value)] != value:
-                    told.add(key)
+                    reported.add(key)
                     yield Anomaly(
                         "incompatible-order", f"{transaction.words()} read {key} = {shown(value)} and {reader.words()} "
                         f"read {shown(longest)}: no order of appends gives both",
@@ -66,13 +62,7 @@ def incompatible_orders(order: ListOrder) -> Iterator[Anomaly]:
 
 
 def duplicate_elements(order: ListOrder) -> Iterator[Anomaly]:
-    """duplicate-elements: a read shows an element more than once, though it was appended once.
-
-        process 0   append x 1, append x 2    ok
-        process 1   r x [1, 2, 1]             ok       <- 1 twice
-
-    `info`: only reads of `ok` transactions count.
-    """
+    """Find duplicate-elements: a read shows an element twice, although it was appended once."""
     for transaction in order.history.possible:
         for f, key, value in transaction.operations:
             if f == READ and len(set(value)) != len(value):
@@ -84,13 +74,9 @@ def duplicate_elements(order: ListOrder) -> Iterator[Anomaly]:
 
 
 def dirty_updates(order: ListOrder) -> Iterator[Anomaly]:
-    """dirty-update: a committed append built upon one of a transaction that failed.
+    """Find dirty-update: an `ok` append follows an append of a failed transaction.
 
-        process 0   append x 1                fail
-        process 1   append x 2                ok       <- 2 was appended to a list that held 1
-        process 2   r x [1, 2]                ok
-
-    `info`: appends of indeterminate transactions may lie between the two; they are neither of the two.
+    Appends of indeterminate transactions may lie between the two.
     """
     for key, (elements, reader) in order.longest.items():
         failed: Transaction | None = None
@@ -109,13 +95,9 @@ def dirty_updates(order: ListOrder) -> Iterator[Anomaly]:
 
 
 def garbage_reads(order: ListOrder) -> Iterator[Anomaly]:
-    """garbage-read: a list holds an element that nobody appended, behind one that was appended in this history.
+    """Find garbage-read: an element that no transaction appended follows an appended one. One case per key.
 
-        process 0   append x 1                ok
-        process 1   r x [1, 7]                ok       <- nobody appended 7
-
-    Unknown elements at the start of a list may be older than the history: they make the verdict UNKNOWN. One case a
-    key. `info`: an indeterminate transaction counts as a writer.
+    Unknown elements at the start of a list may be older than the history, so they only make the verdict UNKNOWN.
     """
     for key, (elements, reader) in order.longest.items():
         appended = False
@@ -130,13 +112,7 @@ def garbage_reads(order: ListOrder) -> Iterator[Anomaly]:
 
 
 def misordered_appends(order: ListOrder) -> Iterator[Anomaly]:
-    """misordered-appends: a list holds an append of a transaction without that transaction's earlier append before it.
-
-        process 0   append x 1, append x 2    ok
-        process 1   r x [2]                   ok       <- 1 was lost, or comes after 2
-
-    One case a key. `info`: the writer may be indeterminate.
-    """
+    """Find misordered-appends: an append is not preceded by its transaction's earlier append. One case per key."""
     for key, (elements, reader) in order.longest.items():
         previous = order.history.previous.get(key)
         if not previous:

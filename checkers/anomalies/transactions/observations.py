@@ -1,4 +1,4 @@
-"""What lists and registers share: who wrote which value, G1a, G1b, lost-update."""
+"""The writer of each value, and the anomalies that lists and registers share: G1a, G1b, lost-update."""
 
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -8,19 +8,21 @@ from fencepost.checkers.anomalies.transactions.transaction import READ, MicroOpe
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import FAIL, OK
 
-#: The written values that a read shows, of which the last is the current one.
+#: Maps the value of a read to the written values that it shows. The last is the current version.
 Seen = Callable[[Any], tuple[Any, ...]]
 
 
 class Observations:
-    """A history of transactions, and who wrote what.
+    """A history of transactions, indexed by written value.
 
-    all: every transaction; possible: those that may have taken effect (`ok` and `info`).
-    writers: key -> value -> the writer's place in `possible`; failed_writers: likewise, the transaction that failed.
-    intermediate: key -> value -> the place of its writer, for values that the writer itself overwrote.
+    all: every transaction.
+    possible: the transactions that may have taken effect (`ok` and `info`).
+    writers: key -> value -> the writer's index in `possible`.
+    failed_writers: key -> value -> the failed transaction that wrote it.
+    intermediate: like `writers`, for values that the writer itself overwrote.
     previous: key -> value -> the value that its writer had written to the key just before, if any.
-    repeated: why nothing can be inferred, if a value was written to a key more than once.
-    seen: what a read's value shows.
+    repeated: one message for each value that was written to a key more than once. Nothing can be inferred then.
+    seen: maps the value of a read to the written values that it shows.
     """
 
     def __init__(self, transactions: list[Transaction], seen: Seen) -> None:
@@ -57,15 +59,15 @@ class Observations:
         earlier = self.failed_writers.get(key, {}).get(value) if known is None else self.possible[known]
         if value is None and f == "w":
             self.repeated.append(
-                f"{transaction.words()} wrote null to {key}, which stands for the initial state: unless each write "
-                "has a value of its own, nothing can be inferred")
+                f"{transaction.words()} wrote null to {key}, which stands for the initial state: nothing can be "
+                "inferred unless each write has a unique value")
         elif earlier is not None:
             self.repeated.append(
                 f"{value!r} was written to {key} by {earlier.words()} and by {transaction.words()}: unless each "
                 "value is written once, nothing can be inferred")
 
     def reads(self) -> Iterator[tuple[int, MicroOperation]]:
-        """(place of the transaction, read) of every read by an `ok` transaction."""
+        """Yield (transaction index, read) for every read of an `ok` transaction."""
         for place, transaction in enumerate(self.possible):
             if transaction.type == OK:
                 for operation in transaction.operations:
@@ -73,10 +75,10 @@ class Observations:
                         yield place, operation
 
     def unwritten(self) -> list[str]:
-        """The gap for values that were read and that nobody wrote, if there are any.
+        """Return the gap for values that were read but never written, if there are any.
 
-        They may be older than the history, so they are not always an anomaly. Of a list, the longest read is looked
-        at, and the last element of every other.
+        They may be older than the history, so they are not always an anomaly. For lists, this checks the longest read
+        and the last element of every other read.
         """
         longest: dict[Any, tuple[int, MicroOperation]] = {}
         found: dict[tuple[Any, Any], int] = {}
@@ -91,8 +93,8 @@ class Observations:
             return []
         (key, value), place = next(iter(found.items()))
         number = "one value was" if len(found) == 1 else f"{len(found)} values were"
-        return [f"{number} read that nobody wrote, first {shown(value)} in {key} by {self.possible[place].words()}: "
-                "either the history lacks the writers, or the database made it up"]
+        return [f"{number} read but never written, first {shown(value)} in {key} by {self.possible[place].words()}: "
+                "either the history lacks the writers, or the database returned a corrupt value"]
 
     def _note_unwritten(
         self, place: int, key: Any, elements: tuple[Any, ...], found: dict[tuple[Any, Any], int]
@@ -104,12 +106,9 @@ class Observations:
 
 
 def aborted_reads(history: Observations) -> Iterator[Anomaly]:
-    """G1a, aborted read: an `ok` transaction read what a transaction wrote that is known to have failed.
+    """Find G1a: an `ok` transaction read a write of a failed transaction.
 
-        process 0   append x 1                fail
-        process 1   r x [1]                   ok       <- 1 was never committed
-
-    `info`: reading what an indeterminate transaction wrote proves that it committed, and is no anomaly.
+    Reading a write of an indeterminate transaction is not an anomaly. It proves that the writer committed.
     """
     if not history.failed_writers:
         return
@@ -125,13 +124,9 @@ def aborted_reads(history: Observations) -> Iterator[Anomaly]:
 
 
 def intermediate_reads(history: Observations) -> Iterator[Anomaly]:
-    """G1b, intermediate read: a transaction read a version that its writer itself replaced before it committed.
+    """Find G1b: an `ok` transaction read a version that its writer replaced before committing.
 
-        process 0   append x 1, append x 2    ok
-        process 1   r x [1]                   ok       <- 1 was never committed without 2
-
-    A transaction may read its own intermediate versions. `info`: the writer may be indeterminate; the
-    reader is `ok`.
+    A transaction may read its own intermediate versions. The writer may be indeterminate.
     """
     for place, (_, key, value) in history.reads():
         elements = history.seen(value)
@@ -139,20 +134,15 @@ def intermediate_reads(history: Observations) -> Iterator[Anomaly]:
         if writer_place is not None and writer_place != place:
             reader, writer = history.possible[place], history.possible[writer_place]
             yield Anomaly(
-                "G1b", f"{reader.words()} read {key} = {shown(value)}, which is how {writer.words()} left it halfway: "
-                f"after {elements[-1]!r} it wrote to {key} again",
+                "G1b", f"{reader.words()} read {key} = {shown(value)}, an intermediate version of {writer.words()}, "
+                f"which wrote to {key} again after {elements[-1]!r}",
                 (writer.number, reader.number), {"key": plain_value(key), "value": plain_value(elements[-1])})
 
 
 def lost_updates(history: Observations) -> Iterator[Anomaly]:
-    """lost-update: several transactions read the same version of a key and then wrote it.
+    """Find lost-update: several transactions read the same version of a key and then wrote the key.
 
-        process 0   append x 0                ok
-        process 1   r x [0], append x 1       ok
-        process 2   r x [0], append x 2       ok       <- one of the two updates ignored the other
-
-    It is found without knowing in which order the two wrote. `info`: all of them are `ok`, because the others may
-    have aborted.
+    This needs no version order. Only `ok` transactions count, because the others may have aborted.
     """
     updates: dict[Any, dict[Any, list[Transaction]]] = {}
     for transaction in history.possible:
@@ -171,7 +161,7 @@ def lost_updates(history: Observations) -> Iterator[Anomaly]:
 
 
 def _updated(transaction: Transaction) -> dict[Any, Any]:
-    """key -> the version that the transaction read first, of keys that it wrote only after that."""
+    """Return key -> the first version read, for the keys that the transaction read before writing them."""
     first_read: dict[Any, Any] = {}
     updated: dict[Any, Any] = {}
     written: dict[Any, None] = {}

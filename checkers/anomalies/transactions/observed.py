@@ -17,7 +17,7 @@ INITIAL = -1
 
 
 class Read(NamedTuple):
-    """A read of a committed transaction. `reader` and `source` are places in `Observations.possible`."""
+    """A read of a committed transaction. `reader` and `source` are indexes into `Observations.possible`."""
 
     reader: int
     key: Any
@@ -26,13 +26,13 @@ class Read(NamedTuple):
 
 
 class Observed:
-    """The reads and writes of a history, as other transactions can see them. Each list has one entry a transaction.
+    """The externally visible reads and writes of a history. Each list has one entry per transaction.
 
-    reads: its reads, in order. Left out are reads of a register that it wrote itself, and of unknown values.
+    reads: its reads, in order, except reads of its own register writes and of unknown values.
     observed: each transaction that it observed -> the index in `reads` of the first read that shows it.
     written: key -> the last value that it wrote.
-    previous: the last `ok` transaction of its process before it, or None. An indeterminate transaction may take effect
-        at any later time, so nothing follows it in its process.
+    previous: the previous `ok` transaction of its process, or None. An indeterminate transaction may take effect at any
+    later time, so nothing follows it in its process.
     """
 
     def __init__(self, history: Observations, spend: Spend) -> None:
@@ -77,9 +77,9 @@ class Observed:
             for observed, previous in zip(self.observed, self.previous, strict=True)]
 
     def order(self, parents: Sequence[list[int]], overwritten: Mapping[int, list[int]], spend: Spend) -> list[int]:
-        """All transactions, each after its parents and those that it overwrote; empty if these form a cycle.
+        """Sort the transactions so that each follows its parents and those that it overwrote; empty on a cycle.
 
-        It is as close to the order of completions as possible, because that is usually close to the order of commits.
+        The result stays close to the completion order, which is usually close to the commit order.
         """
         def completion(node: int) -> tuple[bool, int]:
             ret = self.transactions[node].ret

@@ -1,15 +1,14 @@
-"""The order of versions of registers, as far as it can be known or is to be assumed.
+"""The known or assumed version order of registers.
 
-Registers do not show what they held before. What is known: the initial state (null) comes before every version that was
-written. The rest is assumption, each to be asked for where the database promises it:
+A register does not show its earlier values. The only known order is that the initial state (null) precedes every
+written version. The user can add assumptions that the database guarantees:
 
-- `wfr-keys`: a transaction that read a version and wrote another wrote the later one (writes follow reads);
-- `sequential-keys`: each process sees the versions of one key in their order (sequential consistency per key);
-- `linearizable-keys`: so does real time: what a transaction touched before another began is no later version;
-- `transaction-order`: writers with a `position` wrote in that order. Equal positions say nothing.
+- `wfr-keys`: a transaction's write is later than the version that it read (writes follow reads);
+- `sequential-keys`: each process sees the versions of a key in order (sequential consistency per key);
+- `linearizable-keys`: the versions of a key follow real time;
+- `transaction-order`: writers with a `position` wrote in that order. Equal positions give no order.
 
-`info`: what a transaction of which nobody knows wrote has its place after what was seen before it began; what it read
-proves nothing.
+The write of an indeterminate transaction follows the versions seen before it began. Its reads prove nothing.
 """
 
 from collections.abc import Iterator, Mapping
@@ -28,14 +27,15 @@ from fencepost.histories.event import OK
 Ordered = tuple[Any, Any, Any]
 
 _BECAUSE = {
-    "initial-state": "", "wfr-keys": "whose writer had read the former", "sequential-keys": "later to a process",
+    "initial-state": "", "wfr-keys": "whose writer had read the former", "sequential-keys": "later in process order",
     "linearizable-keys": "later in real time", "transaction-order": "later in the transaction order"}
 
 
-class Touch(NamedTuple):
-    """What a transaction did to a key, as others can see: the version it read first, and the one that it left.
+class KeyAccess(NamedTuple):
+    """The externally visible access of a transaction to one key: its first read and its last write.
 
-    reads: whether it read the key before it wrote it; writes: whether it wrote it.
+    reads: whether it read the key before writing it.
+    writes: whether it wrote the key.
     """
 
     reads: bool
@@ -45,39 +45,40 @@ class Touch(NamedTuple):
 
     @property
     def first(self) -> Any:
-        """The first version of the key that the transaction had to do with."""
+        """The first version that the transaction accessed."""
         return self.first_read if self.reads else self.last_written
 
     @property
     def last(self) -> Any:
-        """The last one."""
+        """The last version that the transaction accessed."""
         return self.last_written if self.writes else self.first_read
 
 
-def touches(transaction: Transaction) -> dict[Any, Touch]:
-    """key -> what the transaction did to it."""
-    touched: dict[Any, Touch] = {}
+def key_accesses(transaction: Transaction) -> dict[Any, KeyAccess]:
+    """Return the transaction's access to each key."""
+    accesses: dict[Any, KeyAccess] = {}
     for f, key, value in transaction.operations:
-        earlier = touched.get(key)
+        earlier = accesses.get(key)
         if f != READ:
-            touched[key] = Touch(earlier is not None and earlier.reads, earlier and earlier.first_read, True, value)
+            accesses[key] = KeyAccess(
+                earlier is not None and earlier.reads, earlier and earlier.first_read, True, value)
         elif earlier is None:
-            touched[key] = Touch(True, value, False, None)
-    return touched
+            accesses[key] = KeyAccess(True, value, False, None)
+    return accesses
 
 
 class VersionOrders:
-    """For each key, which version is known to come before which.
+    """The partial version order of each key.
 
-    later: key -> version -> later version -> why, in words.
-    cyclic: anomalies of assumptions that contradict each other; the one that closes the circle is not used for its key.
-    touched: of each transaction of `history.possible`, what it did to which key.
+    later: key -> version -> later version -> the reason, as text.
+    cyclic: the anomalies from contradicting assumptions. The assumption that closes a cycle is dropped for that key.
+    accesses: for each transaction of `history.possible`, its access to each key.
     """
 
     def __init__(self, history: Observations, assumptions: Mapping[str, bool], spend: Spend = unhurried) -> None:
         self.history = history
         self._spend = spend
-        self.touched = [touches(transaction) for transaction in paced(history.possible, spend)]
+        self.accesses = [key_accesses(transaction) for transaction in paced(history.possible, spend)]
         self.later: dict[Any, dict[Any, dict[Any, str]]] = {}
         self.cyclic: list[Anomaly] = []
         self._sources: dict[Any, list[str]] = {}
@@ -91,7 +92,7 @@ class VersionOrders:
             self._assume("linearizable-keys", self._order_in_real_time())
 
     def _assume(self, source: str, ordered: Iterator[Ordered]) -> None:
-        """Use what a source says, key by key, unless it closes a circle."""
+        """Add the order from one assumption, key by key, unless it closes a cycle."""
         by_key: dict[Any, list[tuple[Any, Any]]] = {}
         for key, earlier, later in paced(ordered, self._spend):
             if earlier != later:
@@ -100,69 +101,69 @@ class VersionOrders:
             merged = {version: dict(later) for version, later in self.later.get(key, {}).items()}
             for earlier, later in pairs:
                 merged.setdefault(earlier, {}).setdefault(later, _BECAUSE[source])
-            circles = _circles(merged)
+            cycles = _version_cycles(merged)
             sources = [*self._sources.get(key, []), source]
-            self.cyclic += [self._contradiction(key, circle, sources) for circle in circles]
-            if not circles:
+            self.cyclic += [self._contradiction(key, cycle, sources) for cycle in cycles]
+            if not cycles:
                 self.later[key] = merged
                 self._sources[key] = sources
 
-    def _contradiction(self, key: Any, circle: list[Any], sources: list[str]) -> Anomaly:
+    def _contradiction(self, key: Any, cycle: list[Any], sources: list[str]) -> Anomaly:
         writers = self.history.writers.get(key, {})
-        places = [writers[version] for version in circle if version in writers]
+        places = [writers[version] for version in cycle if version in writers]
         numbers = [self.history.possible[place].number for place in places]
         return Anomaly(
             "cyclic-versions",
-            f"by {', '.join(sources)}, the versions {', '.join(map(shown, circle))} of {key} each come before the "
-            "others",
-            tuple(numbers), {"key": plain_value(key), "values": plain_value(tuple(circle)), "sources": sources})
+            f"the versions {', '.join(map(shown, cycle))} of {key} form a cycle in the order given by "
+            f"{', '.join(sources)}",
+            tuple(numbers), {"key": plain_value(key), "values": plain_value(tuple(cycle)), "sources": sources})
 
     def _initial_states(self) -> Iterator[Ordered]:
-        for touched in self.touched:
-            for key, touch in touched.items():
-                for there, version in ((touch.reads, touch.first_read), (touch.writes, touch.last_written)):
+        for accesses in self.accesses:
+            for key, access in accesses.items():
+                for there, version in ((access.reads, access.first_read), (access.writes, access.last_written)):
                     if there:
                         yield key, None, version
 
     def _order_of_positions(self) -> Iterator[Ordered]:
         by_key: dict[Any, dict[float, list[Any]]] = {}
-        for transaction, touched in zip(self.history.possible, self.touched, strict=True):
+        for transaction, accesses in zip(self.history.possible, self.accesses, strict=True):
             if transaction.position is not None and transaction.type == OK:
-                for key, touch in touched.items():
-                    if touch.writes:
-                        by_key.setdefault(key, {}).setdefault(transaction.position, []).append(touch.last_written)
+                for key, access in accesses.items():
+                    if access.writes:
+                        by_key.setdefault(key, {}).setdefault(transaction.position, []).append(access.last_written)
         for key, versions in by_key.items():
             for earlier, later in pairwise(sorted(versions)):
                 yield from product([key], versions[earlier], versions[later])
 
     def _writes_after_reads(self) -> Iterator[Ordered]:
-        for touched in self.touched:
-            for key, touch in touched.items():
-                if touch.reads and touch.writes:
-                    yield key, touch.first_read, touch.last_written
+        for accesses in self.accesses:
+            for key, access in accesses.items():
+                if access.reads and access.writes:
+                    yield key, access.first_read, access.last_written
 
     def _order_of_processes(self) -> Iterator[Ordered]:
         last: dict[Any, dict[Any, Any]] = {}
-        for transaction, touched in zip(self.history.possible, self.touched, strict=True):
+        for transaction, accesses in zip(self.history.possible, self.accesses, strict=True):
             versions = last.setdefault(transaction.process, {})
-            for key, touch in touched.items():
+            for key, access in accesses.items():
                 if key in versions:
-                    yield key, versions[key], touch.first
+                    yield key, versions[key], access.first
                 if transaction.type == OK:
-                    versions[key] = touch.last
+                    versions[key] = access.last
 
     def _order_in_real_time(self) -> Iterator[Ordered]:
         by_key: dict[Any, dict[int, Transaction]] = {}
-        for node, (transaction, touched) in enumerate(zip(self.history.possible, self.touched, strict=True)):
-            for key in touched:
+        for node, (transaction, accesses) in enumerate(zip(self.history.possible, self.accesses, strict=True)):
+            for key in accesses:
                 by_key.setdefault(key, {})[node] = transaction
         for key, transactions in by_key.items():
             for before, after in real_time_order(transactions):
-                yield key, self.touched[before][key].last, self.touched[after][key].first
+                yield key, self.accesses[before][key].last, self.accesses[after][key].first
 
 
-def _circles(later: dict[Any, dict[Any, str]]) -> list[list[Any]]:
-    """Versions each of which is said to come before the others."""
+def _version_cycles(later: dict[Any, dict[Any, str]]) -> list[list[Any]]:
+    """Return the groups of versions that form a cycle."""
     number: dict[Any, int] = {}
     for version, following in later.items():
         for one in (version, *following):
@@ -173,16 +174,5 @@ def _circles(later: dict[Any, dict[Any, str]]) -> list[list[Any]]:
 
 
 def cyclic_versions(orders: VersionOrders) -> Iterator[Anomaly]:
-    """cyclic-versions: by what is assumed of the order of versions, two versions each came before the other.
-
-        process 0   w x 1                     ok
-        process 1   w x 2                     ok
-        process 2   r x 2                     ok
-        process 2   r x 1                     ok
-        process 3   r x 1                     ok
-        process 3   r x 2                     ok       <- process 2 saw them the other way round
-
-    (With sequential_keys.) Either the history is not what was assumed, or it is broken. `info`: what an indeterminate
-    transaction wrote counts as a version.
-    """
+    """Yield cyclic-versions: the assumed order puts two versions each before the other."""
     yield from orders.cyclic

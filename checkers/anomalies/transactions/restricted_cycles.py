@@ -1,7 +1,7 @@
-"""Cycles that one level forbids although it permits their general kind: those of `prefix` and `update-serializable`.
+"""Cycles that `prefix` and `update-serializable` forbid, although these levels permit the general kind.
 
-Both are searched for in a graph of *states*: state 2n is transaction n, and state 2n + 1 is the same when it was
-reached by a wr edge.
+Both searches use a graph of *states*: state 2n is transaction n, and state 2n + 1 is transaction n reached by a wr
+edge.
 """
 
 from collections.abc import Collection, Iterator
@@ -14,14 +14,14 @@ from fencepost.checkers.core.pace import Spend, paced
 
 #: state -> following state -> the kind of the edge; 0 between the two states of one transaction.
 _States = dict[int, dict[int, int]]
-#: Edges that may be walked to shorten one cycle.
+#: How many edges may be visited to shorten one cycle.
 _EFFORT = 100_000
 
 
 def restricted_cycles(
     graph: DependencyGraph, forbidden: Collection[str], read_only: Collection[int], spend: Spend
 ) -> Iterator[Cycle]:
-    """One cycle for each component, of those kinds that are forbidden while their general kind is not."""
+    """Yield one cycle per component for each kind that is forbidden while its general kind is allowed."""
     if NON_PREFIX in forbidden and "G-nonadjacent" not in forbidden:
         yield from _cycles(NON_PREFIX, graph, _snapshots(graph, spend), spend)
     if G_UPDATE in forbidden and "G2-item" not in forbidden:
@@ -29,7 +29,7 @@ def restricted_cycles(
 
 
 def _snapshots(graph: DependencyGraph, spend: Spend) -> _States:
-    """An rw edge only follows a wr edge: what a reader saw committed before what it missed."""
+    """Allow an rw edge only after a wr edge: the writes that a reader saw committed before those that it missed."""
     states: _States = {}
     for before, out in paced(graph.edges.items(), spend):
         states[2 * before] = {2 * after: WW for after, has in out.items() if has & WW} | {

@@ -1,23 +1,22 @@
-"""Transactions that read and write registers: Elle's rw-register.
+"""Checks transactions that read and write registers: Elle's rw-register.
 
-Written values are unique for each key, so that every read names its writer. The order of versions is known in part only
-(`fencepost.checkers.anomalies.transactions.register_versions`): without an assumption about the database,
-cycles of writes and
-many anti-dependencies cannot be seen.
+Written values are unique per key, so every read identifies its writer. The version order is only partly known (see
+`register_versions`). Without an assumption about the database, write cycles and many anti-dependencies are invisible,
+so the report suggests options that would reveal more.
 
-Options that would decide more are proposed. With `implied_keys`, which the command line sets, what the models asked for
-imply is assumed: a strictly serializable database has linearizable keys, and if an anomaly follows from that, it is not
-strictly serializable. Source: Kingsbury and Alvaro, *Elle* (VLDB 2020), and elle.rw-register.
+With `implied_keys`, which the command line sets, the analysis assumes what the requested models imply. For example, a
+strictly serializable database has linearizable keys. If an anomaly follows from that, the database is not strictly
+serializable. Source: Kingsbury and Alvaro, *Elle* (VLDB 2020), and elle.rw-register.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from fencepost.checkers.anomalies.report import Anomaly
-from fencepost.checkers.anomalies.transactions.analysis import Findings, metered
+from fencepost.checkers.anomalies.transactions.analysis import AnalysisState, metered
+from fencepost.checkers.anomalies.transactions.conclusion import DEFAULT_MODELS, IsolationReport, conclude
 from fencepost.checkers.anomalies.transactions.consistency import canonical, forbidden, implying, weakest
 from fencepost.checkers.anomalies.transactions.graph import WR, WW, DependencyGraph, Evidence
-from fencepost.checkers.anomalies.transactions.judgement import DEFAULT_MODELS, IsolationReport, conclude
 from fencepost.checkers.anomalies.transactions.observations import (
     Observations,
     aborted_reads,
@@ -38,8 +37,8 @@ _IMPLIED_BY = {
     "wfr-keys": "serializable", "sequential-keys": "strong-session-serializable",
     "linearizable-keys": "strict-serializable"}
 _PROMISES = {
-    "wfr-keys": "a transaction that read a version of a key and wrote another wrote the later one",
-    "sequential-keys": "each process sees the versions of a key in their order",
+    "wfr-keys": "a transaction's write of a key is later than the version that it read",
+    "sequential-keys": "each process sees the versions of a key in order",
     "linearizable-keys": "the versions of each key follow each other in real time"}
 
 
@@ -48,37 +47,38 @@ def analyse(
     wfr_keys: bool = False, sequential_keys: bool = False, linearizable_keys: bool = False, implied_keys: bool = False,
     budget: Budget | None = None, transaction_order: Sequence[str] = (),
 ) -> IsolationReport:
-    """The anomalies of a history of transactions on registers.
+    """Find the anomalies of a history of register transactions.
 
-    consistency_models: what the history should satisfy; anomalies that none of them forbids are allowed.
-    anomalies: names of anomalies that count beside those.
-    wfr_keys, sequential_keys, linearizable_keys: what the database promises of each single key, and may therefore be
-        used to order its versions. An assumption that it does not promise gives false alarms.
-    implied_keys: assume what the models asked for imply of each key; what contradicts it counts against them.
-    budget: how much work it may cost; None for any.
-    transaction_order: the name of a field of completions that holds the database's own order of commits, as a number.
-    The verdict is `unknown` if the history is no evidence (see `evidence`), a value was written to one key twice, or
-    the budget ran out before all that was asked for was looked at. Raises HistoryError for a micro-operation that is
+    consistency_models: the levels to check. Anomalies that none of them forbids are allowed.
+    anomalies: further anomalies that count.
+    wfr_keys, sequential_keys, linearizable_keys: per-key guarantees of the database, used to order versions. An
+    assumption that the database does not guarantee causes false alarms.
+    implied_keys: assume the per-key guarantees that the models imply. A contradiction counts against the models.
+    budget: the limit on the work; None for no limit.
+    transaction_order: the name of a numeric field of completions that gives the database's commit order.
+
+    The verdict is `unknown` if the history is not enough evidence (see `evidence`), a value was written to one key
+    twice, or the budget ran out before the requested checks finished. Raises HistoryError for a micro-operation that is
     neither a write nor a read, and InputError for an unknown model or anomaly.
     """
-    findings = Findings(forbidden(consistency_models, anomalies), budget or Unlimited())
+    findings = AnalysisState(forbidden(consistency_models, anomalies), budget or Unlimited())
     chosen = zip(_IMPLIED_BY, (wfr_keys, sequential_keys, linearizable_keys), strict=True)
-    asked = [name for name, is_asked in chosen if is_asked]
-    implied = [name for name, model in _IMPLIED_BY.items() if implied_keys and name not in asked and any(
+    requested = [name for name, is_requested in chosen if is_requested]
+    implied = [name for name, model in _IMPLIED_BY.items() if implied_keys and name not in requested and any(
         canonical(one) in implying(model) for one in consistency_models)]
     contradicted = None
     with findings.within_budget():
         field = transaction_order if isinstance(transaction_order, str) else ",".join(transaction_order)
         history = Observations(transactions(metered(calls, findings.budget), "w", field), _seen)
         if findings.admit(history):
-            contradicted = _search_with_implied(history, asked, implied, findings)
+            contradicted = _search_with_implied(history, requested, implied, findings)
             check_weak_levels(history, findings, findings.forbidden)
             if not findings.violated:
-                findings.notes += _proposals(history, [*asked, *implied], findings)
+                findings.notes += _proposals(history, [*requested, *implied], findings)
     if contradicted is None:
         return conclude(findings, consistency_models, anomalies, lists=False)
     model = _IMPLIED_BY[contradicted]
-    findings.notes.append(f"if it were {model}, {_PROMISES[contradicted]}: the anomalies follow from that")
+    findings.notes.append(f"the anomalies rest on an assumption that {model} implies: {_PROMISES[contradicted]}")
     report = conclude(findings, consistency_models, anomalies, lists=False)
     report.impossible_models = [level for level in report.impossible_models if level in implying(model)]
     report.weakest_impossible = weakest(report.impossible_models)
@@ -86,17 +86,18 @@ def analyse(
 
 
 def _search_with_implied(
-    history: Observations, asked: Sequence[str], implied: Sequence[str], findings: Findings
+    history: Observations, requested: Sequence[str], implied: Sequence[str], findings: AnalysisState
 ) -> str | None:
-    """Record the anomalies. Returns the implied assumption without which none of them counts, if there is one."""
-    with_all = Findings(findings.forbidden, findings.budget)
+    """Record the anomalies. If they count only under an implied assumption, return that assumption."""
+    with_all = AnalysisState(findings.forbidden, findings.budget)
     # Fewer assumptions give fewer edges, so that one search is enough for a history without anomalies.
-    if implied and not _search(history, [*asked, *implied], with_all).anomalies:
+    if implied and not _search(history, [*requested, *implied], with_all).anomalies:
         return None
-    if _search(history, asked, findings).violated or not with_all.violated:
+    if _search(history, requested, findings).violated or not with_all.violated:
         return None
-    for number, name in enumerate(implied[:-1], 1):  # the weakest model that is contradicted says the most
-        with_some = _search(history, [*asked, *implied[:number]], Findings(findings.forbidden, findings.budget))
+    for number, name in enumerate(implied[:-1], 1):  # report the weakest model that is contradicted
+        with_some = _search(
+            history, [*requested, *implied[:number]], AnalysisState(findings.forbidden, findings.budget))
         if with_some.violated:
             findings.anomalies = with_some.anomalies
             return name
@@ -104,13 +105,13 @@ def _search_with_implied(
     return implied[-1]
 
 
-def _proposals(history: Observations, assumed: Sequence[str], findings: Findings) -> list[str]:
-    """Which further assumptions would make it invalid, in words.
+def _proposals(history: Observations, assumed: Sequence[str], findings: AnalysisState) -> list[str]:
+    """Return notes that name the further assumptions under which the history would be invalid.
 
-    The verdict stands without them, so a budget that runs out here gives a note and no gap.
+    The verdict does not depend on them, so an exhausted budget gives a note, not a gap.
     """
     def is_invalid_with(*further: str) -> bool:
-        return _search(history, [*assumed, *further], Findings(findings.forbidden, findings.budget)).violated
+        return _search(history, [*assumed, *further], AnalysisState(findings.forbidden, findings.budget)).violated
 
     open_ = [name for name in _IMPLIED_BY if name not in assumed]
     try:
@@ -118,16 +119,15 @@ def _proposals(history: Observations, assumed: Sequence[str], findings: Findings
             return []
         deciding = [name for name in open_ if is_invalid_with(name)]
     except Exhausted as exhausted:
-        return [f"whether further options would make it invalid is open: not everything was looked at within "
-                f"{exhausted}"]
+        return [f"further options might make it invalid; that search did not finish within {exhausted}"]
     return [f"with --option {name.replace('-', '_')} this is invalid: use it if the database promises that "
             f"{_PROMISES[name]}" for name in deciding] or [
         f"with {' and '.join('--option ' + name.replace('-', '_') for name in open_)} this is invalid: use them if the "
         f"database promises that {' and '.join(_PROMISES[name] for name in open_)}"]
 
 
-def _search(history: Observations, assumptions: Sequence[str], findings: Findings) -> Findings:
-    """The findings, with the anomalies that follow from these assumptions about the order of versions."""
+def _search(history: Observations, assumptions: Sequence[str], findings: AnalysisState) -> AnalysisState:
+    """Add the anomalies that follow from these version-order assumptions, and return `findings`."""
     orders = VersionOrders(history, dict.fromkeys(assumptions, True), findings.budget.spend)
     findings.search(history, _graph(orders, findings.budget), (
         cyclic_versions(orders), aborted_reads(history), intermediate_reads(history),
@@ -140,16 +140,16 @@ def _seen(value: Any) -> tuple[Any, ...]:
 
 
 def _graph(orders: VersionOrders, budget: Budget) -> DependencyGraph:
-    """The graph with the wr edges, and the ww and rw edges as far as the order of versions is known."""
+    """Build the graph with the wr edges, and the ww and rw edges that the known version order gives."""
     graph = DependencyGraph(orders.history.possible, budget.spend)
     readers: dict[Any, dict[Any, list[int]]] = {}
     writers: dict[Any, dict[Any, int]] = {}
-    for node, touched in enumerate(orders.touched):
-        for key, touch in touched.items():
-            if touch.reads:
-                readers.setdefault(key, {}).setdefault(touch.first_read, []).append(node)
-            if touch.writes:
-                writers.setdefault(key, {})[touch.last_written] = node
+    for node, accesses in enumerate(orders.accesses):
+        for key, access in accesses.items():
+            if access.reads:
+                readers.setdefault(key, {}).setdefault(access.first_read, []).append(node)
+            if access.writes:
+                writers.setdefault(key, {})[access.last_written] = node
     for node, (_, key, value) in paced(orders.history.reads(), budget.spend):
         writer = writers.get(key, {}).get(value)
         if writer is not None:
@@ -163,10 +163,10 @@ def _link_versions(
     graph: DependencyGraph, key: Any, later: dict[Any, dict[Any, str]], writers: dict[Any, int],
     readers: dict[Any, list[int]],
 ) -> None:
-    """The ww and rw edges of one key.
+    """Add the ww and rw edges of one key.
 
-    A version that follows another written one needs no edges from the readers of the initial state: these lead to the
-    first of such a row, and ww edges go on from there.
+    Readers of the initial state need edges only to the first version of each chain of writes. The ww edges continue
+    from there.
     """
     follows_written = {
         following for version in later if version is not None and version in writers for following in later[version]}
@@ -184,7 +184,7 @@ def _link_versions(
 
 
 def wording(kind: int, evidence: Evidence, before: str, after: str) -> str:
-    """What an edge means for registers."""
+    """Explain a data edge between register transactions."""
     key, value, following, because = evidence
     later = because or "a later version"
     if kind == WW:
@@ -195,13 +195,7 @@ def wording(kind: int, evidence: Evidence, before: str, after: str) -> str:
 
 
 def internal_inconsistencies(history: Observations) -> Iterator[Anomaly]:
-    """internal: a read is not of what the same transaction wrote or read last.
-
-        process 0   w x 1                     ok
-        process 1   r x 1, w x 2, r x 1       ok       <- where is 2?
-
-    `info`: only `ok` transactions are looked at.
-    """
+    """Find internal: a read of an `ok` transaction differs from its own last read or write of the key."""
     for transaction in history.possible:
         if transaction.type == OK:
             state: dict[Any, Any] = {}
@@ -217,12 +211,7 @@ def internal_inconsistencies(history: Observations) -> Iterator[Anomaly]:
 
 
 def future_reads(history: Observations) -> Iterator[Anomaly]:
-    """future-read: a transaction read a value that it wrote only afterwards.
-
-        process 0   r x 1, w x 1              ok       <- 1 was read before it was written
-
-    `info`: only `ok` transactions are looked at.
-    """
+    """Find future-read: an `ok` transaction read a value that it wrote later."""
     for transaction in history.possible:
         if transaction.type == OK:
             read: dict[Any, set[Any]] = {}

@@ -1,7 +1,6 @@
-"""Searching a directed graph for short paths and cycles, with a limit on the work spent on making them shorter.
+"""Searches a directed graph for short paths and cycles.
 
-Whether there is a path or a cycle is always decided; the limit (in edges walked) only ends the search for a shorter
-one.
+The work limit (in visited edges) only ends the search for a shorter result. It never affects whether one is found.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -16,7 +15,7 @@ _TARGETS_AT_ONCE = 4096
 
 
 class Effort:
-    """Edges that may still be walked."""
+    """The number of edges that may still be visited."""
 
     def __init__(self, edges: int) -> None:
         self.edges = edges
@@ -25,9 +24,9 @@ class Effort:
 def shortest_path(
     adjacency: Adjacency, source: int, target: int, effort: Effort, shorter_than: int | None = None
 ) -> list[int] | None:
-    """The nodes of a shortest path, both ends included; None if there is none of fewer than so many nodes.
+    """Return the nodes of a shortest path, both ends included; None if no path has fewer than `shorter_than` nodes.
 
-    A path from a node to itself is a cycle: its last node is the first one again.
+    A path from a node to itself is a cycle, and ends with its first node.
     """
     came_from: dict[int, int] = {}
     layer, length = [source], 1
@@ -75,11 +74,11 @@ def shortest_cycle(adjacency: Adjacency, component: Sequence[int], effort: Effor
 def returning(
     adjacency: Adjacency, edges: Iterable[tuple[int, int]], spend: Spend = unhurried
 ) -> Iterator[tuple[int, int]]:
-    """Those of the edges from whose end a path of the graph leads back to their beginning (or is it)."""
+    """Yield the edges that close a cycle: `adjacency` has a path, possibly empty, from their end to their start."""
     wanted = sorted(edges)
     if not wanted:
         return
-    import networkx as nx  # here, as in `graph`
+    import networkx as nx  # slow to import
 
     graph = nx.DiGraph()
     graph.add_nodes_from([node for edge in wanted for node in edge])

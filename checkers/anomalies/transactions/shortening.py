@@ -1,7 +1,7 @@
-"""Shorter cycles by the order of time, which is transitive: one step in place of the many that lead the same way.
+"""Shortens cycles by using the transitivity of process order and real time.
 
-The graph holds the fewest edges of processes and of real time, so that its shortest way from an early transaction to a
-late one may pass dozens of others. What a reader wants to know is that the one had completed when the other began.
+The graph stores only a transitive reduction of these orders, so a path from an early transaction to a late one may pass
+dozens of others. One edge explains the same: the first completed before the second began.
 """
 
 from collections.abc import Sequence
@@ -15,7 +15,7 @@ _ORDERS = PROCESS | REALTIME
 
 
 def order_between(before: Node, after: Node, orders: int) -> int:
-    """PROCESS or REALTIME, of those among `orders`, if that puts the one before the other; 0 if none does."""
+    """Return PROCESS or REALTIME if that kind is in `orders` and puts `before` first; otherwise 0."""
     if before.type == OK:
         if orders & PROCESS and before.process == after.process and before.number < after.number:
             return PROCESS
@@ -27,10 +27,10 @@ def order_between(before: Node, after: Node, orders: int) -> int:
 def shortened(
     kind: str, nodes: list[int], edges: list[int], transactions: Sequence[Node]
 ) -> tuple[list[int], list[int]]:
-    """The nodes and edges of a cycle of this kind, with what lies between two rw edges cut short where time allows it.
+    """Return the nodes and edges of the cycle, with paths between rw edges replaced by one order edge if possible.
 
-    The kind remains: rw edges are kept, and if a cycle without the data edges that are left out were a worse one, that
-    would have been found.
+    The kind stays the same. All rw edges are kept, and a more severe cycle without the dropped data edges would have
+    been found earlier.
     """
     orders = _ORDERS if kind.endswith(REALTIME_VARIANT) else PROCESS if kind.endswith(PROCESS_VARIANT) else 0
     if not orders:

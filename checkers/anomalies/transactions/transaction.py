@@ -1,13 +1,12 @@
-"""Reading histories of transactions.
+"""Parses histories of transactions.
 
 An operation's value is a list of micro-operations: `["append", key, element]` and `["r", key, list]` on lists, or
-`["w", key, value]` and `["r", key, value]` on registers. A read's third part is null (or missing) in the invocation,
-and null in a completion of `ok` means the initial state: the empty list, or a register that was never written.
-`read` and `get` mean `r`; `write`, `put` and `set` mean `w`; `a` means `append`. The operation's own function name is
-not used.
+`["w", key, value]` and `["r", key, value]` on registers. A read's third part is null or missing in the invocation. In
+an `ok` completion, null means the initial state: the empty list, or a register that was never written. `read` and `get`
+mean `r`; `write`, `put` and `set` mean `w`; `a` means `append`. The operation's own function name is ignored.
 
-What `info` means: nobody knows whether the transaction took effect, so that its writes may be seen and need not be. Its
-reads prove nothing, even where its completion says what they returned: if it aborted, they may have shown anything.
+An `info` transaction is indeterminate: its writes may or may not be seen. Its reads prove nothing, even if the
+completion has their values, because an aborted transaction may have read anything.
 """
 
 from collections.abc import Iterable
@@ -41,10 +40,10 @@ class Transaction(NamedTuple):
     """One transaction.
 
     number: the index of its invocation in the history.
-    call, ret: its interval; `ret` None if nobody knows whether it took effect.
-    operations: its micro-operations in their order; reads only of an `ok` one.
-    mismatch: how an `ok` completion differs from the invocation, in words; empty if it does not.
-    position: its place in the database's own order of commits, if the history has it.
+    call, ret: when it was invoked and completed; `ret` is None if it is indeterminate.
+    operations: its micro-operations, in order. Only an `ok` transaction keeps its reads.
+    mismatch: how an `ok` completion differs from the invocation, as text; empty if it does not.
+    position: its position in the database's commit order, if the history records it.
     """
 
     number: int
@@ -57,18 +56,18 @@ class Transaction(NamedTuple):
     position: float | None = None
 
     def words(self) -> str:
-        """The transaction in words."""
+        """Return the name of the transaction in messages."""
         return f"operation {self.number} (process {self.process}, {self.type})"
 
     def content(self) -> str:
-        """Its micro-operations in words."""
+        """Describe its micro-operations."""
         return ", ".join([
             f"read {key} = {shown(value)}" if f == READ else f"append {value!r} to {key}" if f == "append"
             else f"write {key} = {shown(value)}" for f, key, value in self.operations])
 
 
 def shown(value: Any, limit: int = 12) -> str:
-    """A value in words, long lists by their ends."""
+    """Format a value. A long list shows only its start and end."""
     if not isinstance(value, tuple):
         return "nothing" if value is None else repr(value)
     elements = [repr(element) for element in value]
@@ -78,11 +77,13 @@ def shown(value: Any, limit: int = 12) -> str:
 
 
 def transactions(calls: Iterable[Call], write: str, order_field: str = "") -> list[Transaction]:
-    """The transactions whose writes are called `write` ("append" for lists, "w" for registers), as they were invoked.
+    """Parse the calls, in invocation order.
 
+    write: the name of the write micro-operation: "append" for lists, "w" for registers.
     order_field: the field of completions that holds `Transaction.position`, if there is one.
-    Raises HistoryError for a value that is no list of such micro-operations, a position that is no number, or an
-    `order_field` that no completion has.
+
+    Raises HistoryError if a value is not a list of micro-operations, a position is not a number, or no completion has
+    `order_field`.
     """
     found = [_transaction(call, write, order_field) for call in calls]
     if order_field and found and all(transaction.position is None for transaction in found):
@@ -105,13 +106,14 @@ def _transaction(call: Call, write: str, order_field: str) -> Transaction:
 
 
 def _mismatch(call: Call, completed: list[MicroOperation], write: str) -> str:
-    """What the invocation asked for and the completion lacks. Such a write or read would otherwise go unchecked."""
+    """Describe a micro-operation of the invocation that the completion lacks. It would otherwise go unchecked."""
     if not isinstance(call.argument, list | tuple):
         return ""
     if len(call.argument) > len(completed):
         return f"{len(completed)} instead of {len(call.argument)}"
-    for asked, answered, operation in zip(call.argument, call.result, completed, strict=False):
-        if asked != answered and not (operation.f == READ and isinstance(asked, list) and asked[:2] == answered[:2]):
+    for requested, answered, operation in zip(call.argument, call.result, completed, strict=False):
+        if requested != answered and not (
+                operation.f == READ and isinstance(requested, list) and requested[:2] == answered[:2]):
             break
     else:
         return ""
@@ -126,8 +128,8 @@ def _micro_operations(call: Call, value: Any, write: str, *, with_reads: bool) -
     lists = write == "append"
     if not isinstance(value, list | tuple):
         raise HistoryError(
-            f"line {call.line}, operation {call.index}: {call.f} has the value {value!r}, which is no list of "
-            f'micro-operations such as ["r", key, ...] and ["{write}", key, ...]; if it is no transaction, use '
+            f"line {call.line}, operation {call.index}: {call.f} has the value {value!r}, which is not a list of "
+            f'micro-operations such as ["r", key, ...] and ["{write}", key, ...]; if it is not a transaction, use '
             f"--function {call.f}=ignore")
     operations = []
     for micro_operation in value:
@@ -152,7 +154,7 @@ def _micro_operations(call: Call, value: Any, write: str, *, with_reads: bool) -
 
 
 def _name(call: Call, spelling: Any, write: str) -> str:
-    """The model's name for a micro-operation. Raises HistoryError for another name, and TypeError for no name."""
+    """Resolve the name of a micro-operation. Raises HistoryError if it is unknown, and TypeError if it is not text."""
     if not isinstance(spelling, str):
         raise TypeError
     name = _MICRO_OPERATIONS[write].name(spelling)

@@ -53,8 +53,8 @@ def directly_visible(seen: Observed, *, atomic: bool, sessions: bool, spend: Spe
         yield from [(writer, reads[index]) for writer, index in pairs if writer not in (INITIAL, reads[index].source)]
 
 
-class _Question(NamedTuple):
-    """Which of the writers of a read's key at the places `first` to `last` of the order are visible to it?"""
+class _Query(NamedTuple):
+    """A query for the visible writers of a read's key, among positions `first` to `last` of the order."""
 
     read: Read
     first: int
@@ -62,9 +62,10 @@ class _Question(NamedTuple):
 
 
 class CausalPast:
-    """The transitive closure of `parents`, computed only for the stretches of `order` that reads ask about.
+    """The transitive closure of `parents`, computed only for the ranges of `order` that reads need.
 
-    place: of each transaction in `order`, which has every transaction after its parents.
+    order: all transactions, each after its parents.
+    place: the position of each transaction in `order`.
     """
 
     def __init__(
@@ -79,20 +80,21 @@ class CausalPast:
                     self._writers.setdefault(key, []).append(at)
 
     def visible(self, floors: Mapping[int, int] | None = None) -> Iterator[Visible]:
-        """The pairs whose writer comes after the read's source in the order.
+        """Yield the pairs whose writer comes after the read's source in the order.
 
-        floors: source -> a place. Then the pairs of these sources instead, whose writer is at that place or later.
+        floors: source -> a position. If given, yield only pairs of these sources, with writers at or after that
+        position.
         """
-        waiting: dict[int, list[_Question]] = {}
-        for question in self._questions(floors):
-            waiting.setdefault(question.first // BLOCK, []).append(question)
-        open_: list[_Question] = []
+        waiting: dict[int, list[_Query]] = {}
+        for query in self._queries(floors):
+            waiting.setdefault(query.first // BLOCK, []).append(query)
+        open_: list[_Query] = []
         for begin in range(0, len(self._order), BLOCK):
-            open_ = [question for question in open_ if question.last >= begin] + waiting.pop(begin // BLOCK, [])
+            open_ = [query for query in open_ if query.last >= begin] + waiting.pop(begin // BLOCK, [])
             if open_:
                 yield from self._answers(open_, begin)
 
-    def _questions(self, floors: Mapping[int, int] | None) -> Iterator[_Question]:
+    def _queries(self, floors: Mapping[int, int] | None) -> Iterator[_Query]:
         for node, reads in enumerate(paced(self._seen.reads, self._spend)):
             for read in reads:
                 if floors is None:
@@ -104,15 +106,16 @@ class CausalPast:
                 writers = self._writers.get(read.key, ())
                 first, end = bisect_left(writers, floor), bisect_left(writers, self._place[node])
                 if first < end:
-                    yield _Question(read, writers[first], writers[end - 1])
+                    yield _Query(read, writers[first], writers[end - 1])
 
-    def _answers(self, questions: list[_Question], begin: int) -> Iterator[Visible]:
-        """The pairs whose writer is in the block that starts at `begin`, without the past of other such writers."""
+    def _answers(self, queries: list[_Query], begin: int) -> Iterator[Visible]:
+        """Yield the pairs whose writer is in the block that starts at `begin`, except ancestors of other such writers.
+        """
         place = self._place
-        past = self._past(begin, max(place[question.read.reader] for question in questions))
+        past = self._past(begin, max(place[query.read.reader] for query in queries))
         masks: dict[Any, int] = {}
         known: dict[int, int] = {}  # source -> the transactions that are known to come before it
-        for read, first, last in paced(questions, self._spend):
+        for read, first, last in paced(queries, self._spend):
             if read.key not in masks:
                 writers = self._writers[read.key]
                 within = writers[bisect_left(writers, begin):bisect_left(writers, begin + BLOCK)]
@@ -128,7 +131,7 @@ class CausalPast:
                 yield writer, read
 
     def _past(self, begin: int, last: int) -> dict[int, int]:
-        """For transactions up to place `last`: themselves and their ancestors, as far as these are in the block."""
+        """For each transaction up to position `last`, return a bit set of itself and its ancestors in the block."""
         past: dict[int, int] = {}
         self._spend(last - begin)
         for offset, node in enumerate(paced(self._order[begin:last + 1], self._spend)):

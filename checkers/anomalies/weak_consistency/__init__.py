@@ -1,10 +1,10 @@
-"""Contracts that ask less than linearizability, each with a counterexample: `sessions` and `staleness` say which.
+"""Consistency models weaker than linearizability: session guarantees, sequential consistency, bounded staleness.
 
-    WEAKER["monotonic-reads"].analyse(calls, initial=0).verdict
+    WEAK_MODELS["monotonic-reads"].analyse(calls, initial=0).verdict
 """
 
 from fencepost.checkers.anomalies.report import AnomalyModel
 from fencepost.checkers.anomalies.weak_consistency import sessions, staleness
 
-#: By the names under which the command line knows them.
-WEAKER: dict[str, AnomalyModel] = {**sessions.MODELS, staleness.NAME: staleness.MODEL}
+#: By the names that `--model` takes.
+WEAK_MODELS: dict[str, AnomalyModel] = {**sessions.MODELS, staleness.NAME: staleness.MODEL}

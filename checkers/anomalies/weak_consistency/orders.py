@@ -1,4 +1,4 @@
-"""What must come before what, and a cycle where that cannot be, told in sentences."""
+"""Ordering constraints between values, and the cycles that make them unsatisfiable."""
 
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, field
@@ -9,11 +9,12 @@ from fencepost.checkers.core.pace import Spend, paced, unhurried
 from fencepost.histories.pairing import Call
 
 
-class Because(NamedTuple):
+class Reason(NamedTuple):
     """Why one value comes before another.
 
-    words: a sentence. calls: the operations that it is about. decisive: whether it is the contract that demands it;
-    what is known anyway is not.
+    words: the reason as a sentence.
+    calls: the operations that it refers to.
+    decisive: True if the checked model requires the order; False if the order is known under any model.
     """
 
     words: str
@@ -26,21 +27,21 @@ class Step(NamedTuple):
 
     before: Hashable
     after: Hashable
-    because: Because
+    because: Reason
 
 
 @dataclass(slots=True)
-class Order:
-    """A growing set of demands. Between two values the first decisive reason is kept, else the first.
+class OrderConstraints:
+    """A growing set of ordering constraints. Each pair of values keeps its first decisive reason, or else its first.
 
-    spend: the budget is asked by it on the way through all of them.
+    spend: called during long loops, to enforce the budget.
     """
 
     spend: Spend = unhurried
-    _reasons: dict[tuple[Hashable, Hashable], Because] = field(default_factory=dict)
+    _reasons: dict[tuple[Hashable, Hashable], Reason] = field(default_factory=dict)
 
-    def add(self, before: Hashable, after: Hashable, because: Because) -> None:
-        """Demand that `before` comes before `after`; that a value comes before itself is no demand."""
+    def add(self, before: Hashable, after: Hashable, because: Reason) -> None:
+        """Require that `before` comes before `after`. Equal values are ignored."""
         if before == after:
             return
         known = self._reasons.get((before, after))
@@ -48,24 +49,25 @@ class Order:
             self._reasons[before, after] = because
 
     def cycles(self) -> list[list[Step]]:
-        """For each tangle of values the shortest cycle through one of its decisive demands, that demand first."""
-        import networkx  # here, and not for everybody who imports the checkers: it takes a tenth of a second
+        """Return, per strongly connected component, a shortest cycle that starts with a decisive constraint."""
+        import networkx  # imported late, because it takes a tenth of a second
 
-        # The nodes are values in tuples, for networkx has no node None, and nil is a value.
+        # Values are wrapped in tuples, because nil is a value and networkx rejects None as a node.
         graph = networkx.DiGraph()
         graph.add_edges_from(((before,), (after,)) for before, after in paced(self._reasons, self.spend))
-        tangled: dict[Hashable, int] = {}
+        component_of: dict[Hashable, int] = {}
         for number, members in enumerate(paced(networkx.strongly_connected_components(graph), self.spend)):
             if len(members) > 1:
-                tangled.update(dict.fromkeys(members, number))
-        # A search in the whole graph would cost its whole size for each tangle.
+                component_of.update(dict.fromkeys(members, number))
+        # Searching the whole graph would cost its full size for each component.
         inner = networkx.DiGraph()
         inner.add_edges_from(
-            (one, other) for one, other in paced(graph.edges, self.spend) if tangled.get(one, -1) == tangled.get(other))
+            (one, other) for one, other in paced(graph.edges, self.spend)
+            if component_of.get(one, -1) == component_of.get(other))
         found: dict[int, list[Step]] = {}
         for (before, after), because in paced(self._reasons.items(), self.spend):
-            number = tangled.get((before,), -1)
-            if not because.decisive or number < 0 or tangled.get((after,)) != number or number in found:
+            number = component_of.get((before,), -1)
+            if not because.decisive or number < 0 or component_of.get((after,)) != number or number in found:
                 continue
             back = [value for value, in networkx.shortest_path(inner, (after,), (before,))]
             found[number] = [Step(before, after, because), *self._steps(back)]

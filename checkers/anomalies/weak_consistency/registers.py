@@ -1,12 +1,12 @@
-"""What sessions saw of one register: the common ground of the contracts that are weaker than linearizability.
+"""Splits a register history by key and by session, for the models weaker than linearizability.
 
-A history of reads, writes and compare-and-sets is told key by key, session by session (a process is a session), as
-sightings of values in the order of the session. A value is named by its version where the history has versions; else by
-itself, which takes that it was written once. A compare-and-set that succeeded is a reading of what it expected and a
-writing of what it set, which is the next value. What failed is left out; what crashed counts if its value was seen.
+A session is a process. Each session becomes a sequence of accesses. A value is identified by its version if the history
+has versions, and otherwise by itself, which requires that it was written only once. A successful compare-and-set reads
+the expected value and writes the next one. Failed operations are dropped. An indeterminate write counts if its value
+was seen.
 
-Known of the order of values, whatever the contract: the first value comes before all others, versions come in their
-order, and a compare-and-set's new value comes right after the expected one.
+Under every model, the initial value comes first, versions are ordered by number, and the new value of a compare-and-set
+directly follows the expected one.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
@@ -27,8 +27,8 @@ FUNCTIONS = Functions("a register", {
     "read": READS, "sync-read": (), "write": ("w", "put", "set"), "cas": ("compare-and-set", "compare-and-swap")})
 
 
-class Sighting(NamedTuple):
-    """A session read or wrote a value. value: what names it, see above. call: with which operation."""
+class Access(NamedTuple):
+    """One read or write of a value by a session. `value` is the version, if the history has versions."""
 
     process: Any
     kind: str
@@ -38,40 +38,42 @@ class Sighting(NamedTuple):
 
 @dataclass(slots=True)
 class Register:
-    """One key's history.
+    """The history of one key.
 
-    sessions: their sightings in their order, by process. first: what names the first value.
-    values: what names each value, in the order of versions where there are any, else as they were written.
-    versioned: whether versions name the values.
-    replaced: pairs of values, the second of which was set by a compare-and-set right after the first, with the call.
-    writers: who wrote each value. unwritten: readings of what nobody wrote.
-    undecidable: why nothing can be inferred, in words; empty if something can.
+    first: the initial value or version.
+    versioned: whether values are identified by their versions.
+    sessions: the accesses of each process, in order.
+    values: all values, in version order if there are versions, otherwise in the order of their writes.
+    replaced: (expected value, new value, call) for each compare-and-set.
+    writers: the call that wrote each value.
+    unwritten: the reads of values that were never written.
+    undecidable: why nothing can be inferred; empty if something can.
     unversioned: the successful operations that lack a version although others have one.
     """
 
     key: Any
     first: Hashable
     versioned: bool
-    sessions: dict[Any, list[Sighting]] = field(default_factory=dict)
+    sessions: dict[Any, list[Access]] = field(default_factory=dict)
     values: dict[Hashable, None] = field(default_factory=dict)
     replaced: list[tuple[Hashable, Hashable, Call]] = field(default_factory=list)
     writers: dict[Hashable, Call] = field(default_factory=dict)
-    unwritten: list[Sighting] = field(default_factory=list)
+    unwritten: list[Access] = field(default_factory=list)
     undecidable: str = ""
     unversioned: list[Call] = field(default_factory=list)
 
     def words(self, value: Hashable) -> str:
-        """A value as the counterexamples name it."""
+        """Return the name of a value in messages."""
         if self.versioned:
             return f"version {value}"
-        return f"{value!r}" + (" (the first value)" if value == self.first else "")
+        return f"{value!r}" + (" (the initial value)" if value == self.first else "")
 
 
 def registers(calls: Iterable[Call], initial: Any, spend: Spend, evidence: Evidence) -> Iterator[Register]:
-    """The registers, in the order in which they first appear; `calls` have the names of `FUNCTIONS`.
+    """Yield the registers in order of first appearance. `calls` must use the names of `FUNCTIONS`.
 
-    What proves nothing is counted in `evidence`. Raises HistoryError for a value of another shape, and what `spend`
-    raises.
+    Operations that prove nothing are counted in `evidence`. Raises HistoryError for a value of the wrong shape, and
+    propagates the exceptions of `spend`.
     """
     members: dict[Any, list[Call]] = {}
     for call in paced(calls, spend):
@@ -88,14 +90,14 @@ def registers(calls: Iterable[Call], initial: Any, spend: Spend, evidence: Evide
 
 
 def _has_value(read: Call, initial: Any) -> bool:
-    """As in Knossos, nil says nothing, unless it is what the register starts with."""
+    """Whether a read has a value. As in Knossos, nil means unknown, unless it is the initial value."""
     return read.result is not None or initial is None or read.extra_ok.get("version") is not None
 
 
 def read_gaps(calls: Sequence[Call], initial: Any, may_lag: bool) -> list[str]:
-    """Why the reads of a history prove nothing; empty if they do, or if there are none.
+    """Return the reasons why the reads prove nothing; empty if they are evidence, or if there are none.
 
-    may_lag: whether the contract lets reads be arbitrarily old. A register that loses every write then satisfies it.
+    may_lag: whether the model lets reads be arbitrarily old. A register that loses every write then satisfies it.
     """
     reads = [call for call in calls if call.f in _READS]
     returned = [call for call in reads if call.type == OK]
@@ -118,24 +120,24 @@ def _saw_a_write(reads: Iterable[Call], initial: Any) -> bool:
 def _register(key: Any, calls: list[Call], initial: Any, spend: Spend) -> Register:
     versioned = any(call.type == OK and "version" in call.extra_ok for call in calls)
     register = Register(key, 0 if versioned else initial, versioned)
-    told = [_versioned(call) if versioned else _unversioned(call) for call in paced(calls, spend)]
+    effects = [_versioned(call) if versioned else _unversioned(call) for call in paced(calls, spend)]
     writers: dict[Hashable, Call] = {}
-    for call, (_, written) in zip(calls, told, strict=True):
+    for call, (_, written) in zip(calls, effects, strict=True):
         if written is None:
             continue
         other = writers.setdefault(written[0], call)
         if other is not call or (not versioned and written[0] == register.first):
             register.undecidable = f"{register.words(written[0])} was written more than once"
             return register
-    happened = _happened(calls, told)
-    for call, (read, written) in paced(zip(calls, told, strict=True), spend):
-        if call.type != OK and (written is None or written[0] not in happened):
+    seen = _seen_values(calls, effects)
+    for call, (read, written) in paced(zip(calls, effects, strict=True), spend):
+        if call.type != OK and (written is None or written[0] not in seen):
             continue
         session = register.sessions.setdefault(hashable(call.process), [])
         if read is not None:
-            session.append(Sighting(call.process, READ, read[0], call))
+            session.append(Access(call.process, READ, read[0], call))
         if written is not None:
-            session.append(Sighting(call.process, WRITE, written[0], call))
+            session.append(Access(call.process, WRITE, written[0], call))
             if read is not None:
                 register.replaced.append((read[0], written[0], call))
     _name_values(register, writers)
@@ -145,11 +147,14 @@ def _register(key: Any, calls: list[Call], initial: Any, spend: Spend) -> Regist
     return register
 
 
-def _happened(calls: list[Call], told: "list[_Told]") -> dict[Hashable, None]:
-    """The values that somebody saw: what crashed took effect if it set one of these, and saw what it expected."""
+def _seen_values(calls: list[Call], effects: "list[_Effect]") -> dict[Hashable, None]:
+    """Return the values that were seen.
+
+    An indeterminate compare-and-set whose new value was seen took effect, so its expected value was seen too.
+    """
     seen: dict[Hashable, None] = {}
     expected: dict[Hashable, Hashable] = {}
-    for call, (read, written) in zip(calls, told, strict=True):
+    for call, (read, written) in zip(calls, effects, strict=True):
         if call.type == OK and read is not None:
             seen[read[0]] = None
         elif read is not None and written is not None:
@@ -165,25 +170,25 @@ def _happened(calls: list[Call], told: "list[_Told]") -> dict[Hashable, None]:
 
 def _name_values(register: Register, writers: dict[Hashable, Call]) -> None:
     register.writers = writers
-    seen = {sighting.value: None for session in register.sessions.values() for sighting in session}
+    seen = {access.value: None for session in register.sessions.values() for access in session}
     values: list[Any] = [register.first, *writers, *seen]
     register.values = dict.fromkeys(sorted(values) if register.versioned else values)
     if not register.versioned:
         register.unwritten = [
-            sighting for session in register.sessions.values() for sighting in session
-            if sighting.value not in writers and sighting.value != register.first]
+            access for session in register.sessions.values() for access in session
+            if access.value not in writers and access.value != register.first]
 
 
-def _wrong_values(register: Register, calls: list[Call], initial: Any) -> Iterator[Sighting]:
-    """Reads of a version with another value than its write set, or than any write without a version set."""
+def _wrong_values(register: Register, calls: list[Call], initial: Any) -> Iterator[Access]:
+    """Yield the reads whose value matches neither the write of their version nor a write without a version."""
     loose = {_new_value(call) for call in calls
              if call.f not in _READS and (call.type != OK or call.extra_ok.get("version") is None)}
     oldest = next((version for version in register.values if version in register.writers), None)
-    for sighting in (one for session in register.sessions.values() for one in session):
-        value = hashable(sighting.call.result)
-        if sighting.call.f not in _READS or value is None:
+    for access in (one for session in register.sessions.values() for one in session):
+        value = hashable(access.call.result)
+        if access.call.f not in _READS or value is None:
             continue
-        version: Any = sighting.value
+        version: Any = access.value
         writer = register.writers.get(version)
         if writer is not None:
             is_written = _new_value(writer) in (value, None)
@@ -192,7 +197,7 @@ def _wrong_values(register: Register, calls: list[Call], initial: Any) -> Iterat
             is_first = version == register.first or oldest is None or version < oldest
             is_written = value in loose or None in loose or (is_first and initial in (value, None))
         if not is_written:
-            yield sighting
+            yield access
 
 
 def _new_value(call: Call) -> Any:
@@ -203,23 +208,23 @@ def _new_value(call: Call) -> Any:
     return hashable(value[1] if is_pair else value)
 
 
-#: What a call read and what it wrote, each as a tuple of one or None.
-_Told = tuple[tuple[Hashable] | None, tuple[Hashable] | None]
+#: (value read, value written) of a call. Each is a 1-tuple, or None if the call did not read or write.
+_Effect = tuple[tuple[Hashable] | None, tuple[Hashable] | None]
 
 
-def _versioned(call: Call) -> _Told:
+def _versioned(call: Call) -> _Effect:
     version = call.extra_ok.get("version") if call.type == OK else None
     if version is not None and type(version) is not int:
         raise HistoryError(f"line {call.line}: version should be a whole number, but is {version!r:.60}")
     if call.f in _READS:
         return (None if version is None else (version,)), None
-    # A crashed write is known by the readings of its version, and has no place of its own.
+    # An indeterminate write has no version. It appears only through the reads of the version that it created.
     if version is None:
         return None, None
     return ((version - 1,) if call.f == "cas" else None), (version,)
 
 
-def _unversioned(call: Call) -> _Told:
+def _unversioned(call: Call) -> _Effect:
     if call.f in _READS:
         return (hashable(call.result),), None
     if call.f == "write":

@@ -1,26 +1,17 @@
-"""Session guarantees and sequential consistency, key by key.
+"""Session guarantees and sequential consistency, checked for each key on its own.
 
-Terry et al., "Session guarantees for weakly consistent replicated data" (PDIS 1994), with a process as a session:
+The guarantees are those of Terry et al., "Session guarantees for weakly consistent replicated data" (PDIS 1994), with a
+process as a session. Sequential consistency is Lamport's (1979). `MODELS` defines each with an example.
 
-monotonic-reads: what a session reads is never older than what it read before.
-    p: read() -> 1, read() -> 2, read() -> 1          1 must come before 2, and 2 before 1
-    p: write(1), write(2);  q: read() -> 2, read() -> 1
-read-your-writes: what a session reads is not older than its own last write.
-    p: write(1), write(2), read() -> 1
-    p: write(1), read() -> 2;  q: write(2), read() -> 1
-monotonic-writes: a session's writes come in their order.
-    p: write(1), write(2);  q: read() -> 2, read() -> 1
-writes-follow-reads: what a session writes comes after what it read before.
-    p: read() -> 1, write(2);  q: read() -> 2, read() -> 1
-sequential (Lamport 1979): one order of all operations explains all that was read, and has each session's operations in
-    the session's order. Per key: the orders of different keys need not fit together.
+Each model requires some values to come before others. It is violated exactly if these constraints and the known order
+form a cycle. Versions and compare-and-sets give the known order.
 
-The order of the values is known where there are versions or compare-and-sets. For monotonic reads and read your writes
-it is also taken from the times of writes: one that returned before another was called comes first, as it does wherever
-reads may lag but writes go through one leader. `write_times=no` drops that, for stores where the later write may lose.
-Each contract demands that some values come before others; it is broken exactly if these demands, with what is known
-anyway, go round in a circle. Monotonic writes and writes follow reads concern what readers see: what a session read one
-after the other counts as known for them, and a circle of such readings alone is no violation of theirs.
+For monotonic reads and read your writes, the times of writes also give an order: a write that returned before another
+was invoked comes first. That holds if reads may lag but writes go through one leader. `write_times=no` drops the
+assumption, for stores in which the later write may lose.
+
+Monotonic writes and writes follow reads are about what readers see. For these two, consecutive reads of a session count
+as known order, and a cycle of reads alone is not a violation.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
@@ -28,13 +19,13 @@ from itertools import pairwise
 from typing import Any
 
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport, report
-from fencepost.checkers.anomalies.weak_consistency.orders import Because, Order, Step
+from fencepost.checkers.anomalies.weak_consistency.orders import OrderConstraints, Reason, Step
 from fencepost.checkers.anomalies.weak_consistency.registers import (
     FUNCTIONS,
     READ,
     WRITE,
+    Access,
     Register,
-    Sighting,
     read_gaps,
     registers,
 )
@@ -44,18 +35,17 @@ from fencepost.checkers.core.pace import Spend, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.pairing import Call
 
-#: Pairs of sightings of one session: the first one's value must not come after the second one's.
-Demands = Callable[[Sequence[Sighting]], Iterator[tuple[Sighting, Sighting]]]
+#: Yields pairs of accesses of one session. The first value must not come after the second.
+Constraints = Callable[[Sequence[Access]], Iterator[tuple[Access, Access]]]
 
-#: By value the first one of its chain, and its place in that (see `_chains`).
+#: Value -> (the first value of its chain, its position in the chain). See `_chains`.
 _Chains = dict[Hashable, tuple[Hashable, int]]
 
 SEQUENTIAL, UNWRITTEN = "sequential", "unwritten-read"
 
-_UNWRITTEN_WORDS = "A read returned a value that nobody wrote: `read() -> 3` without any `write(3)`. No contract " \
-                   "allows it."
+_UNWRITTEN_DEFINITION = "A read returned a value that was never written."
 
-#: Why a history without evidence has none.
+#: For each model, why a history has no evidence.
 _UNTESTED = {
     SEQUENTIAL: "no read or compare-and-set returned a value",
     "monotonic-reads": "no process read a key twice",
@@ -65,33 +55,33 @@ _UNTESTED = {
 }
 
 
-def _reads_then_reads(session: Sequence[Sighting]) -> Iterator[tuple[Sighting, Sighting]]:
-    return pairwise([sighting for sighting in session if sighting.kind == READ])
+def _reads_then_reads(session: Sequence[Access]) -> Iterator[tuple[Access, Access]]:
+    return pairwise([access for access in session if access.kind == READ])
 
 
-def _writes_then_writes(session: Sequence[Sighting]) -> Iterator[tuple[Sighting, Sighting]]:
-    return pairwise([sighting for sighting in session if sighting.kind == WRITE])
+def _writes_then_writes(session: Sequence[Access]) -> Iterator[tuple[Access, Access]]:
+    return pairwise([access for access in session if access.kind == WRITE])
 
 
-def _writes_then_reads(session: Sequence[Sighting]) -> Iterator[tuple[Sighting, Sighting]]:
+def _writes_then_reads(session: Sequence[Access]) -> Iterator[tuple[Access, Access]]:
     return _last_then(session, WRITE, READ)
 
 
-def _reads_then_writes(session: Sequence[Sighting]) -> Iterator[tuple[Sighting, Sighting]]:
+def _reads_then_writes(session: Sequence[Access]) -> Iterator[tuple[Access, Access]]:
     return _last_then(session, READ, WRITE)
 
 
-def _last_then(session: Sequence[Sighting], first: str, then: str) -> Iterator[tuple[Sighting, Sighting]]:
-    last: Sighting | None = None
-    for sighting in session:
-        if sighting.kind == then and last is not None:
-            yield last, sighting
-        if sighting.kind == first:
-            last = sighting
+def _last_then(session: Sequence[Access], first: str, then: str) -> Iterator[tuple[Access, Access]]:
+    last: Access | None = None
+    for access in session:
+        if access.kind == then and last is not None:
+            yield last, access
+        if access.kind == first:
+            last = access
 
 
-def _judge_by_write_times(name: str, demands: Demands) -> Callable[..., AnomalyReport]:
-    with_times, without = _judge(name, demands, write_times=True), _judge(name, demands)
+def _checker_with_write_times(name: str, constraints: Constraints) -> Callable[..., AnomalyReport]:
+    with_times, without = _checker(name, constraints, write_times=True), _checker(name, constraints)
 
     def analyse(
         calls: Iterable[Call], initial: Any = None, write_times: bool = True, budget: Budget | None = None
@@ -101,8 +91,8 @@ def _judge_by_write_times(name: str, demands: Demands) -> Callable[..., AnomalyR
     return analyse
 
 
-def _judge(
-    name: str, demands: Demands, observed: Demands | None = None, write_times: bool = False
+def _checker(
+    name: str, constraints: Constraints, observed: Constraints | None = None, write_times: bool = False
 ) -> Callable[..., AnomalyReport]:
     def analyse(calls: Iterable[Call], initial: Any = None, budget: Budget | None = None) -> AnomalyReport:
         anomalies: list[Anomaly] = []
@@ -113,32 +103,32 @@ def _judge(
             known = FUNCTIONS.read(paced(calls, spend), evidence)
             for register in registers(known, initial, spend, evidence):
                 if register.undecidable:
-                    evidence.gap(f"{_where(register)}undecided: {register.undecidable}, so that a reading of it "
-                                 "does not tell which write it saw")
+                    evidence.gap(f"{_where(register)}undecided: {register.undecidable}, so a read of it does not "
+                                 "show which write it saw")
                     continue
                 chains = _chains(register) if name == SEQUENTIAL else {}
                 for anomaly in paced(_anomalies(register, chains), spend):
                     anomalies.append(anomaly)
                 for cycle in _order(register, chains, spend).cycles():
-                    anomalies.append(_circle(name, register, cycle))
-                _count(name, register, demands, observed, evidence)
+                    anomalies.append(_cycle_anomaly(name, register, cycle))
+                _count(name, register, constraints, observed, evidence)
                 checked += 1
             evidence.gap(*read_gaps(known, initial, may_lag=not anomalies))
             if not (anomalies or evidence.checked or evidence.gaps):
                 evidence.gap(f"nothing was tested: {_UNTESTED[name]}")
         except Exhausted as exhausted:
-            evidence.gap(f"undecided within {exhausted}: {checked} keys are checked")
+            evidence.gap(f"the check did not finish within {exhausted}: {checked} keys were checked")
         return report(anomalies, evidence=evidence)
 
     def _anomalies(register: Register, chains: _Chains) -> Iterator[Anomaly]:
-        for sighting in register.unwritten:
-            yield _unwritten(register, sighting)
+        for access in register.unwritten:
+            yield _unwritten(register, access)
         if name == SEQUENTIAL:
             yield from _compare_and_sets(register)
             yield from _inside_sessions(register, chains)
 
-    def _order(register: Register, chains: _Chains, spend: Spend) -> Order:
-        order = _demanded(register, demands, observed, chains, spend)
+    def _order(register: Register, chains: _Chains, spend: Spend) -> OrderConstraints:
+        order = _required_order(register, constraints, observed, chains, spend)
         if write_times:
             _add_write_times(order, register)
         return order
@@ -146,60 +136,62 @@ def _judge(
     return analyse
 
 
-def _count(name: str, register: Register, demands: Demands, observed: Demands | None, evidence: Evidence) -> None:
-    """Count the contract's demands, if something shows the order of the values that they concern."""
+def _count(
+    name: str, register: Register, constraints: Constraints, observed: Constraints | None, evidence: Evidence
+) -> None:
+    """Count the model's constraints as evidence, if the history shows the order of the values involved."""
     sessions = register.sessions.values()
     if register.unversioned:
         evidence.gap(f"{_where(register)}operations without a version were not checked, first that of line "
                      f"{register.unversioned[0].line}: give every successful operation a version, or none")
-    reads = sum(sighting.kind == READ for session in sessions for sighting in session)
+    reads = sum(access.kind == READ for session in sessions for access in session)
     if name == SEQUENTIAL:
         evidence.check("reads", reads)
         is_observed = reads > 0
     else:
         is_observed = observed is None or any(True for session in sessions for _ in observed(session))
-    pairs = sum(1 for session in sessions for _ in demands(session))
+    pairs = sum(1 for session in sessions for _ in constraints(session))
     if pairs and (is_observed or register.versioned or register.replaced):
         evidence.check("ordered pairs of operations", pairs)
     elif name != SEQUENTIAL or not reads:
         evidence.leave_out("keys that cannot contradict the model")
 
 
-def _demanded(
-    register: Register, demands: Demands, observed: Demands | None, chains: _Chains, spend: Spend
-) -> Order:
-    """What must come before what: values, or where there are chains, the chains by their first value."""
+def _required_order(
+    register: Register, constraints: Constraints, observed: Constraints | None, chains: _Chains, spend: Spend
+) -> OrderConstraints:
+    """Build the constraints between values. A chain is one node, represented by its first value."""
 
     def node(value: Hashable) -> Hashable:
         return chains[value][0] if value in chains else value
 
-    order = Order(spend)
+    order = OrderConstraints(spend)
     for session in register.sessions.values():
-        for found, decisive in ((demands, True), (observed, False)):
+        for found, decisive in ((constraints, True), (observed, False)):
             for first, then in paced(found(session), spend) if found is not None else ():
-                order.add(node(first.value), node(then.value), Because(
+                order.add(node(first.value), node(then.value), Reason(
                     _one_after_another(register, first, then), (first.call, then.call), decisive))
     for before, after, because in paced(_known(register), spend):
         order.add(node(before), node(after), because)
     return order
 
 
-def _known(register: Register) -> Iterator[tuple[Hashable, Hashable, Because]]:
-    """What is known of the order of the values, whatever the contract."""
+def _known(register: Register) -> Iterator[tuple[Hashable, Hashable, Reason]]:
+    """Yield the order of values that holds under every model."""
     if register.versioned:
         for before, after in pairwise(register.values):
-            yield before, after, Because("", (), False)
+            yield before, after, Reason("", (), False)
         return
     for value in register.values:
-        yield register.first, value, Because(f"{register.words(register.first)} was there before "
+        yield register.first, value, Reason(f"{register.words(register.first)} came before "
                                              f"{register.words(value)}", (), False)
     for before, after, call in register.replaced:
-        yield before, after, Because(f"process {call.process} set {register.words(after)} where it found "
-                                     f"{register.words(before)}", (call,), False)
+        yield before, after, Reason(f"process {call.process} replaced {register.words(before)} with "
+                                     f"{register.words(after)}", (call,), False)
 
 
-def _add_write_times(order: Order, register: Register) -> None:
-    """A write that returned before another was called comes before it; those that others stand between are left out."""
+def _add_write_times(order: OrderConstraints, register: Register) -> None:
+    """Order each write after those that returned before it was invoked. Transitive constraints are left out."""
     if register.versioned:
         return
     begins = sorted(register.writers.items(), key=lambda written: written[1].call)
@@ -214,16 +206,16 @@ def _add_write_times(order: Order, register: Register) -> None:
             latest.append((earlier, writer))
             place += 1
         for earlier, writer in latest:
-            order.add(earlier, value, Because(
+            order.add(earlier, value, Reason(
                 f"process {writer.process} had written {register.words(earlier)} before process {call.process} began "
                 f"to write {register.words(value)}", (writer, call), False))
 
 
-# --- what only sequential consistency asks ----------------------------------------------------------------------------
+# --- sequential consistency only --------------------------------------------------------------------------------------
 
 
 def _chains(register: Register) -> _Chains:
-    """Values that compare-and-sets tie together, with nothing between: (the first of the chain, the place in it)."""
+    """Find the chains of values in which a compare-and-set replaced each value with the next."""
     if register.versioned:
         return {}
     following = {before: after for before, after, _ in register.replaced}
@@ -241,13 +233,13 @@ def _chains(register: Register) -> _Chains:
 
 
 def _compare_and_sets(register: Register) -> Iterator[Anomaly]:
-    """Two that replaced the same value, or some that expected each other's values."""
+    """Find compare-and-sets that replaced the same value, or that expected each other's values in a cycle."""
     replaced: dict[Hashable, Call] = {}
     following: dict[Hashable, Hashable] = {}
     for before, after, call in register.replaced:
         other = replaced.setdefault(before, call)
         if other is not call:
-            yield _broken(SEQUENTIAL, register, f"processes {other.process} and {call.process} both replaced "
+            yield _violation(SEQUENTIAL, register, f"processes {other.process} and {call.process} both replaced "
                           f"{register.words(before)}, which was written once", [other, call])
         following[before] = after
     seen: dict[Hashable, Hashable] = {}
@@ -257,41 +249,41 @@ def _compare_and_sets(register: Register) -> Iterator[Anomaly]:
             seen[value] = start
             value = following[value]
         if seen.get(value) == start and value in following:
-            circle = [value]
-            while following[circle[-1]] != value:
-                circle.append(following[circle[-1]])
-            yield _broken(SEQUENTIAL, register, "each of " + ", ".join(map(register.words, circle)) + " was set where "
-                          "another was found, so that none can have been the first", [replaced[one] for one in circle])
+            cycle = [value]
+            while following[cycle[-1]] != value:
+                cycle.append(following[cycle[-1]])
+            yield _violation(SEQUENTIAL, register, "compare-and-sets replaced " + ", ".join(map(register.words, cycle))
+                          + " with each other in a cycle, so none can be first", [replaced[one] for one in cycle])
 
 
 def _inside_sessions(register: Register, chains: _Chains) -> Iterator[Anomaly]:
-    """A value read before the session itself wrote it, or the values of a chain in the wrong order."""
+    """Find a value that a session read before it wrote it, or values of a chain seen in the wrong order."""
     for session in register.sessions.values():
-        read: dict[Hashable, Sighting] = {}
-        for sighting in session:
-            if sighting.kind == READ:
-                read.setdefault(sighting.value, sighting)
-            elif sighting.value in read:
-                before = read[sighting.value]
-                yield _broken(SEQUENTIAL, register, f"{_one_after_another(register, before, sighting)}, but the "
-                              "writing must come first", [before.call, sighting.call])
+        read: dict[Hashable, Access] = {}
+        for access in session:
+            if access.kind == READ:
+                read.setdefault(access.value, access)
+            elif access.value in read:
+                before = read[access.value]
+                yield _violation(SEQUENTIAL, register, f"{_one_after_another(register, before, access)}, but the "
+                              "write must come first", [before.call, access.call])
         for first, then in pairwise(session):
             (start, place), (other, later) = (chains.get(one.value, (one.value, 0)) for one in (first, then))
             if start == other and later < place:
-                yield _broken(SEQUENTIAL, register, f"{_one_after_another(register, first, then)}, but "
-                              f"compare-and-sets made {register.words(first.value)} of {register.words(then.value)}",
+                yield _violation(SEQUENTIAL, register, f"{_one_after_another(register, first, then)}, but compare-and-"
+                              f"sets put {register.words(then.value)} before {register.words(first.value)}",
                               [first.call, then.call])
 
 
-# --- in words ---------------------------------------------------------------------------------------------------------
+# --- messages ---------------------------------------------------------------------------------------------------------
 
 
-def _one_after_another(register: Register, first: Sighting, then: Sighting) -> str:
+def _one_after_another(register: Register, first: Access, then: Access) -> str:
     return (f"process {first.process} {first.kind} {register.words(first.value)} and then {then.kind} "
             f"{register.words(then.value)}")
 
 
-def _circle(name: str, register: Register, cycle: list[Step]) -> Anomaly:
+def _cycle_anomaly(name: str, register: Register, cycle: list[Step]) -> Anomaly:
     sentences: list[str] = []
     place = 0
     while place < len(cycle):
@@ -299,22 +291,22 @@ def _circle(name: str, register: Register, cycle: list[Step]) -> Anomaly:
         if step.because.words:
             sentences.append(step.because.words)
         else:
-            # Versions: all the steps between two of them in one.
+            # Merge consecutive steps between versions into one sentence.
             while place + 1 < len(cycle) and not cycle[place + 1].because.words:
                 place += 1
             sentences.append(f"{register.words(step.before)} came before {register.words(cycle[place].after)}")
         place += 1
     calls = [call for step in cycle for call in step.because.calls]
-    return _broken(name, register, "; ".join(sentences) + ": these cannot all be in one order", calls)
+    return _violation(name, register, "; ".join(sentences) + ": these cannot all be in one order", calls)
 
 
-def _unwritten(register: Register, sighting: Sighting) -> Anomaly:
-    held = f"{sighting.call.result!r} as " if register.versioned else ""
-    return _broken(UNWRITTEN, register, f"process {sighting.process} read {held}{register.words(sighting.value)}, "
-                   "which nobody wrote", [sighting.call])
+def _unwritten(register: Register, access: Access) -> Anomaly:
+    held = f"{access.call.result!r} as " if register.versioned else ""
+    return _violation(UNWRITTEN, register, f"process {access.process} read {held}{register.words(access.value)}, "
+                   "which was never written", [access.call])
 
 
-def _broken(kind: str, register: Register, message: str, calls: Sequence[Call]) -> Anomaly:
+def _violation(kind: str, register: Register, message: str, calls: Sequence[Call]) -> Anomaly:
     indexes = tuple(dict.fromkeys(call.index for call in calls))
     return Anomaly(kind, _where(register) + message, indexes, {"key": plain_value(register.key)}).in_one_line()
 
@@ -323,49 +315,42 @@ def _where(register: Register) -> str:
     return "" if register.key is None else f"key {register.key!r}: "
 
 
-# --- by name ----------------------------------------------------------------------------------------------------------
+# --- the models -------------------------------------------------------------------------------------------------------
 
-_ASKS = "It takes reads, writes and compare-and-sets of registers with versions, or with values written only once; a " \
-        "key where a value was written twice is undecided. An operation that crashed counts if its value was seen."
-
-
+_INITIAL_OPTION = {"initial": "the initial value of every key"}
 _WRITE_TIMES = {
-    "write_times": "a write that returned before another was called comes before it; so it is taken unless told `no`"}
+    "write_times": "assume that a write that returned before another began comes first (default); use `no` if the "
+                   "later write may lose"}
 
 
 def _model(
-    name: str, summary: str, example: str, analyse: Callable[..., AnomalyReport], options: Mapping[str, str] = {}
+    name: str, summary: str, definition: str, analyse: Callable[..., AnomalyReport], options: Mapping[str, str] = {}
 ) -> AnomalyModel:
     return AnomalyModel(
-        f"{summary}, key by key", analyse, {"initial": "the first value of every key", **options},
-        {name: f"{example} {_ASKS}", UNWRITTEN: _UNWRITTEN_WORDS}, FUNCTIONS)
+        summary, analyse, {**_INITIAL_OPTION, **options}, {name: definition, UNWRITTEN: _UNWRITTEN_DEFINITION},
+        FUNCTIONS)
 
 
-#: By name, as the command line knows them.
+#: By the names that `--model` takes.
 MODELS: dict[str, AnomalyModel] = {
     SEQUENTIAL: _model(
-        SEQUENTIAL, "registers that are sequentially consistent: one order explains all, each process in its own order",
-        "The operations of a key have no order that explains what was read and has each process's operations in the "
-        "process's order: `p: read() -> 1, read() -> 2` and `q: read() -> 2, read() -> 1`.",
-        _judge(SEQUENTIAL, pairwise)),
+        SEQUENTIAL, "registers that are sequentially consistent, key by key",
+        "No order of a key's operations explains the reads and respects each process's order.",
+        _checker(SEQUENTIAL, pairwise)),
     "monotonic-reads": _model(
-        "monotonic-reads", "registers where no process reads an older value than it read before",
-        "A process read an older value than before: `p: read() -> 1, read() -> 2, read() -> 1`, or `p: write(1), "
-        "write(2)` and then `q: read() -> 2, read() -> 1`.",
-        _judge_by_write_times("monotonic-reads", _reads_then_reads), _WRITE_TIMES),
+        "monotonic-reads", "registers whose reads never go back in time within a process",
+        "A process read 1, then 2, then 1 again.",
+        _checker_with_write_times("monotonic-reads", _reads_then_reads), _WRITE_TIMES),
     "read-your-writes": _model(
-        "read-your-writes", "registers where no process reads an older value than it wrote itself",
-        "A process read a value older than its own last write: `p: write(1), write(2), read() -> 1`, or `p: write(1), "
-        "read() -> 2` and `q: write(2), read() -> 1`.",
-        _judge_by_write_times("read-your-writes", _writes_then_reads), _WRITE_TIMES),
+        "read-your-writes", "registers in which each process sees its own writes",
+        "A process wrote 1, then 2, and then read 1.",
+        _checker_with_write_times("read-your-writes", _writes_then_reads), _WRITE_TIMES),
     "monotonic-writes": _model(
-        "monotonic-writes", "registers where the writes of a process are seen in its order",
-        "Readers saw the writes of a process in another order: `p: write(1), write(2)` and `q: read() -> 2, "
-        "read() -> 1`.",
-        _judge("monotonic-writes", _writes_then_writes, _reads_then_reads)),
+        "monotonic-writes", "registers in which the writes of a process are seen in order",
+        "A process wrote 1, then 2; another read 2, then 1.",
+        _checker("monotonic-writes", _writes_then_writes, _reads_then_reads)),
     "writes-follow-reads": _model(
-        "writes-follow-reads", "registers where what a process writes is seen after what it had read",
-        "Readers saw a write before what its writer had read: `p: read() -> 1, write(2)` and `q: read() -> 2, "
-        "read() -> 1`.",
-        _judge("writes-follow-reads", _reads_then_writes, _reads_then_reads)),
+        "writes-follow-reads", "registers in which a write is seen after the values that its process had read",
+        "A process read 1, then wrote 2; another read 2, then 1.",
+        _checker("writes-follow-reads", _reads_then_writes, _reads_then_reads)),
 }

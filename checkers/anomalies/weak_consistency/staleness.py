@@ -1,8 +1,8 @@
-"""Bounded staleness: a reading may be so old and no older.
+"""Bounded staleness: a read may return an old value, up to a maximum age.
 
-Golab, Li and Shah, "Analyzing consistency properties for fun and profit" (PODC 2011): let every reading have begun so
-much earlier; the history is within the bound exactly if it is then linearizable. Writes and compare-and-sets keep their
-intervals. The unit is that of the history's times; positions, where it has none.
+Method of Golab, Li and Shah, "Analyzing consistency properties for fun and profit" (PODC 2011): move the start of every
+read earlier by the bound. The history is within the bound exactly if it is then linearizable. Writes and
+compare-and-sets keep their intervals. The unit is that of the history's times, or line positions if it has no times.
 
     write(1) over [0, 1], write(2) over [2, 3], read() -> 1 over [10, 11]        older than 6, not older than 7
 """
@@ -28,7 +28,7 @@ _READS = ("read", "sync-read")
 
 
 def within(operations: Iterable[Operation], bound: int, unit: int = 1) -> list[Operation]:
-    """The operations as they are if readings may be that old; `unit`: see `Clock`."""
+    """Return the operations with each read starting `bound` earlier. For `unit`, see `Clock`."""
     if not bound:
         return list(operations)
     return [operation._replace(call=(operation.call // unit - bound) * unit) if operation.f in _READS else operation
@@ -38,13 +38,14 @@ def within(operations: Iterable[Operation], bound: int, unit: int = 1) -> list[O
 def analyse(
     calls: Sequence[Call], initial: Any = None, staleness: int | None = None, budget: Budget | None = None
 ) -> AnomalyReport:
-    """Whether no reading is older than `staleness`; without it, a note says how old the oldest is.
+    """Check that no read is older than `staleness`. Without a bound, a note gives the age of the oldest read.
 
-    budget: limits of work, time and memory; beyond them the verdict is `unknown`. None: no limit.
-    Raises HistoryError for what is no register's history, InputError for a negative bound.
+    budget: the limits on work, time and memory; None for no limit. Beyond them the verdict is `unknown`.
+
+    Raises HistoryError if this is not a register history, and InputError for a negative bound.
     """
     if staleness is not None and staleness < 0:
-        raise InputError(f"staleness={staleness}: a reading cannot be younger than now; give 0 or more")
+        raise InputError(f"staleness={staleness}: the bound cannot be negative; give 0 or more")
     evidence, limits = Evidence(), budget or Unlimited()
     anomalies: list[Anomaly] = []
     notes = []
@@ -65,9 +66,9 @@ def analyse(
         evidence.gap(*read_gaps(calls, initial, may_lag=staleness is None and not anomalies))
         if staleness is None and not anomalies and not evidence.reasons:
             oldest = _oldest(operations, model, longest, unit, limits)
-            notes.append(f"no reading is older than {oldest}, in the unit of the history's times")
+            notes.append(f"no read is older than {oldest}, in the unit of the history's times")
     except Exhausted as exhausted:
-        evidence.gap(f"undecided within {exhausted}: how old the oldest reading is")
+        evidence.gap(f"the age of the oldest read was not found within {exhausted}")
     return report(anomalies, notes=notes, evidence=evidence)
 
 
@@ -83,13 +84,13 @@ def _count(calls: Sequence[Call], evidence: Evidence) -> None:
 
 
 def _oldest(operations: list[Operation], model: Model, longest: int, unit: int, budget: Budget) -> int:
-    """The least bound within which all keys are; `longest` is one. Raises Exhausted when the budget does."""
+    """Return the smallest bound that all keys satisfy, at most `longest`. Raises Exhausted if the budget runs out."""
     oldest = 0
     by_key: dict[Hashable, list[Operation]] = {}
     for operation in operations:
         by_key.setdefault(operation.key, []).append(operation)
     for key, _ in _decided(operations, model, budget).deaths:
-        # Most keys are within the bound of those before them: try that first.
+        # Most keys satisfy the bound of the earlier keys, so try that first.
         low, high, middle = oldest, longest, oldest
         while low < high:
             budget.spend(0)
@@ -115,7 +116,7 @@ def _anomalies(analysis: Analysis, calls: Sequence[Call], staleness: int | None)
     for call in calls if analysis.deaths else ():
         indexes.setdefault((call.process, call.ret), []).append(call.index)
     for key, death in analysis.deaths:
-        words = f"is older than {staleness}" if staleness is not None else "is explained by no age"
+        words = f"is older than {staleness}" if staleness is not None else "is impossible with any staleness"
         where = "" if key is None else f"key {key!r}: "
         culprit = next((operation for operation in (death.operation, *reversed(death.related))
                         if operation.f in _READS), death.operation)
@@ -129,9 +130,7 @@ def _anomalies(analysis: Analysis, calls: Sequence[Call], staleness: int | None)
 
 
 MODEL = AnomalyModel(
-    "registers whose readings may be old, but only so much", analyse,
-    {"initial": "the first value of every key", "staleness": "how old a reading may be, in the unit of the history's "
-     "times; without it, how old the oldest is"},
-    {NAME: "With every reading begun so much earlier the history is still not linearizable: `write(1)` at 0, "
-           "`write(2)` at 2 to 3 and `read() -> 1` called at 10 is older than 6. Operations that crashed are taken as "
-           "linearizability takes them."}, FUNCTIONS)
+    "registers whose reads may be stale, up to a bound", analyse,
+    {"initial": "the initial value of every key",
+     "staleness": "the bound, in the history's time unit; without it, the oldest read's age is reported"},
+    {NAME: "The history is not linearizable even if every read begins earlier by the bound."}, FUNCTIONS)

@@ -1,8 +1,8 @@
-"""Workloads of Jepsen, elle-cli and Maelstrom that are judged by a rule of their own, each by a look at all it read.
+"""Checkers for the workloads of Jepsen, elle-cli and Maelstrom that have a simple rule of their own.
 
     WORKLOADS["bank"].analyse(calls, total_amount=100).verdict
 
-A rule is a module here. `their_names` lists all that these tools have, and what judges it.
+`model_aliases` maps all workloads of these tools to models.
 """
 
 from fencepost.checkers.anomalies.report import AnomalyModel
@@ -18,7 +18,7 @@ from fencepost.checkers.anomalies.workloads import (
     unique_ids,
 )
 
-#: By the names under which the command line knows them.
+#: By the names that `--model` takes.
 WORKLOADS: dict[str, AnomalyModel] = {
     "bank": bank.MODEL, "long-fork": long_fork.MODEL, "set-full": set_full.MODEL, "total-queue": total_queue.MODEL,
     "unique-ids": unique_ids.MODEL, **insertion_order.MODELS, "g2": g2.MODEL, "pn-counter": eventual_counter.MODEL,

@@ -13,7 +13,7 @@ from typing import Any
 
 from fencepost.checkers.anomalies.function_names import READS, Functions, wrong_shape
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport
-from fencepost.checkers.anomalies.workloads.findings import NO_READ, Check, listed, named, of_each_key, run_rule
+from fencepost.checkers.anomalies.workloads.findings import NO_READ, Check, group_by_key, listed, named, run_rule
 from fencepost.checkers.core.budget import Budget
 from fencepost.checkers.core.pace import paced
 from fencepost.checkers.linearizability.counterexample import plain_value
@@ -29,24 +29,25 @@ def analyse(
     calls: Iterable[Call], *, total_amount: int | None = None, allow_negative_balances: bool = False,
     budget: Budget | None = None,
 ) -> AnomalyReport:
-    """The reads whose balances are impossible.
+    """Find the reads whose balances are impossible.
 
-    total_amount: what all accounts hold together; None: what the first read shows, which then needs a second read.
+    total_amount: the sum of all balances. If None, the first read sets it, and a second read is needed.
     allow_negative_balances: whether an account may be overdrawn.
-    Raises HistoryError for a read that is no map of accounts to whole numbers.
+
+    Raises HistoryError if a read is not a map of accounts to integers.
     """
     return run_rule(partial(_findings, total_amount, allow_negative_balances), _FUNCTIONS, calls, budget)
 
 
 def _findings(total: int | None, overdrawn: bool, calls: list[Call], check: Check) -> Iterator[Anomaly]:
-    for own in of_each_key(calls):
+    for own in group_by_key(calls):
         reads = [(call, _balances(call)) for call in check.returned(own, "read")]
         if not reads:
             check.evidence.gap(NO_READ)
             continue
         first, balances = next((read for read in reads if read[1]), reads[0])
         due = total
-        because = "the accounts were given"
+        because = "total_amount is"
         if due is None:
             due = sum(balance or 0 for balance in balances.values())
             because = f"{named(first)} read"
@@ -85,35 +86,32 @@ def _moves_money(calls: list[Call], first: Call, last: Call) -> bool:
 def _wrong(
     call: Call, found: _Balances, accounts: _Balances, due: int, because: str, overdrawn: bool
 ) -> Iterator[Anomaly]:
-    """What is wrong with one reading: the first of Jepsen's four complaints."""
+    """Yield the first of Jepsen's four bank anomalies that this read has."""
     data = {"balances": plain_value(found)}
     unexpected = [account for account in found if account not in accounts]
     unknown = [account for account, balance in found.items() if balance is None]
     total = sum(balance or 0 for balance in found.values())
     negative = {account: balance for account, balance in found.items() if (balance or 0) < 0}
     if unexpected:
-        yield Anomaly("unexpected-key", f"{named(call)} read accounts that there were not: {listed(unexpected)}",
+        yield Anomaly("unexpected-key", f"{named(call)} read unknown accounts: {listed(unexpected)}",
                       (call.index,), data)
     elif unknown:
-        yield Anomaly("nil-balance", f"{named(call)} read nothing in accounts {listed(unknown)}", (call.index,), data)
+        yield Anomaly("nil-balance", f"{named(call)} read nil in accounts {listed(unknown)}", (call.index,), data)
     elif total != due:
-        yield Anomaly("wrong-total", f"{named(call)} read {total} in all accounts together, where {because} {due}: "
-                      "transfers keep the sum", (call.index,), {**data, "total": total, "expected": due})
+        yield Anomaly("wrong-total", f"{named(call)} read a total of {total}, but {because} {due}: transfers must "
+                      "keep the sum", (call.index,), {**data, "total": total, "expected": due})
     elif negative and not overdrawn:
         yield Anomaly("negative-value", f"{named(call)} read overdrawn accounts: "
                       f"{', '.join(f'{account} holds {balance}' for account, balance in negative.items())}",
                       (call.index,), data)
 
 
-_INFO = "`info`: only reads that returned are looked at; a transfer keeps the sum whatever became of it."
-
 MODEL = AnomalyModel(
-    "transfers between accounts and reads of all of them, whose sum must stay (Jepsen's bank)", analyse,
-    {"total_amount": "what all accounts hold together; without it, what the first reading shows",
+    "transfers between accounts, whose total must not change (Jepsen's bank)", analyse,
+    {"total_amount": "the sum of all balances (default: that of the first read)",
      "allow_negative_balances": "accounts may be overdrawn"},
-    {"wrong-total": "A read of all accounts shows another sum: `read() -> {0: 10, 1: 10}` and later `read() -> {0: 6, "
-                    f"1: 15}}`. {_INFO}",
-     "negative-value": f"An account is overdrawn: `read() -> {{0: -1, 1: 21}}`. {_INFO}",
-     "nil-balance": f"An account that there is has no balance: `read() -> {{0: null, 1: 20}}`. {_INFO}",
-     "unexpected-key": f"A read shows an account that the first one did not: `read() -> {{0: 10, 7: 10}}`. {_INFO}"},
+    {"wrong-total": "A read of all accounts shows a different sum.",
+     "negative-value": "An account is overdrawn.",
+     "nil-balance": "An account's balance is null.",
+     "unexpected-key": "A read shows an account that the first read did not."},
     _FUNCTIONS)

@@ -1,4 +1,4 @@
-"""Maelstrom's echo: every answer is what was asked, as such or as the field `echo` of a map."""
+"""Maelstrom's echo: every response must equal its request, directly or in the field `echo` of a map."""
 
 from collections.abc import Iterable, Iterator
 
@@ -13,7 +13,7 @@ _FUNCTIONS = Functions("an echo workload", {"echo": ()})
 
 
 def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:
-    """The answers that differ from their request; `unknown` if no request with a value was answered."""
+    """Find the responses that differ from their request. `unknown` if no request with a value got a response."""
     return run_rule(_findings, _FUNCTIONS, calls, budget)
 
 
@@ -35,5 +35,5 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
 
 MODEL = AnomalyModel(
     "messages that must come back as they were sent (Maelstrom's echo)", analyse, {},
-    {"wrong-echo": "An answer is not what was asked: `echo(\"a\") -> \"b\"`. `info`: only what returned counts."},
+    {"wrong-echo": "A response differs from its request."},
     _FUNCTIONS)

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator
 
 from fencepost.checkers.anomalies.function_names import READS, Functions, wrong_shape
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport
-from fencepost.checkers.anomalies.workloads.findings import NO_READ, Check, is_final, named, of_each_key, run_rule
+from fencepost.checkers.anomalies.workloads.findings import NO_READ, Check, group_by_key, is_final, named, run_rule
 from fencepost.checkers.core.budget import Budget
 from fencepost.checkers.core.pace import paced
 from fencepost.checkers.linearizability.models.reading import hashable
@@ -25,15 +25,15 @@ _FUNCTIONS = Functions("a counter", {"add": (), "read": READS})
 
 
 def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:
-    """The final reads that no sum explains; `unknown` if no final read returned or nothing was added.
+    """Find the final reads that match no possible sum. `unknown` if no final read returned or nothing was added.
 
-    Raises HistoryError for a value that is no number.
+    Raises HistoryError for a value that is not a number.
     """
     return run_rule(_findings, _FUNCTIONS, calls, budget)
 
 
 def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
-    for own in of_each_key(calls):
+    for own in group_by_key(calls):
         adds = [(call, _amount(call)) for call in paced(own, check.spend) if call.f == "add" and call.type != FAIL]
         reads = [(call, _count(call)) for call in check.returned(own, "read")]
         final = _final_reads(own)
@@ -56,12 +56,12 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
         for call, count in finals:
             if count not in sums:
                 yield Anomaly(
-                    "wrong-sum", f"{named(call)} read {call.result!r} in the end, but what was added makes {due}",
+                    "wrong-sum", f"{named(call)} is a final read of {call.result!r}, but the additions make {due}",
                     (call.index,), {"value": call.result, "least": least, "most": most})
 
 
 def _final_reads(calls: list[Call]) -> set[int]:
-    """The indexes of the reads that were meant to be final, whether or not they returned."""
+    """Return the indexes of the final reads, whether or not they returned."""
     marked = {call.index for call in calls if call.f == "read" and is_final(call)}
     if marked:
         return marked
@@ -95,7 +95,7 @@ def _amount(call: Call) -> int:
 
 
 def _count(call: Call) -> float:
-    """What a read returned; nil is a counter that does not exist yet."""
+    """Return the value of a read. Nil means that the counter does not exist yet, and counts as 0."""
     count = 0 if call.result is None else call.result
     if isinstance(count, bool) or not isinstance(count, int | float):
         raise wrong_shape(call, "give a number", count)
@@ -103,8 +103,7 @@ def _count(call: Call) -> float:
 
 
 MODEL = AnomalyModel(
-    "a counter that shows the sum of all additions in the end (Maelstrom's g-counter and pn-counter)", analyse, {},
-    {"wrong-sum": "A final read is no sum of the additions: `add(2)`, and `read() -> 1` in the end. Final reads "
-                  "have the field `final?`; without it, they end their process and begin after the last add. `info`: "
-                  "an indeterminate addition may count or not."},
+    "an eventually consistent counter (Maelstrom's g-counter and pn-counter)", analyse, {},
+    {"wrong-sum": "A final read matches no possible sum of the additions. Final reads have the field `final?`. If "
+                  "none has it, a read is final if it ends its process and begins after the last add."},
     _FUNCTIONS)

@@ -13,7 +13,7 @@ from fencepost.histories.pairing import INFO, OK, Call
 
 #: The gap of a history, or of one of its keys, without a successful read.
 NO_READ = "nothing was tested: no read ever returned"
-#: The values that an anomaly keeps in its data; the others are only counted.
+#: How many values an anomaly keeps in its data. The rest are only counted.
 KEPT_VALUES = 32
 
 
@@ -25,11 +25,11 @@ class Check:
         self.spend = budget.spend
 
     def returned(self, calls: Iterable[Call], *functions: str) -> Iterator[Call]:
-        """The `ok` calls of these functions. Indeterminate ones are counted as left out."""
+        """Yield the `ok` calls of these functions. Indeterminate calls are counted as left out."""
         for call in paced(calls, self.spend):
             if call.f in functions:
                 if call.type == OK:
-                    # A read of a whole collection is much work for one operation.
+                    # A read of a large collection is expensive, so check the budget after each.
                     if isinstance(call.result, list | tuple | dict) and len(call.result) > KEPT_VALUES:
                         self.spend(1)
                     yield call
@@ -42,7 +42,7 @@ Rule = Callable[[list[Call], Check], Iterable[Anomaly]]
 
 
 def run_rule(rule: Rule, functions: Functions, calls: Iterable[Call], budget: Budget | None) -> AnomalyReport:
-    """The report on what a rule finds; if the budget runs out, on what it found until then."""
+    """Run a rule and return its report. If the budget runs out, the report has the anomalies found so far."""
     check = Check(budget or Unlimited())
     anomalies: list[Anomaly] = []
     try:
@@ -55,8 +55,8 @@ def run_rule(rule: Rule, functions: Functions, calls: Iterable[Call], budget: Bu
     return report(anomalies, evidence=check.evidence)
 
 
-def of_each_key(calls: Iterable[Call]) -> list[list[Call]]:
-    """The calls of each key, in the order in which keys appear."""
+def group_by_key(calls: Iterable[Call]) -> list[list[Call]]:
+    """Group the calls by key, in order of first appearance."""
     members: dict[Hashable, list[Call]] = {}
     for call in calls:
         members.setdefault(hashable(call.key), []).append(call)
@@ -64,7 +64,7 @@ def of_each_key(calls: Iterable[Call]) -> list[list[Call]]:
 
 
 def elements(call: Call) -> tuple[Any, ...]:
-    """The elements that a read returned; nil, Go's empty slice, has none. Raises HistoryError for other values."""
+    """Return the elements of a read. Nil (Go's empty slice) has none. Raises HistoryError for other values."""
     if call.result is None:
         return ()
     if not isinstance(call.result, list | tuple | set | frozenset):
@@ -87,12 +87,12 @@ def is_final(call: Call) -> bool:
 
 
 def named(call: Call) -> str:
-    """Which operation it is, in words."""
+    """Return the name of the operation in messages."""
     return f"operation {call.index} (process {call.process}, {call.type})"
 
 
 def listed(values: Iterable[Any], total: int | None = None, limit: int = 8) -> str:
-    """The first few values in words. total: how many there are, if `values` is only the beginning."""
+    """Format the first few values. `total` is the full count, if `values` holds only the first ones."""
     words = [repr(value) for value in values]
     more = (total or len(words)) - limit
     return ", ".join(words[:limit]) + (f" and {more} more" if more > 0 else "")

@@ -22,7 +22,7 @@ _FUNCTIONS = Functions("a G2 workload", {"insert": ()})
 
 
 def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:
-    """The keys for which more than one insert succeeded; `unknown` unless some key had a success and a rival."""
+    """Find the keys with several successful inserts. `unknown` unless a successful insert had a competitor."""
     return run_rule(_findings, _FUNCTIONS, calls, budget)
 
 
@@ -49,7 +49,6 @@ def _key(call: Call) -> Hashable:
 
 
 MODEL = AnomalyModel(
-    "pairs of inserts of which one at most may succeed (Jepsen's test of Adya's G2)", analyse, {},
-    {"G2": "Both transactions of a pair inserted a row: each read that there was none, and missed the other's. `info`: "
-           "only what returned counts."},
+    "pairs of inserts of which at most one may succeed (Jepsen's test of Adya's G2)", analyse, {},
+    {"G2": "Both transactions of a pair found no row and inserted one."},
     _FUNCTIONS)

@@ -1,10 +1,10 @@
-"""Whether what was inserted later can be seen without what was inserted before.
+"""Checks that a later insert is never visible without the earlier ones.
 
-causal-reverse (Jepsen; `comments` in elle-cli): writes insert values, reads return all that there are.
-    write(1) ok, write(2) ok, read() -> [2]             refused: 1 was there before 2 was begun
-subkeys (elle-cli's `sequential`): a process inserts the subkeys of a key in their order, and reads ask them in reverse.
-    read() -> [key, [nil, 1]]                           allowed: the last is not there yet
-    read() -> [key, [2, nil]]                           refused: the last is there, and the one before it is not
+causal-reverse (Jepsen; `comments` in elle-cli): writes insert values, and reads return all values.
+    write(1) ok, write(2) ok, read() -> [2]             invalid: 1 was written before the write of 2 began
+subkeys (elle-cli's `sequential`): a process inserts the subkeys of a key in order, and reads fetch them in reverse.
+    read() -> [key, [nil, 1]]                           valid: the last subkey is not written yet
+    read() -> [key, [2, nil]]                           invalid: the last subkey exists without the earlier one
 """
 
 from bisect import bisect_left
@@ -20,9 +20,9 @@ from fencepost.checkers.anomalies.workloads.findings import (
     Check,
     element_of,
     elements,
+    group_by_key,
     listed,
     named,
-    of_each_key,
     run_rule,
 )
 from fencepost.checkers.core.budget import Budget
@@ -37,9 +37,9 @@ _NOTHING_SEEN = "nothing was tested: no read saw any write, so the writes may al
 
 
 def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:
-    """The reads that have a value and lack one that had been written before that was begun, or that nobody wrote.
+    """Find the reads that have a value without an earlier one, or that have an unwritten value.
 
-    The verdict is `unknown` if no read saw a value. Raises HistoryError for a read that gives no list.
+    The verdict is `unknown` if no read saw a value. Raises HistoryError if a read does not return a list.
     """
     return run_rule(_findings, _FUNCTIONS, calls, budget)
 
@@ -57,14 +57,14 @@ class _Writes:
         self._rank = {value: rank for rank, value in enumerate(self.acknowledged)}
 
     def missing_before(self, write: Call, seen: dict[Hashable, None]) -> tuple[int, list[Hashable]]:
-        """How many values were acknowledged before `write` began and are not in `seen`, and the first few of them."""
+        """Return the count and the first few of the values acknowledged before `write` began that `seen` lacks."""
         due = bisect_left(self._returns, write.call)
         count = due - sum(self._rank.get(value, due) < due for value in seen)
         return count, list(islice((value for value in self.acknowledged if value not in seen), min(count, KEPT_VALUES)))
 
 
 def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
-    for own in of_each_key(calls):
+    for own in group_by_key(calls):
         writes = _Writes(paced(own, check.spend))
         has_read = False
         for call in check.returned(own, "read"):
@@ -77,10 +77,10 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
                 check.evidence.leave_out(_EMPTY)
         if not has_read:
             check.evidence.gap(NO_READ)
-    _require_a_sighting(check)
+    _require_a_seen_write(check)
 
 
-def _require_a_sighting(check: Check) -> None:
+def _require_a_seen_write(check: Check) -> None:
     if not check.evidence.checked:
         check.evidence.gap(_NOTHING_SEEN if _EMPTY in check.evidence.left_out else NO_READ)
 
@@ -88,7 +88,7 @@ def _require_a_sighting(check: Check) -> None:
 def _wrong(read: Call, seen: dict[Hashable, None], writes: _Writes) -> Iterator[Anomaly]:
     unexpected = [value for value in seen if value not in writes.begun]
     if unexpected:
-        yield Anomaly("unexpected", f"{named(read)} read {listed(unexpected)}, which nobody wrote, or whose write "
+        yield Anomaly("unexpected", f"{named(read)} read {listed(unexpected)}, which was never written, or whose write "
                       "failed", (read.index,), {"elements": plain_value(tuple(unexpected))})
     latest = max((writes.begun[value] for value in seen if value in writes.begun), key=_called, default=None)
     if latest is None:
@@ -107,9 +107,9 @@ def _called(call: Call) -> int:
 
 
 def analyse_subkeys(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:
-    """The reads in which a subkey is there and one that was inserted before it is not, or whose key nobody wrote.
+    """Find the reads that have a subkey without an earlier one, or that have subkeys of an unwritten key.
 
-    The verdict is `unknown` if no read saw a subkey. Raises HistoryError for a read that gives no [key, [value, ...]].
+    The verdict is `unknown` if no read saw a subkey. Raises HistoryError if a read is not [key, [value, ...]].
     """
     return run_rule(_gaps, _FUNCTIONS, calls, budget)
 
@@ -125,13 +125,13 @@ def _gaps(calls: list[Call], check: Check) -> Iterator[Anomaly]:
             continue
         check.evidence.check("reads")
         if written and key not in written:
-            yield Anomaly("unexpected", f"{named(call)} read {found!r} of key {key!r}, which nobody wrote",
+            yield Anomaly("unexpected", f"{named(call)} read {found!r} of key {key!r}, which was never written",
                           (call.index,), {"values": plain_value(found)})
         if False in there[there.index(True):]:
             yield Anomaly(
-                "gap", f"{named(call)} read {found!r}, the last subkey first: one is there, and one that was "
-                "inserted before it is not", (call.index,), {"values": plain_value(found)})
-    _require_a_sighting(check)
+                "gap", f"{named(call)} read {found!r} (newest subkey first): a subkey exists, but an earlier one is "
+                "missing", (call.index,), {"values": plain_value(found)})
+    _require_a_seen_write(check)
 
 
 def _written_key(call: Call) -> Any:
@@ -140,7 +140,7 @@ def _written_key(call: Call) -> Any:
 
 
 def _subkeys(call: Call) -> tuple[Hashable, list[object]]:
-    """The key that a read asked for, and its subkeys; nil stands for none."""
+    """Return the key of a read and its subkeys. Nil means no subkeys."""
     value = call.result if call.key is None and call.result is not None else [call.key, call.result]
     if isinstance(value, list | tuple) and len(value) == 2 and isinstance(value[1], list | tuple | None):
         return hashable(value[0]), list(value[1] or ())
@@ -149,19 +149,14 @@ def _subkeys(call: Call) -> tuple[Hashable, list[object]]:
 
 MODELS = {
     "causal-reverse": AnomalyModel(
-        "inserts, and reads that have no later one without the earlier ones (Jepsen's causal-reverse, comments)",
+        "inserts that must become visible in order (Jepsen's causal-reverse, elle-cli's comments)",
         analyse, {},
-        {"missing-predecessor": "A read has a value and lacks one that was there before that was begun: `write(1)`, "
-                                "`write(2)`, `read() -> [2]`. `info`: an indeterminate write may be missing.",
-         "unexpected": "A read has a value that nobody wrote, or whose write failed: `read() -> [7]`. `info`: an "
-                       "indeterminate write may be seen."},
+        {"missing-predecessor": "A read has a value, but lacks one that was acknowledged before that write began.",
+         "unexpected": "A read has a value that was never written, or whose write failed."},
         _FUNCTIONS),
     "subkeys": AnomalyModel(
-        "subkeys inserted in their order and read in reverse, without a gap (elle-cli's sequential)", analyse_subkeys,
-        {},
-        {"gap": "A subkey is there and one that the same process had inserted before is not: `read() -> [key, [2, "
-                "null]]`, the last first. `info`: only what returned counts.",
-         "unexpected": "A read has subkeys of a key that nobody wrote: `write(1)`, `read() -> [7, [2, 1]]`. `info`: "
-                       "any write may have inserted subkeys."},
+        "subkeys that are inserted in order and read in reverse (elle-cli's sequential)", analyse_subkeys, {},
+        {"gap": "A read has a subkey without an earlier one: `[key, [2, null]]`.",
+         "unexpected": "A read has subkeys of a key that no write, even a failed one, used."},
         _FUNCTIONS),
 }

@@ -1,9 +1,9 @@
-"""Jepsen's long fork: two reads that saw independent writes in opposite orders.
+"""Jepsen's long fork: two reads saw independent writes in opposite orders.
 
-    write x, write y, read(x, y) -> (1, nil), read(x, y) -> (nil, 1)        x came before y, and after it
+    write x, write y, read(x, y) -> (1, nil), read(x, y) -> (nil, 1)        x came both before and after y
 
-Each key is written once, by a transaction `[["w", key, value]]`; reads are transactions `[["r", key, value], ...]` that
-ask groups of keys. Snapshot isolation forbids a fork; parallel snapshot isolation permits it.
+Each key is written once, by a transaction `[["w", key, value]]`. Reads are transactions `[["r", key, value], ...]` over
+groups of keys. Snapshot isolation forbids a fork; parallel snapshot isolation permits it.
 """
 
 from collections import Counter
@@ -12,7 +12,7 @@ from itertools import pairwise
 
 from fencepost.checkers.anomalies.function_names import READS, TRANSACTIONS, Functions, wrong_shape
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport
-from fencepost.checkers.anomalies.weak_consistency.orders import Because, Order
+from fencepost.checkers.anomalies.weak_consistency.orders import OrderConstraints, Reason
 from fencepost.checkers.anomalies.workloads.findings import NO_READ, Check, listed, named, run_rule
 from fencepost.checkers.core.budget import Budget
 from fencepost.checkers.core.pace import paced
@@ -33,10 +33,10 @@ _Groups = dict[tuple[Hashable, ...], list[_Seen]]
 
 
 def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:
-    """The forks, and the reads of values that nobody wrote.
+    """Find the forks, and the reads of unwritten values.
 
     The verdict is `unknown` if a key was written twice, or if no read saw a write and shared two keys with other reads.
-    Raises HistoryError for a transaction that is neither one write nor reads alone.
+    Raises HistoryError for a transaction that is neither a single write nor read-only.
     """
     return run_rule(_findings, _FUNCTIONS, calls, budget)
 
@@ -85,15 +85,15 @@ def _parts(call: Call) -> list[tuple[str, Hashable, Hashable]]:
 
 
 def _count(groups: _Groups, check: Check) -> None:
-    """A read is evidence if it saw a write and shares two keys with other reads."""
+    """Count the evidence: reads that saw a write and share two keys with other reads."""
     readers = Counter(key for keys, reads in groups.items() for _ in reads for key in keys)
     for keys, reads in groups.items():
-        telling = sum(bool(seen) for _, seen in reads)
-        check.evidence.leave_out("reads that saw no write", len(reads) - telling)
+        informative = sum(bool(seen) for _, seen in reads)
+        check.evidence.leave_out("reads that saw no write", len(reads) - informative)
         if sum(readers[key] > 1 for key in keys) > 1:
-            check.evidence.check("reads", telling)
+            check.evidence.check("reads", informative)
         else:
-            check.evidence.leave_out("reads that share fewer than two keys with others", telling)
+            check.evidence.leave_out("reads that share fewer than two keys with others", informative)
     if not check.evidence.checked:
         check.evidence.gap("nothing was tested: no read saw a write and shared two keys with another read"
                            if groups else NO_READ)
@@ -103,22 +103,22 @@ def _unexpected(groups: _Groups, written: dict[Hashable, tuple[Call, Hashable]],
     for call, seen in paced((read for reads in groups.values() for read in reads), check.spend):
         for key, value in seen.items():
             if key not in written or written[key][1] != value:
-                yield Anomaly("unexpected", f"{named(call)} read {value!r} in {key!r}, which nobody wrote, or whose "
-                              "write failed", (call.index,), {"key": plain_value(key), "value": plain_value(value)})
-
+                yield Anomaly(
+                    "unexpected", f"{named(call)} read {value!r} in {key!r}, which was never written, or whose write "
+                    "failed", (call.index,), {"key": plain_value(key), "value": plain_value(value)})
 
 def _forks_across_groups(groups: _Groups, check: Check) -> Iterator[Anomaly]:
     """A read comes after the writes that it saw and before those that it missed; a cycle of these is a fork."""
     if sum(map(len, groups)) == len({key for keys in groups for key in keys}):
         return
-    order = Order(check.spend)
+    order = OrderConstraints(check.spend)
     for keys, reads in groups.items():
         for call, seen in paced(reads, check.spend):
             for key in keys:
                 ends = [("write", key), ("read", call.index)]
                 before, after = ends if key in seen else ends[::-1]
                 words = f"{named(call)} {'saw' if key in seen else 'missed'} the write of {key!r}"
-                order.add(before, after, Because(words, (call,), key in seen))
+                order.add(before, after, Reason(words, (call,), key in seen))
     for cycle in order.cycles():
         yield Anomaly(
             "long-fork", "; ".join(step.because.words for step in cycle) + ": no order of the writes explains this",
@@ -127,14 +127,14 @@ def _forks_across_groups(groups: _Groups, check: Check) -> Iterator[Anomaly]:
 
 
 def _forks(reads: list[_Seen]) -> Iterator[Anomaly]:
-    """Sets that can be put in one row, each within the next, have no fork; ordered by size they stand so."""
+    """Find forks among reads of the same keys. Without a fork, each read contains the next smaller one."""
     for (first, earlier), (second, later) in pairwise(sorted(reads, key=_size)):
         only_first = [key for key in earlier if key not in later]
         if only_first:
             only_second = [key for key in later if key not in earlier]
             yield Anomaly(
-                "long-fork", f"{named(first)} saw {listed(only_first)} written and {listed(only_second)} not, and "
-                f"{named(second)} saw it the other way round: no order of the writes explains both",
+                "long-fork", f"{named(first)} saw the write of {listed(only_first)} but not of {listed(only_second)}, "
+                f"and {named(second)} saw the opposite: no order of the writes explains both",
                 (first.index, second.index), {"keys": [plain_value(only_first[0]), plain_value(only_second[0])]})
 
 
@@ -143,11 +143,8 @@ def _size(seen: _Seen) -> int:
 
 
 MODEL = AnomalyModel(
-    "single writes and reads of groups of keys, which must agree on the order of the writes (Jepsen's long fork)",
+    "single writes, and reads of several keys that must agree on their order (Jepsen's long fork)",
     analyse, {},
-    {"long-fork": "Two reads of the same keys each saw a write that the other missed: `[r x 1, r y null]` and `[r x "
-                  "null, r y 1]`. `info`: an indeterminate write counts once somebody saw it; an indeterminate "
-                  "read proves nothing.",
-     "unexpected": "A read has a value that nobody wrote, or whose write failed: `[w x 1]` and `[r x 7, r y null]`. "
-                   "`info`: an indeterminate write may be seen."},
+    {"long-fork": "Two reads each saw a write that the other missed.",
+     "unexpected": "A read has a value that was never written, or whose write failed."},
     _FUNCTIONS)

@@ -1,11 +1,11 @@
-"""Jepsen's full look at a set: elements are added, and every read returns all that there is.
+"""Jepsen's set-full: elements are added to a set, and every read returns the whole set.
 
-    add(1) ok, read() -> [1], read() -> []        lost: 1 was there, and no read that began later has it
+    add(1) ok, read() -> [1], read() -> []        lost: 1 was present, and the last read lacks it
     add(1) ok, read() -> [], read() -> [1]        stale: the first read began after the add had returned
 
-An element is known from the moment at which its add returned or a read that has it did. Lost elements always count,
-stale ones where the set should be linearizable. Maelstrom's broadcast is the same under another name, except that a
-message may be delivered twice.
+An element is known once its add returns, or a read that contains it returns. Lost elements always count. Stale elements
+count only if the set should be linearizable. Maelstrom's broadcast is the same workload, except that a message may be
+delivered twice.
 """
 
 from collections import Counter
@@ -19,10 +19,10 @@ from fencepost.checkers.anomalies.workloads.findings import (
     Check,
     element_of,
     elements,
+    group_by_key,
     is_final,
     listed,
     named,
-    of_each_key,
     run_rule,
 )
 from fencepost.checkers.core.budget import Budget
@@ -32,7 +32,7 @@ from fencepost.histories.pairing import FAIL, OK, Call
 
 _ADDS = ("add", "broadcast")
 _FUNCTIONS = Functions("a set", {"add": ("insert",), "broadcast": (), "read": READS}, harmless=("topology",))
-_EVENTUAL = "reads may lag: use linearizable=yes where they may not"
+_EVENTUAL = "reads may lag: use linearizable=yes if they must not"
 _REDELIVERED = "a broadcast may deliver a message twice, as in Maelstrom"
 _NO_FINAL_READ = "no final read returned, and earlier reads may lag"
 
@@ -42,12 +42,13 @@ _Read = tuple[Call, tuple[Hashable, ...]]
 def analyse(
     calls: Iterable[Call], *, linearizable: bool = False, allow_duplicates: bool = False, budget: Budget | None = None
 ) -> AnomalyReport:
-    """Which elements were lost, stale, twice in a read, or never added.
+    """Find the elements that were lost, stale, duplicated in a read, or never added.
 
     linearizable: whether a read that begins after an add returned must have the element.
-    allow_duplicates: whether a read may have an element twice; it always may in a history of broadcasts.
-    The verdict is `unknown` if no element was ever seen to stay, or if reads are marked as final and none of them
-    returned. Raises HistoryError for a read that gives no list.
+    allow_duplicates: whether a read may have an element twice. Always true for a history of broadcasts.
+
+    The verdict is `unknown` if no read tested whether an element was kept, or if reads are marked as final and none of
+    them returned. Raises HistoryError if a read does not return a list.
     """
     return run_rule(partial(_findings, linearizable, allow_duplicates), _FUNCTIONS, calls, budget)
 
@@ -56,7 +57,7 @@ def _findings(linearizable: bool, allow_duplicates: bool, calls: list[Call], che
     repeats = "allow_duplicates is set" if allow_duplicates else None
     if any(call.f == "broadcast" for call in calls):
         repeats = _REDELIVERED
-    for own in of_each_key(calls):
+    for own in group_by_key(calls):
         reads = sorted(((call, elements(call)) for call in check.returned(own, "read")), key=_begun)
         adds = [(element_of(call), call) for call in paced(own, check.spend) if call.f in _ADDS and call.type != FAIL]
         if not reads:
@@ -67,7 +68,7 @@ def _findings(linearizable: bool, allow_duplicates: bool, calls: list[Call], che
             continue
         check.evidence.check("reads", len(reads))
         attempted = dict(adds)
-        yield from _odd_elements(reads, attempted, repeats, check)
+        yield from _duplicated_or_unexpected(reads, attempted, repeats, check)
         finals = [call.type for call in own if call.f == "read" and is_final(call)]
         unfinished = bool(finals) and OK not in finals
         if unfinished:
@@ -84,14 +85,14 @@ def _findings(linearizable: bool, allow_duplicates: bool, calls: list[Call], che
                 check.evidence.leave_out("elements added after the last read began")
             yield from _missing(element, witness, latest_first, stale, lost)
         if last_content.isdisjoint(known) and all(last_read.call <= (proof.ret or 0) for proof in known.values()):
-            check.evidence.gap("no element was seen to stay: nothing was tested")
+            check.evidence.gap("nothing was tested: no read shows whether an added element was kept")
 
 
 def _begun(read: _Read) -> int:
     return read[0].call
 
 
-def _odd_elements(
+def _duplicated_or_unexpected(
     reads: Sequence[_Read], attempted: dict[Hashable, Call], repeats: str | None, check: Check
 ) -> Iterator[Anomaly]:
     reported: dict[Hashable, None] = {}
@@ -105,12 +106,12 @@ def _odd_elements(
         unexpected = [element for element in found if element not in attempted and element not in reported]
         reported.update(dict.fromkeys(unexpected))
         if unexpected:
-            yield Anomaly("unexpected", f"{named(call)} read {listed(unexpected)}, which nobody added, or whose add "
+            yield Anomaly("unexpected", f"{named(call)} read {listed(unexpected)}, which was never added, or whose add "
                           "failed", (call.index,), {"elements": plain_value(tuple(unexpected))})
 
 
 def _known(reads: Sequence[_Read], adds: list[tuple[Hashable, Call]], check: Check) -> dict[Hashable, Call]:
-    """Each element that certainly was there, with the operation that first proved it by its return."""
+    """Return each element that was certainly in the set, with the first completed operation that proves it."""
     attempted = dict(adds)
     known: dict[Hashable, Call] = {}
     for call, found in [*((call, (element,)) for element, call in adds if call.type == OK), *reads]:
@@ -126,7 +127,7 @@ def _missing(
     element: Hashable, witness: Call, latest_first: Sequence[tuple[Call, frozenset[Hashable]]],
     stale_is_allowed: str | None, loss_is_allowed: str | None,
 ) -> Iterator[Anomaly]:
-    """Whether reads that began after the element was known lack it: for good, if the latest does, or for a time."""
+    """Report an element that a later read lacks: as lost if the last read lacks it, otherwise as stale."""
     place = next((place for place, (_, content) in enumerate(latest_first) if element not in content), None)
     if place is None or latest_first[place][0].call <= (witness.ret or 0):
         return
@@ -140,18 +141,11 @@ def _missing(
         loss_is_allowed if is_lost else stale_is_allowed)
 
 
-_INFO = "`info`: an indeterminate add counts from the first read that has the element; only reads that " \
-        "returned are looked at."
-
 MODEL = AnomalyModel(
-    "a set of which every read gives all elements: none may be lost (Jepsen's set-full, Maelstrom's broadcast)",
-    analyse, {"linearizable": "stale elements count too: a read has all that had been added before it began",
-              "allow_duplicates": "a read may have an element more than once, as in Maelstrom"},
-    {"lost": f"An element was there, and from some time on no read has it: `add(1)`, `read() -> [1]`, `read() -> []`. "
-             f"{_INFO}",
-     "stale": "A read lacks an element that had been added before it began, and later reads have it: `add(1)`, `read() "
-              f"-> []`, `read() -> [1]`. Allowed unless `linearizable` is set. {_INFO}",
-     "duplicated": "A read has an element more than once: `read() -> [1, 1]`. Allowed in a history of `broadcast` "
-                   f"operations, and with `allow_duplicates`. {_INFO}",
-     "unexpected": f"A read has an element that nobody added, or whose add failed: `read() -> [7]`. {_INFO}"},
+    "a set that must not lose elements (Jepsen's set-full, Maelstrom's broadcast)",
+    analyse, {"linearizable": "stale elements count too", "allow_duplicates": "a read may have an element twice"},
+    {"lost": "The last read lacks an element that was added or read before it began.",
+     "stale": "An earlier read lacks such an element. Allowed unless `linearizable` is set.",
+     "duplicated": "A read has an element twice. Allowed in a history of `broadcast` operations.",
+     "unexpected": "A read has an element that was never added, or whose add failed."},
     _FUNCTIONS)

@@ -1,11 +1,11 @@
-"""Jepsen's total queue: what goes in must come out, in any order. The history ends with dequeues until it is empty.
+"""Jepsen's total queue: every enqueued element must be dequeued, in any order. The history ends with an empty queue.
 
     enqueue(1) ok, enqueue(2) ok, dequeue() -> 2, and nothing more        lost: 1
-    dequeue() -> 7                                                        unexpected: nobody enqueued it
+    dequeue() -> 7                                                        unexpected: 7 was never enqueued
 
-`drain` takes out all that is there, and gives a list. A dequeue finds the queue empty if it returns nil, or fails
-without an error or with one such as `empty`. An element is lost only if a dequeue or drain looked for it after its
-enqueue had returned.
+`drain` removes all elements and returns them as a list. A dequeue finds the queue empty if it returns nil, or fails
+without an error or with an error such as `empty`. An element is lost only if a dequeue or drain began after its enqueue
+had returned.
 """
 
 from collections import Counter
@@ -13,7 +13,7 @@ from collections.abc import Hashable, Iterable, Iterator
 
 from fencepost.checkers.anomalies.function_names import Functions
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport
-from fencepost.checkers.anomalies.workloads.findings import Check, element_of, elements, named, of_each_key, run_rule
+from fencepost.checkers.anomalies.workloads.findings import Check, element_of, elements, group_by_key, named, run_rule
 from fencepost.checkers.core.budget import Budget
 from fencepost.checkers.core.pace import paced
 from fencepost.checkers.linearizability.counterexample import plain_value
@@ -27,16 +27,16 @@ _FUNCTIONS = Functions("a queue", {
 
 
 def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:
-    """Which elements were lost, came out more often than they went in, or came from nowhere.
+    """Find the elements that were lost, duplicated, or never enqueued.
 
     The verdict is `unknown` if the queue was not emptied in the end, or if indeterminate operations may have taken the
-    missing elements. Raises HistoryError for a drain that gives no list.
+    missing elements. Raises HistoryError if a drain does not return a list.
     """
     return run_rule(_findings, _FUNCTIONS, calls, budget)
 
 
 def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
-    for own in of_each_key(calls):
+    for own in group_by_key(calls):
         taken = Counter[Hashable]()
         takers: dict[Hashable, Call] = {}
         for call in check.returned(own, "dequeue", "drain"):
@@ -71,18 +71,18 @@ def _too_many(taken: Counter[Hashable], takers: dict[Hashable, Call], attempts: 
                 "duplicated", f"{element!r} came out {times} times more than it went in, last by {named(call)}",
                 (call.index,), data, _REPEATED)
         else:
-            yield Anomaly("unexpected", f"{named(call)} took out {element!r}, which nobody enqueued", (call.index,),
-                          data)
+            yield Anomaly(
+                "unexpected", f"{named(call)} dequeued {element!r}, which was never enqueued", (call.index,), data)
 
 
 def _lost(
     missing: Counter[Hashable], enqueues: dict[Hashable, Call], calls: list[Call], check: Check
 ) -> Iterator[Anomaly]:
-    """The missing elements that are certainly lost; the others are a gap."""
+    """Yield the missing elements that are certainly lost, and record a gap for the others."""
     looks = [call.call for call in calls if _looked(call)]
     drains = [call for call in calls if call.f == "drain"]
     if drains and drains[-1].type != OK:
-        # The test meant to empty the queue and could not: single dequeues before that prove no loss.
+        # The final drain did not succeed, so the dequeues before it prove no loss.
         looks = [call.call for call in calls if _looked(call) and (call.f == "drain" or call.call > drains[-1].call)]
     last_look = max(looks, default=None)
     lost = [element for element in missing if last_look is not None and (enqueues[element].ret or 0) < last_look]
@@ -102,13 +102,10 @@ def _lost(
                       {"element": plain_value(element)})
 
 
-_INFO = "`info`: an indeterminate enqueue may come out and need not. An indeterminate dequeue may have taken one " \
-        "element, an indeterminate drain all of them."
-
 MODEL = AnomalyModel(
-    "a queue that is emptied in the end: what went in must have come out (Jepsen's total-queue)", analyse, {},
-    {"lost": f"An element was enqueued and never came out: `enqueue(1)`, and no `dequeue() -> 1`. {_INFO}",
-     "unexpected": f"An element came out that nobody enqueued: `dequeue() -> 7`. {_INFO}",
-     "duplicated": f"An element came out more often than it went in: `enqueue(1)`, `dequeue() -> 1`, `dequeue() -> 1`. "
-                   f"Allowed, as in Jepsen. {_INFO}"},
+    "a queue that is drained in the end and must not lose elements (Jepsen's total-queue)", analyse, {},
+    {"lost": "An acknowledged element was never dequeued, although a later dequeue or drain looked for it. An "
+             "indeterminate dequeue may have taken one element, and an indeterminate drain all.",
+     "unexpected": "A dequeued element was never enqueued.",
+     "duplicated": "An element was dequeued more often than it was enqueued. Allowed, as in Jepsen."},
     _FUNCTIONS)

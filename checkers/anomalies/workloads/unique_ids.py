@@ -14,7 +14,7 @@ _FUNCTIONS = Functions("an id generator", {"generate": ("generate-id", "next-id"
 
 
 def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:
-    """The ids that were given more than once; `unknown` with fewer than two ids, or if an answer has none."""
+    """Find the ids that were generated more than once. `unknown` with fewer than two ids, or if a response has none."""
     return run_rule(_findings, _FUNCTIONS, calls, budget)
 
 
@@ -33,6 +33,6 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
 
 
 MODEL = AnomalyModel(
-    "ids that are generated, none of them twice (Jepsen's and Maelstrom's unique-ids)", analyse, {},
-    {"duplicate-id": "Two operations got the same id: `generate() -> 7` twice. `info`: only what returned counts."},
+    "generated ids that must be unique (Jepsen's and Maelstrom's unique-ids)", analyse, {},
+    {"duplicate-id": "Two operations got the same id."},
     _FUNCTIONS)

@@ -5,6 +5,7 @@ import re
 from typing import Any
 
 import pytest
+from anomaly_examples import example_texts
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from log_history import LogHistory, SimulatedLogs, polled, sent
@@ -57,7 +58,7 @@ class TestCommittedReads:
 
 
 class TestOffsets:
-    def test_an_info_send_that_nobody_can_prove_conflicts_with_nothing(self) -> None:
+    def test_an_info_send_that_is_unproven_conflicts_with_nothing(self) -> None:
         history = LogHistory().send(0, type_="info", x=[(0, 1)], y=[1]).send(1, x=[(0, 2)])
         assert not found(history, "inconsistent-offsets")
         history.poll(2, {"y": [(5, 1)]})  # ... but now the first must have committed, all of it
@@ -96,18 +97,18 @@ class TestOffsets:
 
 
 class TestLosses:
-    def test_records_before_a_polled_one_are_owed(self) -> None:
+    def test_records_before_a_polled_one_are_required(self) -> None:
         history = LogHistory().send(0, x=[(0, "a")]).send(0, x=[(1, "b"), (3, "d")]).send(1, type_="info", x=["c"])
         history.poll(0, {"x": [(2, "c")]})
         assert facts(history, "lost-write", "value", "furthest_offset") == [("a", 2), ("b", 2)]
         assert facts(history, "unseen", "count") == [(3,)]
 
-    def test_a_record_whose_offset_another_took_is_owed_too(self) -> None:
+    def test_a_record_whose_offset_another_took_is_required_too(self) -> None:
         history = LogHistory().send(0, x=[(0, "a")]).send(0, x=[(0, "b"), (2, "c")])
         history.poll(0, {"x": [(0, "b"), (2, "c")]})
         assert facts(history, "lost-write", "value") == [("a",)]
 
-    def test_a_crashed_transaction_is_owed_whole_once_part_of_it_was_polled(self) -> None:
+    def test_a_crashed_transaction_is_required_whole_once_part_of_it_was_polled(self) -> None:
         history = LogHistory().send(0, type_="info", x=["a"], y=[(0, "b")]).send(1, type_="info", y=["c"])
         history.poll(3, {"y": [(1, "c")]})
         assert not found(history, "lost-write")
@@ -120,7 +121,7 @@ class TestLosses:
         history.poll(2, {"x": [(5, "a")]}, type_="fail")
         assert not found(history, "lost-write")
 
-    def test_a_send_in_doubt_that_only_an_aborted_poll_saw_is_not_owed(self) -> None:
+    def test_an_indeterminate_send_that_only_an_aborted_poll_saw_is_not_required(self) -> None:
         history = LogHistory().send(0, type_="info", x=["a"]).send(1, x=[(1, "b")])
         history.poll(2, {"x": [(0, "a")]}, type_="fail").poll(3, {"x": [(1, "b")]})
         assert analyse(history.calls()).verdict == "valid"
@@ -133,7 +134,7 @@ class TestLosses:
         history.poll(0, {"x": [(1, "b")]})
         assert analyse(history.calls()).verdict == "valid"
 
-    def test_polls_of_operations_in_doubt_settle_nothing(self) -> None:
+    def test_polls_of_indeterminate_operations_settle_nothing(self) -> None:
         history = LogHistory().send(0, x=[(0, "a")]).poll(1, {"x": [(0, "a")]}, type_="info")
         assert facts(history, "unseen", "count") == [(1,)]
 
@@ -161,13 +162,13 @@ class TestBetweenOperations:
     def test_an_assignment_without_the_key_forgets(self) -> None:
         assert not found(skipping([("subscribe", ("y",)), ("assign", ("y",))]), "poll-skip")
 
-    def test_one_that_keeps_the_key_remembers_and_a_subscription_allows(self) -> None:
+    def test_an_assignment_that_keeps_the_key_remembers_and_a_subscription_allows(self) -> None:
         cases = found(skipping([("subscribe", ("x", "y")), ("assign", ("x", "y"))]), "poll-skip")
         assert [case.data["skipped"] for case in cases] == [["c"], ["f"]]
         assert cases[0].allowed is not None
         assert cases[1].allowed is None
 
-    def test_one_that_seeks_to_the_beginning_forgets(self) -> None:
+    def test_an_assignment_that_seeks_to_the_beginning_forgets(self) -> None:
         history = LogHistory().send(0, x=[(0, "a"), (1, "b")]).poll(1, {"x": [(0, "a"), (1, "b")]})
         history.assign(1, "x", **{"seek-to-beginning?": True}).poll(1, {"x": [(0, "a"), (1, "b")]})
         assert analyse(history.calls()).verdict == "valid"
@@ -180,7 +181,7 @@ class TestBetweenOperations:
         assert not found(history, "nonmonotonic-poll")
 
     @pytest.mark.parametrize("last", ["ok", "info"])
-    def test_one_that_goes_on_behind_an_aborted_one_has_skipped(self, last: str) -> None:
+    def test_a_poll_that_continues_after_an_aborted_poll_has_skipped(self, last: str) -> None:
         history = five_sent().txn(1, [[polled({"x": [(1, 1), (2, 2)]})]], "fail")
         history.txn(1, [[polled({"x": [(3, 3), (4, 4)]})]], "fail").txn(1, [[polled({"x": [(5, 5)]})]], last)
         assert facts(history, "poll-skip", "skipped") == [([1, 2],), ([1, 2, 3, 4],)]
@@ -217,7 +218,7 @@ class TestBetweenOperations:
         history = LogHistory().send(0, x=[(3, "c")]).assign(0, "x", **{"seek-to-beginning?": True})
         assert facts(history.send(0, x=[(1, "a")]), "nonmonotonic-send", "values") == [(["c", "a"],)]
 
-    def test_sends_in_doubt_keep_their_order_too(self) -> None:
+    def test_indeterminate_sends_keep_their_order_too(self) -> None:
         history = LogHistory().send(0, type_="info", x=["c"]).send(0, x=[(1, "a")])
         assert not found(history, "nonmonotonic-send")
         assert found(history.poll(1, {"x": [(1, "a"), (3, "c")]}), "nonmonotonic-send")
@@ -226,7 +227,7 @@ class TestBetweenOperations:
         history = LogHistory().send(0, x=[(3, "c"), (4, "d")]).assign(0, "y", type_="fail").send(0, x=[(1, "a")])
         assert found(history, "nonmonotonic-send")
 
-    def test_two_processes_owe_each_other_no_order(self) -> None:
+    def test_two_processes_need_no_common_order(self) -> None:
         history = LogHistory().send(0, x=[(3, "c")]).send(1, x=[(1, "a")]).poll(2, {"x": [(1, "a"), (3, "c")]})
         assert analyse(history.poll(3, {"x": [(1, "a")]}).calls()).verdict == "valid"
 
@@ -244,7 +245,7 @@ class TestWithinOperations:
         history.poll(1, {"x": [(2, "b"), (3, "c")]}, {"x": [(3, "c")]})
         assert facts(history, "int-nonmonotonic-poll", "values") == [(["c", "a"],), (["c", "c"],)]
 
-    def test_a_rebalance_during_the_operation_excuses_it(self) -> None:
+    def test_a_rebalance_during_the_operation_allows_it(self) -> None:
         records = {"x": [(3, "c"), (1, "a")], "y": [(3, "c"), (1, "a")]}
         history = LogHistory().send(0, x=[(1, "a"), (3, "c")], y=[(1, "a"), (3, "c")])
         history.poll(1, records, **{"rebalance-log": [{"keys": ["x"]}]})
@@ -312,7 +313,7 @@ class TestReport:
     def test_records_from_nowhere_leave_it_unknown(self) -> None:
         report = analyse(LogHistory().poll(0, {"x": [(0, "a")]}).calls())
         assert report.verdict == "unknown"
-        assert "sent by nobody" in report.words()
+        assert "that no operation sent" in report.words()
 
     def test_other_micro_operations_are_refused_with_their_line(self) -> None:
         history = LogHistory()
@@ -335,7 +336,7 @@ class TestReport:
 
 
 def injected(kind: str, history: LogHistory) -> LogHistory:
-    """The history, followed by the example of the anomaly in logs that nobody else uses."""
+    """The history, followed by the example of the anomaly in logs that nothing else uses."""
     examples: dict[str, Any] = {
         "G1a": lambda: history.send(90, type_="fail", u=["p"]).poll(91, {"u": [(0, "p")]}),
         "precommitted-read": lambda: history.txn(90, [sent({"u": [(0, "p")]}), [polled({"u": [(0, "p")]})]]),
@@ -380,14 +381,12 @@ def test_an_injected_anomaly_is_found_among_correct_operations(kind: str, seed: 
 
 
 @pytest.mark.parametrize("kind", list(log_anomalies.MODEL.kinds))
-def test_the_example_in_the_words_of_an_anomaly_shows_it(kind: str) -> None:
-    words = log_anomalies.MODEL.kinds[kind]
-    assert words.startswith((f"{kind}:", f"{kind}, "))
-    assert "`info`" in words
+def test_the_example_of_each_anomaly_shows_it(kind: str) -> None:
+    words = example_texts("kafka")[kind]
     history = LogHistory()
     for process, f, parts, type_ in re.findall(r"^ *process (\d)   (\w+) +(.*?)   +(ok|fail|info)\b", words, re.M):
         history.txn(int(process), [_part(part, f) for part in re.split(r", (?=send|poll)", parts)], type_, f)
-    assert kind in analyse(history.calls(), write_dependencies="write_dependencies.)" in words).counts
+    assert kind in analyse(history.calls(), write_dependencies="write_dependencies" in words).counts
 
 
 def _part(part: str, f: str) -> list[Any]:
@@ -398,7 +397,7 @@ def _part(part: str, f: str) -> list[Any]:
     return [["send", key, record] for record in json.loads(f"[{records}]")]
 
 
-def test_calls_in_doubt_without_a_completion_are_read_from_their_invocation() -> None:
+def test_indeterminate_calls_without_a_completion_are_read_from_their_invocation() -> None:
     calls: list[Call] = LogHistory().poll(1, {"x": [(0, "a")]}).calls()
     open_send = LogHistory().invoke(0, "send", [["send", "x", "a"]]).calls()
     assert analyse([*open_send, *calls]).verdict == "valid"
@@ -444,7 +443,7 @@ class TestInput:
         history = three(LogHistory()).run(5, "poll", None, {"u": [[0, "p"], [2, "r"]], "v": None})
         assert analyse(history.calls()).kinds == ["int-poll-skip"]
 
-    def test_a_send_that_its_completion_omits_is_still_owed(self) -> None:
+    def test_a_send_that_its_completion_omits_is_still_required(self) -> None:
         history = LogHistory().run(5, "send", [["send", "u", "s"]], [])
         assert facts(three(history), "unseen", "values") == [(["s"],)]
 
@@ -497,7 +496,7 @@ class TestFinalPolls:
 
     def test_a_transaction_that_only_sends_is_no_poll(self) -> None:
         report = analyse(LogHistory().txn(0, [sent({"x": [(0, "a")]})]).calls())
-        assert (report.verdict, report.notes) == ("unknown", ["nothing was tested: no poll was ever answered"])
+        assert (report.verdict, report.notes) == ("unknown", ["nothing was tested: no poll succeeded"])
 
     def test_empty_polls_prove_nothing_unless_they_are_final(self) -> None:
         calls = injected("unseen", LogHistory()).calls()

@@ -1,4 +1,4 @@
-"""The contracts weaker than linearizability: by examples, and sequential consistency by trying everything."""
+"""The models weaker than linearizability: by example, and sequential consistency against brute force."""
 
 from collections import Counter
 from random import Random
@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from fencepost.checkers.anomalies.weak_consistency import WEAKER
+from fencepost.checkers.anomalies.weak_consistency import WEAK_MODELS
 from fencepost.checkers.anomaly_models import ANOMALY_MODELS
 from fencepost.histories.errors import HistoryError, InputError
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
@@ -33,9 +33,9 @@ def calls(scripts: dict[str, Script], key: Any = None) -> list[Call]:
 
 
 def broken(scripts: dict[str, Script]) -> list[str]:
-    """The session contracts that the history breaks, starting from 0, where times of writes tell nothing."""
-    return [name for name in SESSIONS if WEAKER[name].analyse(
-        calls(scripts), initial=0, **{option: False for option in WEAKER[name].options if option == "write_times"}
+    """Return the session guarantees that the history violates, with initial value 0 and without write times."""
+    return [name for name in SESSIONS if WEAK_MODELS[name].analyse(
+        calls(scripts), initial=0, **{option: False for option in WEAK_MODELS[name].options if option == "write_times"}
     ).verdict == "invalid"]
 
 
@@ -50,7 +50,7 @@ def broken(scripts: dict[str, Script]) -> list[str]:
      ["sequential", "writes-follow-reads"]),
     ({"p": [("read", 1), ("read", 2)], "q": [("read", 2), ("read", 1)], "r": [("write", 1)], "s": [("write", 2)]},
      ["sequential", "monotonic-reads"]),
-    # A compare-and-set tells the order of its two values, and that nothing is between them.
+    # A compare-and-set orders its two values, with nothing between them.
     ({"p": [("write", 1), ("cas", (1, 2))], "q": [("read", 2), ("read", 1)]},
      ["sequential", "monotonic-reads", "monotonic-writes", "writes-follow-reads"]),
     ({"p": [("write", 1)], "q": [("cas", (1, 2))], "r": [("write", 3)], "s": [("read", 1), ("read", 3), ("read", 2)]},
@@ -58,7 +58,7 @@ def broken(scripts: dict[str, Script]) -> list[str]:
     ({"p": [("cas", (0, 1))], "q": [("cas", (0, 2))]}, ["sequential"]),
     ({"p": [("cas", (1, 2))], "q": [("cas", (2, 1))]}, ["sequential", "writes-follow-reads"]),
     ({"p": [("read", 1), ("write", 1)]}, ["sequential"]),
-    # A write that crashed counts if it was seen, and what failed does not.
+    # An indeterminate write counts if it was seen. A failed write does not.
     ({"p": [("write", 1, INFO)], "q": [("read", 1), ("read", 0)]}, ["sequential", "monotonic-reads"]),
     ({"p": [("read", 1), ("write", 2, FAIL), ("read", 0, FAIL)], "q": [("write", 1)]}, []),
 ])
@@ -68,9 +68,9 @@ def test_each_contract_is_broken_by_its_own_kind_of_history(scripts: dict[str, S
 
 @pytest.mark.parametrize(("name", "script"), [
     ("monotonic-reads", [("read", 2), ("read", 1)]), ("read-your-writes", [("write", 3), ("read", 2)])])
-def test_writes_that_follow_each_other_are_ordered_unless_told_otherwise(name: str, script: Script) -> None:
+def test_writes_that_follow_each_other_are_ordered_by_default(name: str, script: Script) -> None:
     history = calls({"p": [("write", 1)], "q": [("write", 2)], "r": script})
-    analyse = WEAKER[name].analyse
+    analyse = WEAK_MODELS[name].analyse
     assert analyse(history, initial=0, write_times=False).verdict == "valid"
     report = analyse(history, initial=0)
     assert report.verdict == "invalid"
@@ -85,10 +85,10 @@ def test_writes_that_follow_each_other_are_ordered_unless_told_otherwise(name: s
 
 
 @given(st.lists(st.tuples(st.integers(0, 12), st.integers(0, 6) | st.none()), max_size=7), st.data())
-def test_what_times_tell_is_every_pair_of_writes_that_follow_each_other(
+def test_write_times_order_every_pair_of_consecutive_writes(
     intervals: list[tuple[int, int | None]], data: st.DataObject
 ) -> None:
-    """Two readings of one session are refused exactly if the second value's write returned before the first's call."""
+    """Two reads of a session are invalid exactly if the second value's write returned before the first's began."""
     values = len(intervals)
     writes = [Call(call, None if length is None else call + length, OK if length is not None else INFO, f"w{number}",
                    "write", None, number, None, None, {}, {}, number, number + 1)
@@ -98,12 +98,12 @@ def test_what_times_tell_is_every_pair_of_writes_that_follow_each_other(
              for place, value in enumerate((first, then))]
     before = first > 0 and (then == 0 or (
         writes[then - 1].ret is not None and writes[then - 1].ret < writes[first - 1].call))
-    report = WEAKER["monotonic-reads"].analyse([*writes, *reads], initial=0)
+    report = WEAK_MODELS["monotonic-reads"].analyse([*writes, *reads], initial=0)
     assert report.verdict == ("invalid" if before else "valid" if first or then else "unknown")
 
 
-def test_a_circle_is_told_in_sentences() -> None:
-    report = WEAKER["monotonic-writes"].analyse(
+def test_a_cycle_is_explained() -> None:
+    report = WEAK_MODELS["monotonic-writes"].analyse(
         calls({"p": [("write", 1), ("write", 2)], "q": [("read", 2), ("read", 1)]}, key="x"), initial=0)
     (anomaly,) = report.anomalies
     assert anomaly.kind == "monotonic-writes"
@@ -114,25 +114,25 @@ def test_a_circle_is_told_in_sentences() -> None:
 
 def test_nil_is_a_value_like_others() -> None:
     reads: Script = [("read", 1), ("read", None)]
-    verdicts = [WEAKER["monotonic-reads"].analyse(calls({"p": [("write", 1)], "q": script})).verdict
+    verdicts = [WEAK_MODELS["monotonic-reads"].analyse(calls({"p": [("write", 1)], "q": script})).verdict
                 for script in (reads, reads[::-1])]
     assert verdicts == ["invalid", "valid"]
 
 
-def test_what_nobody_wrote_is_told_by_every_contract() -> None:
+def test_every_model_reports_an_unwritten_value() -> None:
     for name in SESSIONS:
-        report = WEAKER[name].analyse(calls({"p": [("read", 7)]}), initial=0)
+        report = WEAK_MODELS[name].analyse(calls({"p": [("read", 7)]}), initial=0)
         assert report.kinds == ["unwritten-read"]
-        assert "process p read 7, which nobody wrote" in report.words()
+        assert "process p read 7, which was never written" in report.words()
 
 
 def test_a_value_written_twice_leaves_its_key_undecided_and_not_the_others() -> None:
     twice = calls({"p": [("write", 1), ("write", 1)]}, key="x")
-    report = WEAKER["sequential"].analyse(twice, initial=0)
+    report = WEAK_MODELS["sequential"].analyse(twice, initial=0)
     assert report.verdict == "unknown"
     assert "key 'x': undecided: 1 was written more than once" in report.words()
     bad = [call._replace(key="y") for call in calls({"p": [("write", 1), ("read", 0)]})]
-    assert WEAKER["sequential"].analyse([*twice, *bad], initial=0).verdict == "invalid"
+    assert WEAK_MODELS["sequential"].analyse([*twice, *bad], initial=0).verdict == "invalid"
 
 
 def versioned(*steps: tuple[str, str, Any, int]) -> list[Call]:
@@ -141,16 +141,16 @@ def versioned(*steps: tuple[str, str, Any, int]) -> list[Call]:
                  {"version": version}, n, n + 1) for n, (process, f, value, version) in enumerate(steps)]
 
 
-def test_versions_tell_the_order_even_of_equal_values() -> None:
+def test_versions_give_the_order_even_of_equal_values() -> None:
     good = versioned(("p", "write", "a", 1), ("p", "write", "a", 2), ("q", "read", "a", 1), ("q", "read", "a", 2),
                      ("q", "write", "a", 3), ("q", "read", "a", 3))
     for name in SESSIONS:
-        assert WEAKER[name].analyse(good).verdict == "valid"
+        assert WEAK_MODELS[name].analyse(good).verdict == "valid"
     stale = versioned(("p", "write", "a", 1), ("p", "write", "b", 5), ("q", "read", "b", 5), ("q", "read", "a", 1))
-    report = WEAKER["monotonic-reads"].analyse(stale)
+    report = WEAK_MODELS["monotonic-reads"].analyse(stale)
     assert report.verdict == "invalid"
     assert "process q read version 5 and then read version 1; version 1 came before version 5" in report.words()
-    assert not WEAKER["read-your-writes"].analyse(stale).anomalies
+    assert not WEAK_MODELS["read-your-writes"].analyse(stale).anomalies
 
 
 @pytest.mark.parametrize(("name", "scripts", "says"), [
@@ -167,19 +167,19 @@ def test_versions_tell_the_order_even_of_equal_values() -> None:
 def test_a_history_that_cannot_contradict_a_contract_is_unknown(
     name: str, scripts: dict[str, Script], says: str
 ) -> None:
-    report = WEAKER[name].analyse(calls(scripts), initial=0)
+    report = WEAK_MODELS[name].analyse(calls(scripts), initial=0)
     assert (report.verdict, says in report.words()) == ("unknown", True)
 
 
 def test_a_compare_and_set_that_answered_false_changed_nothing() -> None:
     write, cas, read = calls({"p": [("write", 1), ("cas", (1, 2)), ("read", 1)]})
-    analyse, refused = WEAKER["sequential"].analyse, cas._replace(result=False)
+    analyse, refused = WEAK_MODELS["sequential"].analyse, cas._replace(result=False)
     assert analyse([write, refused, read], initial=0).verdict == "valid"
     assert analyse([write, refused, read._replace(result=2)], initial=0).kinds == ["unwritten-read"]
 
 
 def test_values_are_checked_beside_versions() -> None:
-    analyse = WEAKER["sequential"].analyse
+    analyse = WEAK_MODELS["sequential"].analyse
     write, read = versioned(("p", "write", "a", 1), ("q", "read", "b", 2))
     assert analyse([write, read]).kinds == ["unwritten-read"]
     crashed = write._replace(type=INFO, ret=None, process="r", argument="b", result=None, extra_ok={})
@@ -190,7 +190,7 @@ def test_values_are_checked_beside_versions() -> None:
 
 def test_a_history_of_something_else_is_refused() -> None:
     with pytest.raises(HistoryError, match="line 1: a register has no operation 'enqueue'"):
-        WEAKER["sequential"].analyse(calls({"p": [("enqueue", 1)]}))
+        WEAK_MODELS["sequential"].analyse(calls({"p": [("enqueue", 1)]}))
 
 
 # --- sequential consistency by trying everything ----------------------------------------------------------------------
@@ -218,8 +218,8 @@ def some_interleaving(scripts: list[Script], state: Any) -> bool:
     return False
 
 
-def drawn(seed: int) -> dict[str, Script]:
-    """Some processes on an honest register, each of which may look at a state of before."""
+def random_scripts(seed: int) -> dict[str, Script]:
+    """Generate scripts for a correct register whose reads may return earlier states."""
     random = Random(seed)
     state, past, number = 0, [0], 1
     scripts: dict[str, Script] = {name: [] for name in "pqr"[:random.randint(1, 3)]}
@@ -242,16 +242,16 @@ def drawn(seed: int) -> dict[str, Script]:
 
 @settings(max_examples=500, deadline=None)
 @given(st.integers(0, 2**32))
-def test_sequential_consistency_is_what_trying_everything_says(seed: int) -> None:
-    scripts = drawn(seed)
-    report = WEAKER["sequential"].analyse(calls(scripts), initial=0)
+def test_sequential_consistency_agrees_with_brute_force(seed: int) -> None:
+    scripts = random_scripts(seed)
+    report = WEAK_MODELS["sequential"].analyse(calls(scripts), initial=0)
     assert (report.verdict != "invalid") == some_interleaving(list(scripts.values()), 0), report.words()
     if any(step[0] == "read" and step[1] and len(step) == 2 for script in scripts.values() for step in script):
         assert report.verdict != "unknown"
 
 
-def test_the_histories_drawn_are_of_both_kinds() -> None:
-    verdicts = Counter(WEAKER["sequential"].analyse(calls(drawn(seed)), initial=0).verdict for seed in range(200))
+def test_the_generated_histories_are_of_both_kinds() -> None:
+    verdicts = Counter(WEAK_MODELS["sequential"].analyse(calls(random_scripts(seed)), initial=0).verdict for seed in range(200))
     assert min(verdicts["valid"], verdicts["invalid"]) > 20
 
 
@@ -260,10 +260,10 @@ def test_the_histories_drawn_are_of_both_kinds() -> None:
 OLD = [("write", 1), ("write", 2), ("read", 1)]
 
 
-def test_a_reading_may_be_so_old_and_no_older() -> None:
+def test_a_read_must_be_within_the_bound() -> None:
     # write(2) returned at 15, the read was called at 20.
     history = calls({"p": OLD})
-    stale = WEAKER["bounded-staleness"].analyse
+    stale = WEAK_MODELS["bounded-staleness"].analyse
     assert stale(history, initial=0, staleness=5).verdict == "valid"
     report = stale(history, initial=0, staleness=4)
     assert report.verdict == "invalid"
@@ -271,22 +271,22 @@ def test_a_reading_may_be_so_old_and_no_older() -> None:
     assert "read() -> 1 by process p, returned at 25, is older than 4: read 1 but the reg" in report.words()
 
 
-def test_without_a_bound_the_oldest_reading_is_measured() -> None:
-    report = WEAKER["bounded-staleness"].analyse(calls({"p": OLD}), initial=0)
+def test_without_a_bound_the_oldest_read_is_measured() -> None:
+    report = WEAK_MODELS["bounded-staleness"].analyse(calls({"p": OLD}), initial=0)
     assert report.verdict == "valid"
-    assert report.notes == ["no reading is older than 5, in the unit of the history's times"]
+    assert report.notes == ["no read is older than 5, in the unit of the history's times"]
 
 
-def test_no_age_explains_a_value_that_nobody_wrote() -> None:
-    report = WEAKER["bounded-staleness"].analyse(calls({"p": [("read", 7)]}), initial=0)
+def test_no_bound_permits_a_value_that_was_never_written() -> None:
+    report = WEAK_MODELS["bounded-staleness"].analyse(calls({"p": [("read", 7)]}), initial=0)
     assert report.verdict == "invalid"
-    assert "is explained by no age" in report.words()
+    assert "is impossible with any staleness" in report.words()
 
 
 def test_a_negative_bound_is_refused() -> None:
-    with pytest.raises(InputError, match="staleness=-1: a reading cannot be younger than now"):
-        WEAKER["bounded-staleness"].analyse([], staleness=-1)
+    with pytest.raises(InputError, match="staleness=-1: the bound cannot be negative"):
+        WEAK_MODELS["bounded-staleness"].analyse([], staleness=-1)
 
 
 def test_the_command_line_knows_them_all() -> None:
-    assert [name for name in WEAKER if ANOMALY_MODELS.get(name) is not WEAKER[name]] == []
+    assert [name for name in WEAK_MODELS if ANOMALY_MODELS.get(name) is not WEAK_MODELS[name]] == []

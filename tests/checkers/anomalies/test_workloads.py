@@ -172,7 +172,7 @@ def test_every_kind_has_a_case() -> None:
     ("long-fork", ("txn", [["inc", "x", 1]], None), "has no micro-operation 'inc'.*--function inc="),
     ("pn-counter", add("a"), "should add a whole number"), ("subkeys", read([1]), r"should give \[key"),
 ])
-def test_what_is_no_such_workload_is_refused_with_its_line(model: str, step: Step, says: str) -> None:
+def test_a_history_of_another_workload_is_refused_with_its_line(model: str, step: Step, says: str) -> None:
     with pytest.raises(HistoryError, match=f"line 1: .*{says}"):
         WORKLOADS[model].analyse(calls(step, read(None)) if step[0] == "add" else calls(step))
 
@@ -189,6 +189,6 @@ def test_a_failed_dequeue_proves_a_loss_only_if_it_found_the_queue_empty(error: 
     assert WORKLOADS["total-queue"].analyse([enqueue, dequeue._replace(error=error)]).verdict == verdict
 
 
-def test_every_name_of_theirs_is_judged_by_a_model_that_there_is() -> None:
+def test_every_alias_names_an_existing_model() -> None:
     assert {theirs.ours for theirs in THEIRS} - {""} <= {*MODELS, *ANOMALY_MODELS}
     assert not set(OTHER_NAMES) & {*MODELS, *ANOMALY_MODELS}

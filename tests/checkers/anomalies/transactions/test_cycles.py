@@ -170,7 +170,7 @@ def test_processes_are_linked_through_what_completed() -> None:
 
 
 def lagging_store(draw: Random, transactions: int) -> list[Call]:
-    """Lists of which every other read shows what they were some time ago."""
+    """Generate list transactions in which every second read is stale."""
     history = ClientHistory()
     appended: dict[str, list[int]] = {"x": [], "y": []}
     for value in range(transactions):
@@ -199,7 +199,7 @@ def test_steps_in_time_are_true_and_never_follow_each_other(seed: int) -> None:
                 assert steps[place - 1]["kind"] not in ("process", "realtime")
 
 
-def test_a_stale_read_is_told_with_two_transactions_however_much_lies_between() -> None:
+def test_a_stale_read_is_explained_with_two_transactions_however_much_lies_between() -> None:
     between = [f"{2 + place % 3}: append y {place}, r z []" for place in range(40)]
     report = analyse(one_by_one("0: append x 1", *between, "1: r x []", "1: r x [1]"))
     (case,) = [anomaly for anomaly in report.anomalies if anomaly.kind == "G-single-realtime"]

@@ -45,17 +45,17 @@ def test_what_was_checked_and_left_out_is_counted() -> None:
 
 
 @pytest.mark.parametrize(("read", "verdict"), [("[1]", "valid"), ("[1, 7]", "invalid"), ("[7, 1]", "unknown")])
-def test_an_element_that_nobody_appended(read: str, verdict: str) -> None:
+def test_an_element_that_was_never_appended(read: str, verdict: str) -> None:
     assert lists(one_by_one("0: append x 1", f"1: r x {read}")).verdict == verdict
 
 
-def test_a_register_value_that_nobody_wrote() -> None:
+def test_a_register_value_that_was_never_written() -> None:
     report = registers(one_by_one("0: w x 1", "1: r x 1", "1: r x 7"))
     assert report.verdict == "unknown"
-    assert "one value was read that nobody wrote" in report.words()
+    assert "one value was read but never written" in report.words()
 
 
-def test_a_write_of_null_cannot_be_told_from_the_initial_state() -> None:
+def test_a_write_of_null_is_indistinguishable_from_the_initial_state() -> None:
     report = registers(one_by_one("0: w x 1", "1: r x 1", "0: w x null", "1: r x null"))
     assert report.verdict == "unknown"
     assert "wrote null to x" in report.words()

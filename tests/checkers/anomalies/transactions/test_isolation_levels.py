@@ -1,6 +1,7 @@
 """The checks of isolation levels: against brute force, by example, and their growth with the size of the history."""
 
 import json
+import re
 from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
@@ -17,8 +18,8 @@ from transaction_history import one_by_one, overlapping
 
 from fencepost.checkers.anomalies.transactions import graph, list_append, rw_register, visibility
 from fencepost.checkers.anomalies.transactions.completeness import not_looked_for
+from fencepost.checkers.anomalies.transactions.conclusion import IsolationReport
 from fencepost.checkers.anomalies.transactions.consistency import implying, models
-from fencepost.checkers.anomalies.transactions.judgement import IsolationReport
 from fencepost.checkers.core.budget import WorkBudget
 from fencepost.histories.pairing import Call
 
@@ -182,13 +183,18 @@ def test_an_incomplete_check_says_so(
 
 def test_the_page_says_which_checks_are_complete() -> None:
     page = (ROOT / "docs" / "reference" / "isolation-levels.md").read_text(encoding="utf-8")
-    rows = [[cell.strip(" `") for cell in line.split("|")[1:-1]] for line in page.splitlines() if line[:3] == "| `"]
-    assert {row[0]: [cell == "complete" for cell in row[2:]] for row in rows if len(row) == 4} == {
+    groups = {"Complete": [True, True], "Complete for lists": [True, False], "Complete for registers": [False, True],
+              "Incomplete": [False, False]}
+    listed = {
+        level: complete for heading, complete in groups.items()
+        for item in re.findall(r"^- (.*?)(?::|$)", page.split(f"## {heading}\n")[1].split("\n## ")[0], re.M)
+        for level in re.findall(r"`(.+?)`", item)}
+    assert listed == {
         level: [not not_looked_for([level], lists=of_lists) for of_lists in (True, False)] for level in models()}
 
 
 class Work:
-    """A budget that counts how often it is asked, and how much work it is told of."""
+    """A budget that counts its calls and the work that they report."""
 
     memory_bytes = None
 

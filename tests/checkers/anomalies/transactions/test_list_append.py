@@ -3,6 +3,7 @@
 from typing import Any
 
 import pytest
+from anomaly_examples import example_texts
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from transaction_history import (
@@ -44,10 +45,8 @@ def steps(case: Anomaly) -> list[tuple[str, Any]]:
 
 
 @pytest.mark.parametrize("kind", list(LIST_APPEND.kinds))
-def test_the_example_in_the_words_of_an_anomaly_shows_it(kind: str) -> None:
-    words = LIST_APPEND.kinds[kind]
-    assert words.startswith((f"{kind}:", f"{kind}, "))
-    assert "`info`" in words
+def test_the_example_of_each_anomaly_shows_it(kind: str) -> None:
+    words = example_texts("list-append")[kind]
     calls = example(words, sequential=kind.endswith(("-process", "-realtime")))
     assert kind in analyse(calls, consistency_models=level_of(words)).kinds
 
@@ -201,7 +200,7 @@ class TestCycles:
         calls = overlapping("0 info: append x 2 r y null", "1: append x 1 append y 1", "2: r x [1, 2] r y [1]")
         assert analyse(calls, consistency_models=["serializable"]).verdict == "valid"
 
-    def test_what_a_transaction_in_doubt_read_proves_nothing(self) -> None:
+    def test_what_an_indeterminate_transaction_read_proves_nothing(self) -> None:
         lines = ["1: append x 1 append y 1", "2: r x [1] r y [1]"]
         assert kinds(overlapping("0: r x [1] r y []", *lines)) == ["G-single"]
         assert kinds(overlapping("0 info: r x [1] r y []", *lines)) == []
@@ -215,13 +214,13 @@ class TestCycles:
                             "3: r z [1, 3]")
         assert analyse(calls, consistency_models=["serializable"]).verdict == "valid"
 
-    def test_what_closes_at_the_moment_at_which_another_opens_overlaps_it(self) -> None:
+    def test_a_completion_and_an_invocation_at_the_same_time_overlap(self) -> None:
         stale = [call._replace(call=call.call, ret=call.ret) for call in one_by_one("0: append x 1", "1: r x []")]
         assert kinds(stale, *STRICT) == ["G-single-realtime"]
         assert stale[0].ret is not None
         assert kinds([stale[0], stale[1]._replace(call=stale[0].ret)], *STRICT) == []
 
-    def test_a_cycle_is_told_in_sentences(self) -> None:
+    def test_a_cycle_is_explained(self) -> None:
         calls = overlapping("0: append x 1 append y 1", "1: append x 2 r y []", "2: r x [1, 2]")
         words = only(calls, "G-single").words()
         assert "append 1 to x, append 1 to y" in words
@@ -241,17 +240,17 @@ class TestBudget:
 
 
 class TestReport:
-    def test_nothing_to_judge(self) -> None:
+    def test_nothing_to_check(self) -> None:
         assert analyse([]).verdict == "unknown"
         assert "nothing was tested" in analyse(overlapping("0: r x []", "1: append y 1")).words()
 
-    def test_what_nobody_wrote_is_noted(self) -> None:
+    def test_an_unwritten_value_is_noted(self) -> None:
         calls = overlapping("0: append x 1 append y 1", "1: r x [1,9] r x [1,9]", "2: r x [1,8]", "3: r y [1]")
         assert analyse(calls[:1] + calls[3:]).notes == []
         (note,) = analyse(calls).notes
-        assert note.startswith("2 values were read that nobody wrote, first 9 in x by operation 1 (process 1, ok): ")
+        assert note.startswith("2 values were read but never written, first 9 in x by operation 1 (process 1, ok): ")
         (note,) = analyse([*calls[:1], calls[2], calls[3]]).notes
-        assert note.startswith("one value was read that nobody wrote, first 8 in x by operation 2 (process 2, ok): ")
+        assert note.startswith("one value was read but never written, first 8 in x by operation 2 (process 2, ok): ")
 
     def test_values_appended_twice_leave_it_unknown(self) -> None:
         report = analyse(overlapping("0: append x 1 r y null", "1: append y 2 append x 1"))
@@ -265,7 +264,7 @@ class TestReport:
             analyse([call._replace(result=value)])
 
     def test_unknown_models_and_anomalies_are_refused(self) -> None:
-        with pytest.raises(InputError, match="known are strict-serializable"):
+        with pytest.raises(InputError, match="choose from strict-serializable"):
             analyse([], consistency_models=["eventual"])
         with pytest.raises(InputError, match="G-single"):
             analyse([], anomalies=["G7"])
@@ -347,12 +346,12 @@ def test_neither_is_taken_for_serializable() -> None:
 @pytest.mark.parametrize("kind", list(LIST_APPEND.kinds))
 def test_an_injected_anomaly_is_found_among_serial_transactions(kind: str, seed: int) -> None:
     calls = SerialStore(seed, lists=True).run(60)
-    injected = example(LIST_APPEND.kinds[kind], sequential=kind.endswith(("-process", "-realtime")))
+    injected = example(example_texts("list-append")[kind], sequential=kind.endswith(("-process", "-realtime")))
     ended = max((call.ret or call.call for call in calls), default=0) + 1
     moved = [
         call._replace(call=call.call + ended, ret=None if call.ret is None else call.ret + ended,
                       process=call.process + 10_000, index=call.index + ended) for call in injected]
-    level = level_of(LIST_APPEND.kinds[kind])
+    level = level_of(example_texts("list-append")[kind])
     report = analyse([*calls, *moved], consistency_models=level)
     assert report.counts == analyse(injected, consistency_models=level).counts
     assert kind in report.kinds

@@ -3,6 +3,7 @@
 from typing import Any
 
 import pytest
+from anomaly_examples import example_texts
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from transaction_history import SerialStore, example, level_of, one_by_one, overlapping
@@ -29,10 +30,8 @@ def steps(report: AnomalyReport, kind: str) -> list[tuple[str, Any]]:
 
 
 @pytest.mark.parametrize("kind", list(RW_REGISTER.kinds))
-def test_the_example_in_the_words_of_an_anomaly_shows_it(kind: str) -> None:
-    words = RW_REGISTER.kinds[kind]
-    assert words.startswith((f"{kind}:", f"{kind}, "))
-    assert "`info`" in words
+def test_the_example_of_each_anomaly_shows_it(kind: str) -> None:
+    words = example_texts("rw-register")[kind]
     calls = example(words, sequential=kind.endswith(("-process", "-realtime")))
     assert kind in analyse(calls, consistency_models=level_of(words), sequential_keys="sequential_keys" in words).kinds
 
@@ -53,7 +52,7 @@ class TestWithoutGraph:
         assert report.weakest_impossible == ["read-committed"]
         assert not serializable(overlapping("0: w x 1 w x 2", "1: r x null r x 2")).counts.get("G1b")
 
-    def test_lost_update_of_a_version_that_nobody_wrote(self) -> None:
+    def test_lost_update_of_a_version_that_was_never_written(self) -> None:
         report = serializable(one_by_one("0: r x 0 w x 1", "1: r x 0 w x 2"))
         assert report.kinds == ["lost-update"]
         assert sorted(report.weakest_impossible) == ["cursor-stability", "update-atomic"]
@@ -107,7 +106,7 @@ class TestCycles:
             "with --option wfr_keys"]
         assert not any("--option" in note for note in serializable(overlapping("0: w x 1", "1: r x 1")).notes)
 
-    def test_what_the_models_imply_is_assumed_to_the_end_of_a_contradiction(self) -> None:
+    def test_implied_assumptions_count_against_the_model(self) -> None:
         calls = one_by_one("0: w x 1", "1: w x 2", "2: r x 2", "3: r x 1")
         broken = analyse(calls, implied_keys=True)
         assert (broken.verdict, broken.weakest_impossible) == ("invalid", ["strict-serializable"])
@@ -125,7 +124,7 @@ class TestCycles:
         assert steps(serializable(calls, linearizable_keys=True), "G2-item") == [("rw", "x"), ("rw", "y")]
         permitted = analyse(calls, consistency_models=["read-committed"], linearizable_keys=True)
         assert (permitted.verdict, permitted.kinds) == ("unknown", [])
-        assert permitted.notes[0].startswith("2 values were read that nobody wrote, first 1 in x by operation 0 ")
+        assert permitted.notes[0].startswith("2 values were read but never written, first 1 in x by operation 0 ")
 
     def test_a_value_read_that_came_later_and_was_overwritten(self) -> None:
         calls = one_by_one("0: w x 1", "0: r x 2", "0: r x 1")
@@ -154,7 +153,7 @@ class TestCycles:
         known = VersionOrders(history, {assumed: True}).later["x"]
         assert [(one, other) for one, others in known.items() for other in others if one is not None] == [order]
 
-    def test_a_process_that_is_in_doubt_orders_nothing_behind_it(self) -> None:
+    def test_an_indeterminate_transaction_orders_nothing_after_it(self) -> None:
         calls = one_by_one("0 info: w x 1", "0: r x 2", "1: w x 2", "1: r x 1")
         assert not analyse(calls, consistency_models=["read-committed"], sequential_keys=True).kinds
 
@@ -197,7 +196,7 @@ def test_a_serial_store_shows_no_anomaly_whatever_is_assumed(
 @pytest.mark.parametrize("kind", list(RW_REGISTER.kinds))
 def test_an_injected_anomaly_is_found_among_serial_transactions(kind: str, seed: int) -> None:
     calls = SerialStore(seed, lists=False).run(60)
-    words = RW_REGISTER.kinds[kind]
+    words = example_texts("rw-register")[kind]
     injected = example(words, sequential=kind.endswith(("-process", "-realtime")))
     ended = max((call.ret or call.call for call in calls), default=0) + 1
     moved = [

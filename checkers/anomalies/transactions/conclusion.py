@@ -1,11 +1,11 @@
-"""From findings to a report: which anomalies the requested levels forbid, and which levels are ruled out."""
+"""Builds the report: which anomalies the requested levels forbid, and which levels are ruled out."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field, fields, replace
 from typing import Any
 
 from fencepost.checkers.anomalies.report import AnomalyReport, report
-from fencepost.checkers.anomalies.transactions.analysis import Findings
+from fencepost.checkers.anomalies.transactions.analysis import AnalysisState
 from fencepost.checkers.anomalies.transactions.completeness import not_looked_for
 from fencepost.checkers.anomalies.transactions.consistency import (
     G_UPDATE,
@@ -31,20 +31,20 @@ class IsolationReport(AnomalyReport):
     incomplete: dict[str, str] = field(default_factory=dict)
 
     def to_json(self) -> dict[str, Any]:
-        """The whole report as plain data."""
+        """Return the report as plain data."""
         return {**AnomalyReport.to_json(self), "incomplete": dict(self.incomplete)}
 
 
-def conclude(findings: Findings, models: Sequence[str], also: Sequence[str], *, lists: bool) -> IsolationReport:
-    """The report: anomalies that none of the models (nor `also`, which names anomalies) forbids are allowed."""
+def conclude(findings: AnalysisState, models: Sequence[str], also: Sequence[str], *, lists: bool) -> IsolationReport:
+    """Build the report. An anomaly is allowed unless one of the `models` forbids it or `also` names it."""
     unchecked = [model for model in models if not forbidden([model])] + [
         anomaly for anomaly in also if not forbidden((), [anomaly])]
     if unchecked or not findings.forbidden:
         findings.evidence.gap(
             f"{' and '.join(unchecked) or 'an empty list of levels'} cannot be checked on transactions: name an "
             "isolation level, such as consistency_models=strong-session-causal, serializable or strict-serializable")
-    permits = f"{' and '.join(models) or 'nothing that was asked for'} does not forbid it"
-    # These kinds single out cycles of a kind that is allowed in general. Listing the cycle as allowed would mislead.
+    permits = f"{' and '.join(models) or 'the empty list of levels'} does not forbid it"
+    # These kinds are forbidden special cases of an allowed kind. Listing the same cycle as allowed would mislead.
     special = {anomaly.kind for anomaly in findings.anomalies}.intersection([*VISIBILITY, NON_PREFIX, G_UPDATE])
     general = set[str]().union(*map(implied, sorted(special))) - findings.forbidden
     found = [

@@ -1,4 +1,4 @@
-"""The explanations of the anomalies that `weak_levels` finds, and their entries in the reference."""
+"""Explains the anomalies that `weak_levels` finds."""
 
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
@@ -21,55 +21,8 @@ _HEADLINES = {
     FRACTURED: "a transaction saw another, but missed one of its writes",
     CAUSALITY: "a transaction saw an effect, but missed its cause",
 }
-_LIMITS = "It is looked for only if no other anomaly counts, and at most ten cases are reported."
 
-#: What each kind is, for the reference. The examples hold for lists and for registers.
-VISIBILITY_KINDS = {
-    NONMONOTONIC: f"""{NONMONOTONIC}: a transaction saw a write of another, and a later read missed a write of that one.
-
-    process 0   append x 1, append y 1    ok
-    process 1   r x [1], r y []           ok       <- saw the write to x, then missed the one to y
-
-`monotonic-atomic-view` forbids it. {_LIMITS}
-`info`: an indeterminate transaction is committed once a read shows one of its writes; its own reads prove nothing.""",
-    FRACTURED: f"""{FRACTURED}: a transaction saw a write of another and missed a write of that one, in any order.
-
-    process 0   append x 1, append y 1    ok
-    process 1   r y [], r x [1]           ok       <- missed the write to y, then saw the one to x
-
-`read-atomic` forbids it. `info` and limits: as for {NONMONOTONIC}.""",
-    CAUSALITY: f"""{CAUSALITY}: a transaction missed a write on which something that it saw depends.
-
-    process 0   append x 1                ok
-    process 1   r x [1], append y 1       ok
-    process 2   r y [1], r x []           ok       <- saw the write to y and missed its cause
-
-`causal-cerone` forbids it. `info` and limits: as for {NONMONOTONIC}.""",
-    NONMONOTONIC + PROCESS: f"""{NONMONOTONIC}{PROCESS}: {NONMONOTONIC}, given that each process commits in order.
-
-    process 0   w x 1                     ok
-    process 0   w x 2, w y 1              ok
-    process 1   r y 1, r x 1              ok       <- saw the second transaction, then the older x
-
-`strong-session-monotonic-atomic-view` forbids it. `info`: no process edge leads on from an indeterminate
-transaction.""",
-    FRACTURED + PROCESS: f"""{FRACTURED}{PROCESS}: {FRACTURED}, given that a process sees its earlier transactions.
-
-    process 0   append x 1                ok
-    process 0   r x []                    ok       <- the process missed its own write
-
-`strong-session-read-atomic` forbids it. `info`: no process edge leads on from an indeterminate transaction.""",
-    CAUSALITY + PROCESS: f"""{CAUSALITY}{PROCESS}: {CAUSALITY} in which process edges take part.
-
-    process 0   append x 1                ok
-    process 0   append y 1                ok
-    process 1   r y [1], r x []           ok       <- saw the second write of process 0 and missed the first
-
-`strong-session-causal` forbids it. `info`: no process edge leads on from an indeterminate transaction.""",
-}
-
-
-class Account:
+class VisibilityExplanation:
     """The explanation of one case. Transactions are named T1, T2, ... as the sentences mention them."""
 
     def __init__(self, seen: Observed, kind: str, parents: Sequence[list[int]], *, lists: bool, spend: Spend) -> None:
@@ -79,7 +32,7 @@ class Account:
         self._steps: list[dict[str, Any]] = []
 
     def missed(self, writer: int, read: Read) -> Anomaly:
-        """A read that lacks the write of a transaction that is visible to it."""
+        """Explain a read that misses the write of a visible transaction."""
         self._visible(writer, read.reader)
         written = self._seen.written[writer][read.key]
         lacks = f"without {written!r}, which {self._name(writer)} appended" if self._lists else (
@@ -89,14 +42,14 @@ class Account:
         return self._anomaly()
 
     def cycle(self, nodes: list[int], why: Mapping[tuple[int, int], Visible]) -> Anomaly:
-        """Writes to registers that have no order. `why` has the edges that reads demand; the others are parents'."""
-        def is_demanded(before: int, after: int) -> bool:
+        """Explain a cycle of register writes. `why` has the edges that reads require; the rest are `parents`."""
+        def is_constraint(before: int, after: int) -> bool:
             return before not in self._parents[after]
 
-        start = next(at for at, node in enumerate(nodes) if is_demanded(nodes[at - 1], node))
+        start = next(at for at, node in enumerate(nodes) if is_constraint(nodes[at - 1], node))
         path = [nodes[start]]
         for before, after in pairwise([*nodes[start:], *nodes[:start + 1]]):
-            if is_demanded(before, after):
+            if is_constraint(before, after):
                 self._follow(path, "{before} came before {after}, because {why}.")
                 self._overwritten(*why[before, after])
                 path = []
@@ -114,7 +67,7 @@ class Account:
         self._step("ww", writer, read.source, read.key, written, read.value)
 
     def _visible(self, writer: int, reader: int) -> None:
-        """Say how the one became visible to the other."""
+        """Explain how `writer` became visible to `reader`."""
         path = [writer, reader]
         if writer not in self._seen.observed[reader] and not self._in_session(writer, reader):
             self._spend(1)
@@ -126,7 +79,7 @@ class Account:
         return order_between(self._seen.transactions[before], self._seen.transactions[after], orders) != 0
 
     def _follow(self, path: list[int], sentence: str) -> None:
-        """A sentence for each edge of a path along parents. Several steps within one process become one."""
+        """Add a sentence for each edge of a path along `parents`. Consecutive steps of one process are merged."""
         kept = path[:1]
         for node in path[1:]:
             if len(kept) > 1 and self._in_session(kept[-2], node):
