@@ -3,7 +3,7 @@
 from importlib import import_module
 
 from docs.generate.markdown import page, table
-from fencepost.checkers.anomalies.model_aliases import THEIRS
+from fencepost.checkers.anomalies.model_aliases import MODEL_ALIASES
 from fencepost.checkers.linearizability import models as objects
 
 
@@ -25,4 +25,4 @@ def render() -> str:
         "`jepsen.checker`, elle-cli and Maelstrom's workloads judge histories by.",
         table(("tool", "name there", "`--model`", "difference"), [
             (theirs.tool, f"`{theirs.name}`", f"`{theirs.ours}`" if theirs.ours else "none", theirs.remark)
-            for theirs in THEIRS]), *sections)
+            for theirs in MODEL_ALIASES]), *sections)

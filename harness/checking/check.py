@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fencepost.checkers.anomalies.model_aliases import OTHER_NAMES, THEIRS
+from fencepost.checkers.anomalies.model_aliases import MODEL_ALIASES, OTHER_NAMES
 from fencepost.checkers.core.budget import Budget, Exhausted
 from fencepost.checkers.core.decision import Evidence, decide
 from fencepost.checkers.core.findings import INVALID
@@ -200,7 +200,7 @@ def _model_name(name: str) -> str:
     """Our name for the model. Raises InputError."""
     if name in MODELS or name in OTHER_NAMES or name in _anomaly_models():
         return name if name in MODELS else OTHER_NAMES.get(name, name)
-    theirs = next((theirs for theirs in THEIRS if theirs.name == name and theirs.ours), None)
+    theirs = next((theirs for theirs in MODEL_ALIASES if theirs.name == name and theirs.ours), None)
     if theirs is not None:
         raise InputError(f"--model {name}: there is no such model; for the {name} of {theirs.tool} use --model "
                          f"{theirs.ours} ({theirs.remark}); `fencepost check --models` lists them all")

@@ -251,7 +251,8 @@ def test_sequential_consistency_agrees_with_brute_force(seed: int) -> None:
 
 
 def test_the_generated_histories_are_of_both_kinds() -> None:
-    verdicts = Counter(WEAK_MODELS["sequential"].analyse(calls(random_scripts(seed)), initial=0).verdict for seed in range(200))
+    verdicts = Counter(
+        WEAK_MODELS["sequential"].analyse(calls(random_scripts(seed)), initial=0).verdict for seed in range(200))
     assert min(verdicts["valid"], verdicts["invalid"]) > 20
 
 

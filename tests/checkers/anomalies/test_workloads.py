@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 from client_history import ClientHistory
 
-from fencepost.checkers.anomalies.model_aliases import OTHER_NAMES, THEIRS
+from fencepost.checkers.anomalies.model_aliases import MODEL_ALIASES, OTHER_NAMES
 from fencepost.checkers.anomalies.workloads import WORKLOADS
 from fencepost.checkers.anomaly_models import ANOMALY_MODELS
 from fencepost.checkers.linearizability.models import MODELS
@@ -190,5 +190,5 @@ def test_a_failed_dequeue_proves_a_loss_only_if_it_found_the_queue_empty(error: 
 
 
 def test_every_alias_names_an_existing_model() -> None:
-    assert {theirs.ours for theirs in THEIRS} - {""} <= {*MODELS, *ANOMALY_MODELS}
+    assert {theirs.ours for theirs in MODEL_ALIASES} - {""} <= {*MODELS, *ANOMALY_MODELS}
     assert not set(OTHER_NAMES) & {*MODELS, *ANOMALY_MODELS}

@@ -153,7 +153,7 @@ def test_how_old_readings_may_be(fencepost: Command, tmp_path: Path) -> None:
         for f, value, call, ret in steps for kind, time in (("invoke", call), ("ok", ret))))
     assert [fencepost("check", stale, "--model", "bounded-staleness", "--option", f"staleness={bound}")[0]
             for bound in ("7", "6")] == [0, 1]
-    assert "no reading is older than 7" in fencepost("check", stale, "--model", "bounded-staleness")[1]
+    assert "no read is older than 7" in fencepost("check", stale, "--model", "bounded-staleness")[1]
 
 
 WRITTEN = GOOD[:GOOD.index("{:process 0, :type :invoke, :f :read")]
@@ -170,7 +170,7 @@ ASKED = "{:process 1, :type :invoke, :f :read, :value nil}\n"
     ("{:process :nemesis, :type :info, :f [:db :kill]}", "register", 2, "there is no operation"),
     ("{:type :invoke, :value [[:w 1 2]]}\n{:type :ok, :value [[:w 1 2]]}", "rw-register", 2, "nothing was read"),
     ("{:type :invoke, :f :send, :value [[:send 1 2]]}\n{:type :ok, :f :send, :value [[:send 1 [0 2]]]}", "kafka", 2,
-     "no poll was ever answered"),
+     "no poll succeeded"),
 ])
 def test_a_history_that_tests_nothing_is_unknown(
     fencepost: Command, history: Path, text: str, model: str, code: int, says: str
