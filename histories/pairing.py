@@ -25,8 +25,8 @@ from typing import Any, NamedTuple
 
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import COMPLETIONS, FAIL, INFO, INVOKE, OK
-from fencepost.histories.moments import PLAIN_CLOCK, Clock, moments_of
-from fencepost.histories.operations import NEMESIS, HistoryOp, IntervalOp
+from fencepost.histories.foreign.logical_time import PLAIN_CLOCK, Clock, moments_of
+from fencepost.histories.foreign.operations import NEMESIS, HistoryOp, IntervalOp
 
 __all__ = ["FAIL", "INFO", "OK", "Call", "Clock", "pair"]
 

@@ -12,9 +12,9 @@ t and one that is called at t overlap.
 
 from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, WorkBudget
 from fencepost.checkers.linearizability import models
-from fencepost.checkers.linearizability.analysis import Analysis, Findings, Undecided
+from fencepost.checkers.linearizability.analysis import Analysis, AnalysisDetails, Undecided
 from fencepost.checkers.linearizability.check import linearizable
-from fencepost.checkers.linearizability.counterexample import Death, Frontier
+from fencepost.checkers.linearizability.counterexample import Counterexample, Frontier
 from fencepost.checkers.linearizability.evidence import evidence_of
 from fencepost.checkers.linearizability.operation import (
     Columns,
@@ -24,6 +24,11 @@ from fencepost.checkers.linearizability.operation import (
     PartOutcome,
 )
 
+#: Earlier names of the same classes.
+Death = Counterexample
+Findings = AnalysisDetails
+
 __all__ = [
-    "Analysis", "Budget", "Columns", "Death", "Exhausted", "Findings", "Frontier", "Inconsistent", "Model",
-    "Operation", "PartOutcome", "Undecided", "Unlimited", "WorkBudget", "evidence_of", "linearizable", "models"]
+    "Analysis", "AnalysisDetails", "Budget", "Columns", "Counterexample", "Death", "Exhausted", "Findings", "Frontier",
+    "Inconsistent", "Model", "Operation", "PartOutcome", "Undecided", "Unlimited", "WorkBudget", "evidence_of",
+    "linearizable", "models"]

@@ -4,7 +4,7 @@ from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 from typing import Any
 
-from fencepost.checkers.linearizability.counterexample import Death, counted, plain_value, where
+from fencepost.checkers.linearizability.counterexample import Counterexample, counted, plain_value, where
 from fencepost.histories.escaping import printable
 
 
@@ -24,7 +24,7 @@ class Undecided:
 
 
 @dataclass(slots=True)
-class Findings:
+class AnalysisDetails:
     """What stands behind a verdict.
 
     deaths: for each part that is not linearizable, (part, where it stops being so).
@@ -34,7 +34,7 @@ class Findings:
     untested: why no answer could have contradicted the model; empty if one could.
     """
 
-    deaths: list[tuple[Hashable, Death]]
+    deaths: list[tuple[Hashable, Counterexample]]
     undecided: list[Undecided]
     explored: int
     engine: str
@@ -45,44 +45,47 @@ class Analysis:
     """What was found.
 
     verdict: `valid`, `invalid`, or `unknown` when the budget ran out or nothing was tested. operations: how many.
-    The rest is that of `Findings`. One refused part is enough for a verdict: what else is wrong, and why, is then
+    See `AnalysisDetails`. One refused part is enough for a verdict: what else is wrong, and why, is then
     looked for when somebody asks, within the same budget.
     """
 
     __slots__ = ("_found", "operations", "verdict")
 
-    def __init__(self, verdict: str, operations: int, found: Findings | Callable[[], Findings]) -> None:
+    def __init__(self, verdict: str, operations: int, found: AnalysisDetails | Callable[[], AnalysisDetails]) -> None:
         self.verdict, self.operations, self._found = verdict, operations, found
 
     @property
-    def _findings(self) -> Findings:
-        if not isinstance(self._found, Findings):
+    def _findings(self) -> AnalysisDetails:
+        if not isinstance(self._found, AnalysisDetails):
             self._found = self._found()
         return self._found
 
     @property
-    def deaths(self) -> list[tuple[Hashable, Death]]:
-        """See `Findings`."""
+    def counterexamples(self) -> list[tuple[Hashable, Counterexample]]:
+        """See `AnalysisDetails`."""
         return self._findings.deaths
+
+    #: The earlier name of `counterexamples`.
+    deaths = counterexamples
 
     @property
     def undecided(self) -> list[Undecided]:
-        """See `Findings`."""
+        """See `AnalysisDetails`."""
         return self._findings.undecided
 
     @property
     def explored(self) -> int:
-        """See `Findings`."""
+        """See `AnalysisDetails`."""
         return self._findings.explored
 
     @property
     def engine(self) -> str:
-        """See `Findings`."""
+        """See `AnalysisDetails`."""
         return self._findings.engine
 
     def words(self) -> str:
         """The verdict's reason: a line for each part that is bad or undecided, or what was proved."""
-        lines = [death.words(part) for part, death in self.deaths]
+        lines = [counterexample.words(part) for part, counterexample in self.counterexamples]
         for undecided in self.undecided:
             lines.append(
                 f"{where(undecided.part)}undecided within {undecided.reason}: {undecided.placed} of "
@@ -93,9 +96,9 @@ class Analysis:
     def explain(self) -> str:
         """As `words`, with the whole counterexample of each bad part."""
         lines = []
-        for part, death in self.deaths:
-            lines += [death.words(part), *death.explanation()]
-        return "\n".join([*map(printable, lines), *self.words().splitlines()[len(self.deaths):]])
+        for part, counterexample in self.counterexamples:
+            lines += [counterexample.words(part), *counterexample.explanation()]
+        return "\n".join([*map(printable, lines), *self.words().splitlines()[len(self.counterexamples):]])
 
     def to_json(self) -> dict[str, Any]:
         """As plain data."""
@@ -105,8 +108,8 @@ class Analysis:
             "engine": self.engine,
             "explored": self.explored,
             "violations": [
-                {"part": plain_value(part), "words": death.words(part), **death.to_json()}
-                for part, death in self.deaths],
+                {"part": plain_value(part), "words": counterexample.words(part), **counterexample.to_json()}
+                for part, counterexample in self.counterexamples],
             "undecided": [
                 {"part": plain_value(undecided.part), "operations": undecided.operations, "placed": undecided.placed,
                  "explored": undecided.explored, "reason": undecided.reason}

@@ -9,18 +9,19 @@ from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited
 from fencepost.checkers.core.decision import Evidence, decide
 from fencepost.checkers.core.findings import INVALID, UNKNOWN
 from fencepost.checkers.core.pace import paced
-from fencepost.checkers.linearizability import compiled, pure
-from fencepost.checkers.linearizability.analysis import Analysis, Findings, Undecided
-from fencepost.checkers.linearizability.counterexample import Death
+from fencepost.checkers.linearizability import compiled
+from fencepost.checkers.linearizability.analysis import Analysis, AnalysisDetails, Undecided
+from fencepost.checkers.linearizability.counterexample import Counterexample
 from fencepost.checkers.linearizability.evidence import evidence_of
 from fencepost.checkers.linearizability.operation import Model, Operation, PartOutcome, Recorded
-from fencepost.checkers.linearizability.portfolio import Portfolio, SearchablePart, SearchEngine, Trial
-from fencepost.checkers.linearizability.postmortem import examine
-from fencepost.checkers.linearizability.searching import Progress
+from fencepost.checkers.linearizability.pure import engine as pure
+from fencepost.checkers.linearizability.search.explanation import build_counterexample
+from fencepost.checkers.linearizability.search.interface import Progress
+from fencepost.checkers.linearizability.search.portfolio import PartSearch, Portfolio, SearchablePart, SearchEngine
 
 #: A part with fewer operations is mostly decided before anything else has read it: so much work for each of them is
 #: done first. Asking the model is most of it.
-_FEW, _GLANCE = 100, 32
+_SMALL_PART, _PROBE_WORK = 100, 32
 #: The evidence of a finished search where no more is required. Made once, because a small history takes microseconds.
 _SEARCHED = Evidence({"histories": 1})
 
@@ -56,16 +57,17 @@ def linearizable(
     try:
         parts = chosen.parts(given, model, per_key, budget.spend)
         for place, part in enumerate(paced(parts, budget.spend)):
-            glance = chosen.glance(part, _GLANCE * part.size) if part.size < _FEW else Progress.RUNNING
-            if glance is Progress.REJECTED:
+            probe = chosen.probe(part, _PROBE_WORK * part.size) if part.size < _SMALL_PART else Progress.RUNNING
+            if probe is Progress.REJECTED:
                 left += parts[place:]
-                return Analysis(INVALID, len(given), partial(_judge, parts, left, chosen, model, budget, specialised))
-            if glance is not Progress.ACCEPTED:
+                return Analysis(
+                    INVALID, len(given), partial(_check_parts, parts, left, chosen, model, budget, specialised))
+            if probe is not Progress.ACCEPTED:
                 left.append(part)
     except Exhausted as exhausted:
         undecided = Undecided(None, len(given), 0, 0, str(exhausted))
-        return Analysis(UNKNOWN, len(given), Findings([], [undecided], 0, chosen.name))
-    findings = _judge(parts, left, chosen, model, budget, specialised)
+        return Analysis(UNKNOWN, len(given), AnalysisDetails([], [undecided], 0, chosen.name))
+    findings = _check_parts(parts, left, chosen, model, budget, specialised)
     evidence = Evidence(gaps=[findings.undecided[0].reason]) if findings.undecided else _SEARCHED
     if require_evidence is None:
         require_evidence = isinstance(given, Recorded)
@@ -75,10 +77,10 @@ def linearizable(
     return Analysis(decide(bool(findings.deaths), evidence), len(given), findings)
 
 
-def _judge(
+def _check_parts(
     parts: Sequence[SearchablePart], left: Sequence[SearchablePart], engine: SearchEngine, model: Model, budget: Budget,
     specialised: bool,
-) -> Findings:
+) -> AnalysisDetails:
     """Of what the glance left, near-linear checkers first, and then the searches, round by round.
 
     Near-linear checkers come before the searches even where these are compiled: what they do not decide they mostly
@@ -87,19 +89,19 @@ def _judge(
     near_linear = getattr(model, "near_linear", None) if specialised else None
     explored = sum([part.explored for part in parts])
     if not left:
-        return Findings([], [], explored, engine.name)
+        return AnalysisDetails([], [], explored, engine.name)
     portfolio = Portfolio(left, engine, budget)
     outcomes: dict[int, PartOutcome] = {}
     limit = ""
     try:
         budget.spend(explored)
-        for place, trial in enumerate(portfolio.trials):
+        for place, task in enumerate(portfolio.tasks):
             budget.spend(0)
-            outcome = None if near_linear is None else near_linear(trial.part.operations, budget.spend)
+            outcome = None if near_linear is None else near_linear(task.part.operations, budget.spend)
             if outcome is not None:
                 outcomes[place] = outcome
                 if outcome.valid:
-                    trial.decided = Progress.ACCEPTED
+                    task.decided = Progress.ACCEPTED
                 else:
                     portfolio.refuse()
         portfolio.close()
@@ -108,34 +110,34 @@ def _judge(
     except Exhausted as exhausted:
         limit = str(exhausted)
     limit = limit or f"the memory limit of {budget.memory_bytes or 0:,} bytes"
-    findings = Findings([], [], explored, engine.name)
+    findings = AnalysisDetails([], [], explored, engine.name)
     engines: dict[str, None] = {}
-    for place, trial in enumerate(portfolio.trials):
+    for place, task in enumerate(portfolio.tasks):
         found = outcomes.get(place)
         engines[engine.name if found is None else f"near-linear: {found.checker}"] = None
-        _report(trial, found, model, limit, findings)
+        _report(task, found, model, limit, findings)
     return replace(findings, engine=" + ".join(engines))
 
 
-def _report(trial: Trial, found: PartOutcome | None, model: Model, limit: str, findings: Findings) -> None:
-    part = trial.part
-    findings.explored += trial.explored
-    died = trial.by if trial.decided is Progress.REJECTED else trial.refuter
+def _report(task: PartSearch, found: PartOutcome | None, model: Model, limit: str, findings: AnalysisDetails) -> None:
+    part = task.part
+    findings.explored += task.explored
+    died = task.by if task.decided is Progress.REJECTED else task.refuter
     if found is not None and found.valid:
         return
     if died is not None:
-        death = examine(died.death(), part.operations, model)
-        findings.deaths.append((part.key, replace(death, related=() if found is None else found.operations)))
+        counterexample = build_counterexample(died.failure_point(), part.operations, model)
+        findings.deaths.append((part.key, replace(counterexample, related=() if found is None else found.operations)))
     elif found is not None:
-        assert trial.decided is not Progress.ACCEPTED, f"{found.checker} and the search disagree: {found.reason}"
+        assert task.decided is not Progress.ACCEPTED, f"{found.checker} and the search disagree: {found.reason}"
         findings.deaths.append((part.key, _contradiction(part.operations, found)))
-    elif trial.decided is not Progress.ACCEPTED:
-        findings.undecided.append(Undecided(part.key, part.size, trial.placed, trial.explored, limit))
+    elif task.decided is not Progress.ACCEPTED:
+        findings.undecided.append(Undecided(part.key, part.size, task.placed, task.explored, limit))
 
 
-def _contradiction(operations: Sequence[Operation], outcome: PartOutcome) -> Death:
+def _contradiction(operations: Sequence[Operation], outcome: PartOutcome) -> Counterexample:
     """What a near-linear checker found, told as the death of its last operation."""
     operation = outcome.operations[-1]
     end = operation.ret
     returned = sum(1 for other in operations if other.ret is not None and end is not None and other.ret < end)
-    return Death(operation, returned, (), (), (outcome.reason,), related=outcome.operations)
+    return Counterexample(operation, returned, (), (), (outcome.reason,), related=outcome.operations)

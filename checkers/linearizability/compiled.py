@@ -14,11 +14,11 @@ from fencepost.checkers.core.pace import Spend
 from fencepost.checkers.linearizability.models.base import SequentialModel
 from fencepost.checkers.linearizability.models.effects import EffectModel
 from fencepost.checkers.linearizability.operation import Model
-from fencepost.checkers.linearizability.portfolio import SearchablePart, SearchEngine, entrants
-from fencepost.checkers.linearizability.searching import Progress
+from fencepost.checkers.linearizability.search.interface import Progress
+from fencepost.checkers.linearizability.search.portfolio import SearchablePart, SearchEngine, strategies
 
 #: Raised with every change of what the extension takes or gives; an older build that lies about is left aside.
-_INTERFACE = 8
+_INTERFACE = 9
 
 _search: Any
 try:
@@ -49,10 +49,10 @@ def _parts(operations: Any, model: Model, per_key: bool, spend: Spend) -> list[S
     return _search.parts(operations, model, effect, init_part, per_key, by_key, spend)  # type: ignore[no-any-return]
 
 
-def _glance(part: Any, work: int) -> Progress:
-    return part.glance(work)  # type: ignore[no-any-return]
+def _probe(part: Any, work: int) -> Progress:
+    return part.probe(work)  # type: ignore[no-any-return]
 
 
 #: The kinds of search are numbered as in native/search.h.
 ENGINE = SearchEngine(
-    "compiled", _parts, _glance, 2000, entrants(*(methodcaller("search", kind) for kind in range(3))))
+    "compiled", _parts, _probe, 2000, strategies(*(methodcaller("search", kind) for kind in range(3))))

@@ -7,7 +7,7 @@ from typing import Any
 from fencepost.checkers.linearizability.operation import Operation
 
 #: So many operations of an order, and so many attempts, are told in words; the data has them all.
-_TOLD = 5
+_MAX_PRINTED = 5
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +33,7 @@ class Frontier:
 
 
 @dataclass(frozen=True, slots=True)
-class Death:
+class Counterexample:
     """Where a part stops being linearizable.
 
     operation: the first operation whose return no order of the operations allows.
@@ -86,10 +86,10 @@ class Death:
         if not self.frontiers:
             return ["  these contradict each other:", *(f"    {_named(operation)}" for operation in self.related)]
         lines = ["  the operations before it fit together, such as in this order:"]
-        left_out = len(self.linearization) - _TOLD
+        left_out = len(self.linearization) - _MAX_PRINTED
         if left_out > 0:
             lines.append(f"    ... {counted(left_out)}, then")
-        lines += [f"    {_named(operation)}" for operation in self.linearization[-_TOLD:]]
+        lines += [f"    {_named(operation)}" for operation in self.linearization[-_MAX_PRINTED:]]
         for frontier in self.frontiers:
             lines += _told(frontier)
         if self.more:
@@ -118,9 +118,9 @@ def _told(frontier: Frontier) -> list[str]:
     for words, operations in (("already took effect, pending", frontier.taken),
                               ("crashed and took effect", frontier.crashed_used)):
         if operations:
-            more = f" and {len(operations) - _TOLD} more" if len(operations) > _TOLD else ""
-            lines.append(f"    {words}: {', '.join(one.words() for one in operations[:_TOLD])}{more}")
-    lines += [f"    with {first.words()} first: {reason}" for first, reason in frontier.attempts[:_TOLD]]
+            more = f" and {len(operations) - _MAX_PRINTED} more" if len(operations) > _MAX_PRINTED else ""
+            lines.append(f"    {words}: {', '.join(one.words() for one in operations[:_MAX_PRINTED])}{more}")
+    lines += [f"    with {first.words()} first: {reason}" for first, reason in frontier.attempts[:_MAX_PRINTED]]
     return lines
 
 

@@ -13,8 +13,9 @@ def render() -> str:
         "formats.json_keywords": "Keywords in JSON", "formats.intervals": "Intervals",
         "formats.outputs": "Outputs of intervals", "formats.log_lines": "Log lines",
         "formats.run_history": "Runs of Fencepost", "formats.in_order": "Converted histories",
-        "names": "Other names", "unread": "Fields that are not read", "completions": "Completions",
-        "invocations": "Histories without invocations"}
+        "foreign.names": "Other names", "interpretation.unread_fields": "Fields that are not read",
+        "interpretation.completions": "Completions",
+        "interpretation.invocations": "Histories without invocations"}
     sections = [import_module(f"fencepost.histories.{name}").__doc__ or "" for name in titles]
     return page(
         "Formats of histories", body(formats.__doc__).partition("    >>>")[0].strip(),

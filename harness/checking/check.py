@@ -1,6 +1,6 @@
 """Checking anybody's history against a model: read, paired, understood, checked within limits, and decided once.
 
-A model is an object (linearizability) or a kind of history whose anomalies are looked for; `contracts` lists them.
+A model is an object (linearizability) or a kind of history with known anomalies.
 """
 
 import gc
@@ -17,21 +17,21 @@ from fencepost.checkers.core.decision import Evidence, decide
 from fencepost.checkers.core.findings import INVALID
 from fencepost.checkers.linearizability import compiled
 from fencepost.checkers.linearizability.check import Engine, linearizable
-from fencepost.checkers.linearizability.counterexample import Death, Frontier
+from fencepost.checkers.linearizability.counterexample import Counterexample, Frontier
 from fencepost.checkers.linearizability.evidence import evidence_of
 from fencepost.checkers.linearizability.models import MODELS, make_model
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.errors import FencepostError, HistoryError, InputError
 from fencepost.histories.escaping import printable
+from fencepost.histories.foreign.context import ReadContext
+from fencepost.histories.foreign.names import NameMapping
+from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.formats import read_operations
-from fencepost.histories.invocations import NO_REAL_TIME, with_invocations
-from fencepost.histories.names import Names
-from fencepost.histories.operations import NEMESIS, HistoryOp
+from fencepost.histories.interpretation.invocations import NO_REAL_TIME, with_invocations
+from fencepost.histories.interpretation.pipeline import interpret_calls
 from fencepost.histories.pairing import FAIL, Call, Clock, pair
-from fencepost.histories.reading import Reading
 from fencepost.histories.suggestions import did_you_mean
-from fencepost.histories.understood import understood
 
 if TYPE_CHECKING:
     from fencepost.checkers.anomalies.report import AnomalyModel
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 #: The limits look at the clock every so many lines while a history is read.
 _LINES_A_LOOK = 1_000
 #: What people, Jepsen and Porcupine call the models.
-MODEL_WORDS = {
+MODEL_SYNONYMS = {
     "linearizable-register": ("cas-register",), "compare-and-set": ("cas-register",), "cas": ("cas-register",),
     "key-value": ("kv",), "map": ("kv",), "dict": ("kv",), "lock": ("mutex",), "append": ("list-append",),
     "elle": ("list-append", "rw-register"), "txn": ("list-append", "rw-register"), "wr": ("rw-register",),
@@ -56,7 +56,7 @@ _TIMELESS = (*_REGISTERS[:-1], "bank", "long-fork", "unique-ids", "g2")
 
 
 @dataclass(frozen=True, slots=True)
-class Question:
+class CheckRequest:
     """What is to be judged, and by what.
 
     source: a path, or "-" for standard input. format: one of the formats' names; None: recognised.
@@ -80,7 +80,7 @@ class Question:
     engine: Engine = "auto"
     options: tuple[str, ...] = ()
     explain: bool = False
-    names: Names = field(default_factory=Names)
+    names: NameMapping = field(default_factory=NameMapping)
 
     @property
     def name(self) -> str:
@@ -105,7 +105,7 @@ class _Watched:
             self._watch.at(self._explored)
 
 
-def contracts() -> list[tuple[str, str]]:
+def model_descriptions() -> list[tuple[str, str]]:
     """Every contract's name and what it is, in one line each."""
     return [(kind.name, kind.summary) for kind in MODELS.values()] + [
         (name, model.description) for name, model in _anomaly_models().items()]
@@ -128,26 +128,26 @@ class _Outcome:
     is_read: bool = False
 
 
-def judge(question: Question, budget: Budget, watch: ProgressListener = NO_PROGRESS) -> dict[str, Any]:
+def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = NO_PROGRESS) -> dict[str, Any]:
     """The report: `verdict`, `evidence`, `model`, `operations`, `engine`, `violations`, and more of the model's own.
 
     Raises InputError or HistoryError, in one line, for what cannot be checked.
     """
-    question = replace(question, model=_model_name(question.model))
-    options = _check_options(question)
+    request = replace(request, model=_model_name(request.model))
+    options = _check_options(request)
     watched = _Watched(budget, watch)
-    reading = Reading(question.names, lambda: watched.spend(0))
-    outcome = _Outcome({"model": question.model, "history": question.name, "operations": 0, "engine": "none",
+    reading = ReadContext(request.names, lambda: watched.spend(0))
+    outcome = _Outcome({"model": request.model, "history": request.name, "operations": 0, "engine": "none",
                         "violations": [], "words": "", "notes": []})
     ended = ""
     try:
-        _check(question, options, reading, watched, watch, outcome)
+        _check(request, options, reading, watched, watch, outcome)
     except Exhausted as exhausted:
         ended = f"undecided within {exhausted}"
     except MemoryError:
         ended = "the system has no more memory for this process"
     except HistoryError as error:
-        raise HistoryError(f"{question.name} {error}" if str(error).startswith("line ") else str(error)) from None
+        raise HistoryError(f"{request.name} {error}" if str(error).startswith("line ") else str(error)) from None
     except Exception as error:
         if isinstance(error, FencepostError) or os.environ.get("FENCEPOST_TRACEBACK"):
             raise
@@ -168,32 +168,32 @@ def judge(question: Question, budget: Budget, watch: ProgressListener = NO_PROGR
             "evidence": {**evidence.to_json(), "gaps": reasons}}
 
 
-def lines_as_checked(question: Question) -> list[HistoryOp]:
+def lines_as_checked(request: CheckRequest) -> list[HistoryOp]:
     """The lines of the history, with the functions named as the model names them. Raises as `read_operations` does."""
-    lines = list(_lines(question, Reading(question.names)))
-    if question.model not in MODELS:
+    lines = list(_lines(request, ReadContext(request.names)))
+    if request.model not in MODELS:
         return lines
-    ours = MODELS[question.model].read.name_of
+    ours = MODELS[request.model].read.name_of
     return [line if line.process == NEMESIS else line._replace(f=ours(line.f) or line.f) for line in lines]
 
 
-def _lines(question: Question, reading: Reading) -> Iterator[HistoryOp]:
-    return with_invocations(read_operations(question.source, question.format, reading=reading), reading)
+def _lines(request: CheckRequest, reading: ReadContext) -> Iterator[HistoryOp]:
+    return with_invocations(read_operations(request.source, request.format, reading=reading), reading)
 
 
 def _check(
-    question: Question, options: dict[str, Any], reading: Reading, budget: Budget, watch: ProgressListener,
+    request: CheckRequest, options: dict[str, Any], reading: ReadContext, budget: Budget, watch: ProgressListener,
         outcome: _Outcome
 ) -> None:
     with _uncollected():
         watch.begin("reading", "lines")
-        calls = _calls(question, reading, watch)
+        calls = _calls(request, reading, watch)
     outcome.data["operations"], outcome.is_read = len(calls), True
     watch.begin("searching", "configurations")
-    if question.model in MODELS:
-        _linearizability(question, calls, reading, budget, outcome)
+    if request.model in MODELS:
+        _linearizability(request, calls, reading, budget, outcome)
     else:
-        _anomalies(question, calls, options, reading, budget, outcome)
+        _anomalies(request, calls, options, reading, budget, outcome)
 
 
 def _model_name(name: str) -> str:
@@ -204,41 +204,41 @@ def _model_name(name: str) -> str:
     if theirs is not None:
         raise InputError(f"--model {name}: there is no such model; for the {name} of {theirs.tool} use --model "
                          f"{theirs.ours} ({theirs.remark}); `fencepost check --models` lists them all")
-    names = [known for known, _ in contracts()]
+    names = [known for known, _ in model_descriptions()]
     raise InputError(f"--model {name}: there is no such model; "
-                     f"{did_you_mean(name, names, listed_by='fencepost check --models', other_words=MODEL_WORDS)}")
+                     f"{did_you_mean(name, names, listed_by='fencepost check --models', other_words=MODEL_SYNONYMS)}")
 
 
-def _check_options(question: Question) -> dict[str, Any]:
+def _check_options(request: CheckRequest) -> dict[str, Any]:
     """Refuse what cannot be judged before a long history is read; the options of the anomalies that are looked for."""
-    if question.engine == "compiled" and not compiled.is_available():
+    if request.engine == "compiled" and not compiled.is_available():
         raise InputError("--engine compiled: it was not built here; install with a C compiler, or leave --engine out")
-    if question.model not in MODELS:
-        model = _anomaly_models()[question.model]
-        options = model.read_options(question.options)
-        if question.initial is not None:
+    if request.model not in MODELS:
+        model = _anomaly_models()[request.model]
+        options = model.read_options(request.options)
+        if request.initial is not None:
             if "initial" not in model.options:
-                raise InputError(f"--initial: {question.model} has no first content; leave --initial out")
-            options["initial"] = question.initial
+                raise InputError(f"--initial: {request.model} has no first content; leave --initial out")
+            options["initial"] = request.initial
         if "implied_keys" in model.options:
             options.setdefault("implied_keys", True)
         return options
-    if question.options:
-        raise InputError(f"--option {question.options[0]}: {question.model} has no options")
-    make_model(question.model, question.initial, question.per_key is False)
+    if request.options:
+        raise InputError(f"--option {request.options[0]}: {request.model} has no options")
+    make_model(request.model, request.initial, request.per_key is False)
     return {}
 
 
-def _calls(question: Question, reading: Reading, watch: ProgressListener) -> list[Call]:
-    calls = pair(_watched(_lines(question, reading), reading, watch), question.name, reading.notes)
+def _calls(request: CheckRequest, reading: ReadContext, watch: ProgressListener) -> list[Call]:
+    calls = pair(_watched(_lines(request, reading), reading, watch), request.name, reading.notes)
     reading.spend()
-    if not question.only:
+    if not request.only:
         return calls
-    kept = [call for call in calls if call.f in question.only]
-    missing = [f for f in question.only if all(call.f != f for call in kept)]
+    kept = [call for call in calls if call.f in request.only]
+    missing = [f for f in request.only if all(call.f != f for call in kept)]
     if missing and calls:
         there = sorted({call.f for call in calls})
-        raise InputError(f"--only {missing[0]}: {question.name} has no such function; it has {', '.join(there)}")
+        raise InputError(f"--only {missing[0]}: {request.name} has no such function; it has {', '.join(there)}")
     reading.left_out["operations dropped by --only"] += len(calls) - len(kept)
     return kept
 
@@ -257,7 +257,7 @@ def _uncollected() -> Iterator[None]:
             gc.enable()
 
 
-def _watched(ops: Iterator[HistoryOp], reading: Reading, watch: ProgressListener) -> Iterator[HistoryOp]:
+def _watched(ops: Iterator[HistoryOp], reading: ReadContext, watch: ProgressListener) -> Iterator[HistoryOp]:
     for number, op in enumerate(ops, 1):
         if number % _LINES_A_LOOK == 0:
             reading.spend()
@@ -268,25 +268,26 @@ def _watched(ops: Iterator[HistoryOp], reading: Reading, watch: ProgressListener
 
 
 def _linearizability(
-    question: Question, calls: list[Call], reading: Reading, budget: Budget, outcome: _Outcome
+    request: CheckRequest, calls: list[Call], reading: ReadContext, budget: Budget, outcome: _Outcome
 ) -> None:
-    whole = question.per_key is False
-    model = make_model(question.model, question.initial, whole)
+    whole = request.per_key is False
+    model = make_model(request.model, request.initial, whole)
     with _uncollected():
-        operations = MODELS[question.model].read.read(calls, reading, question.per_key)
+        operations = MODELS[request.model].read.read(calls, reading, request.per_key)
     outcome.evidence = evidence_of(operations, model, operations.failed)
-    if reading.says_not_found and question.model in ("register", "cas-register") and _nil_after_write(operations):
-        outcome.evidence.gap(f"a read found nothing after a write had returned, but in {question.model} a read of nil "
+    if reading.has_not_found_read and request.model in ("register", "cas-register") and _nil_after_write(operations):
+        outcome.evidence.gap(f"a read found nothing after a write had returned, but in {request.model} a read of nil "
                              "matches any value; use --model etcd, where nil is a value")
     analysis = linearizable(
-        operations, model, per_key=not whole, budget=budget, engine=question.engine, require_evidence=False)
+        operations, model, per_key=not whole, budget=budget, engine=request.engine, require_evidence=False)
     outcome.violated = analysis.verdict == INVALID
     if calls and calls[0].clock.unit > 1:
-        analysis.deaths[:] = [(part, _timed(death, calls[0].clock)) for part, death in analysis.deaths]
+        analysis.counterexamples[:] = [
+            (part, _timed(counterexample, calls[0].clock)) for part, counterexample in analysis.counterexamples]
     outcome.evidence.gap(*(f"undecided within {undecided.reason}" for undecided in analysis.undecided))
     data = analysis.to_json()
     del data["verdict"]
-    outcome.data |= {**data, "words": analysis.explain() if question.explain else analysis.words(),
+    outcome.data |= {**data, "words": analysis.explain() if request.explain else analysis.words(),
                      "operations": len(calls), "judged": analysis.operations}
 
 
@@ -306,22 +307,23 @@ def _timed(told: Any, clock: Clock) -> Any:
         return told._replace(call=clock.time(told.call), ret=None if told.ret is None else clock.time(told.ret))
     if isinstance(told, tuple):
         return tuple([_timed(part, clock) for part in told])
-    if isinstance(told, Death | Frontier):
+    if isinstance(told, Counterexample | Frontier):
         return replace(told, **{field.name: _timed(getattr(told, field.name), clock) for field in fields(told)})
     return told
 
 
 def _anomalies(
-    question: Question, calls: list[Call], options: dict[str, Any], reading: Reading, budget: Budget, outcome: _Outcome
+    request: CheckRequest, calls: list[Call], options: dict[str, Any], reading: ReadContext, budget: Budget,
+    outcome: _Outcome
 ) -> None:
     with _uncollected():
-        used = (*_FIELDS.get(question.model, ()), *options.get("transaction_order", ()))
-        calls = understood(calls, reading, question.per_key, used)
-        report = _anomaly_models()[question.model].analyse(calls, **options, budget=budget)
+        used = (*_FIELDS.get(request.model, ()), *options.get("transaction_order", ()))
+        calls = interpret_calls(calls, reading, request.per_key, used)
+        report = _anomaly_models()[request.model].analyse(calls, **options, budget=budget)
     outcome.violated, outcome.evidence = bool(report.kinds), report.evidence
     if not any(what.startswith("failed") for what in (*report.evidence.left_out, *report.evidence.checked)):
         reading.left_out["failed operations"] += sum(call.type == FAIL for call in calls)
-    if NO_REAL_TIME in reading.gaps and not _needs_real_time(question.model, options):
+    if NO_REAL_TIME in reading.gaps and not _needs_real_time(request.model, options):
         reading.gaps.remove(NO_REAL_TIME)
     data = report.to_json()
     del data["verdict"]

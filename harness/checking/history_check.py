@@ -9,11 +9,11 @@ from typing import Any
 
 from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.linearizability.check import Engine
-from fencepost.harness.checking.check import Question, judge
+from fencepost.harness.checking.check import CheckRequest, run_check
 from fencepost.harness.runtime import budget
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.escaping import printable
-from fencepost.histories.names import Names
+from fencepost.histories.foreign.names import NameMapping
 
 #: The limits where none is given.
 TIMEOUT_S, MEMORY_BYTES = 60.0, 2 * 1024**3
@@ -62,12 +62,13 @@ def check_history(
     """
     if isinstance(options, Mapping):
         options = [f"{name}={_option_text(value)}" for name, value in options.items() if value is not None]
-    question = Question(
-        path, model, format, per_key, initial, _texts(only), engine, _texts(options), explain, Names(fields, functions))
+    request = CheckRequest(
+        path, model, format, per_key, initial, _texts(only), engine, _texts(options), explain,
+        NameMapping(fields, functions))
     started_s = time.monotonic()
     was_frozen = gc.get_freeze_count() > 0
     try:
-        data = judge(question, budget.WallBudget(timeout_s, memory_bytes), watch)
+        data = run_check(request, budget.WallBudget(timeout_s, memory_bytes), watch)
     finally:
         if not was_frozen:
             gc.unfreeze()  # reading freezes all objects, and the caller's garbage must be collected again

@@ -35,9 +35,9 @@ def schedules(context: click.Context) -> Iterable[str]:
 
 def contracts(context: click.Context) -> Iterable[str]:
     """What histories can be judged by."""
-    from fencepost.harness.checking.check import contracts
+    from fencepost.harness.checking.check import model_descriptions
 
-    return [name for name, _ in contracts()]
+    return [name for name, _ in model_descriptions()]
 
 
 def contract_options(context: click.Context) -> Iterable[str]:

@@ -15,7 +15,7 @@ from fencepost.harness.report.page import packed, page
 from fencepost.harness.report.writing import MOST_BYTES, write_page
 from fencepost.harness.text.words import count
 from fencepost.histories.event import INVOKE
-from fencepost.histories.operations import NEMESIS, HistoryOp
+from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.pairing import Call, pair
 
 #: Times above this are nanoseconds, as Jepsen writes them; below it they are shown as they are.

@@ -30,6 +30,8 @@ Both options hold while the history is read. If the system runs out of memory fi
 from collections.abc import Callable, Iterator
 
 from fencepost.histories.errors import InputError
+from fencepost.histories.foreign.context import ReadContext
+from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.formats.edn_history import read_edn, write_edn
 from fencepost.histories.formats.fields import fields_of, operation_of
 from fencepost.histories.formats.intervals import read_intervals
@@ -39,8 +41,6 @@ from fencepost.histories.formats.recognise import EDN, INTERVALS, JSON_LINES, LO
 from fencepost.histories.formats.renamed import with_functions
 from fencepost.histories.formats.run_history import read_run_history
 from fencepost.histories.formats.source import Lines, Source, account_for_watches, open_lines, parts_of
-from fencepost.histories.operations import HistoryOp
-from fencepost.histories.reading import Reading
 from fencepost.histories.suggestions import did_you_mean
 
 __all__ = ["FORMATS", "RUN", "format_of", "read_operations", "write_edn", "write_json_lines"]
@@ -53,7 +53,7 @@ FORMATS: dict[str, Callable[[Lines], Iterator[HistoryOp]]] = {
 
 def read_operations(
     source: Source, format: str | None = None, name: str | None = None, notes: list[str] | None = None,  # noqa: A002
-    *, reading: Reading | None = None,
+    *, reading: ReadContext | None = None,
 ) -> Iterator[HistoryOp]:
     """The operations of a history, in the order in which they are written.
 
@@ -67,7 +67,7 @@ def read_operations(
     """
     if format is not None and format not in FORMATS:
         raise InputError(f"unknown format {format!r}; {did_you_mean(format, FORMATS)}")
-    reading = reading or Reading(notes=[] if notes is None else notes)
+    reading = reading or ReadContext(notes=[] if notes is None else notes)
     parts = parts_of(source)
     index = 0
     for part in parts:

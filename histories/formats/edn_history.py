@@ -15,11 +15,11 @@ comes from JSON, and what was a keyword, a set or a text in EDN is one again.
 from collections.abc import Iterable, Iterator
 from typing import IO, Any
 
+from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.formats.edn import Keyword, read_forms, write_form
 from fencepost.histories.formats.fields import fields_of, operation_of
 from fencepost.histories.formats.json_keywords import keyword, with_keywords
 from fencepost.histories.formats.source import Lines
-from fencepost.histories.operations import NEMESIS, HistoryOp
 
 
 def read_edn(lines: Lines) -> Iterator[HistoryOp]:

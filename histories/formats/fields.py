@@ -4,9 +4,9 @@ import re
 from typing import Any
 
 from fencepost.histories.event import COMPLETIONS, INVOKE
+from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.formats.renamed import renamed
 from fencepost.histories.formats.source import Lines
-from fencepost.histories.operations import NEMESIS, HistoryOp
 
 TYPES = (INVOKE, *COMPLETIONS)
 _TYPES = {name: name for name in TYPES}

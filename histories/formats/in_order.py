@@ -11,9 +11,9 @@ from itertools import count, pairwise
 from typing import Any
 
 from fencepost.histories.event import INFO, INVOKE
+from fencepost.histories.foreign.logical_time import steps_of_processes
+from fencepost.histories.foreign.operations import NEMESIS, HistoryOp, IntervalOp
 from fencepost.histories.formats.edn import Keyword
-from fencepost.histories.moments import steps_of_processes
-from fencepost.histories.operations import NEMESIS, HistoryOp, IntervalOp
 
 #: What answers with no value: Knossos takes that of an `ok` completion for what was done.
 _COMMANDS = frozenset({"write", "put", "append", "cas", "add", "remove", "enqueue", "push", "transfer"})

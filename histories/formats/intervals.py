@@ -24,15 +24,15 @@ of each client in a file, `client-N/operations.json`. `--model etcd-requests` ch
 from collections.abc import Iterator
 from typing import Any
 
-from fencepost.histories.answers import ATTEMPTS, QUERIES
 from fencepost.histories.event import INFO, INVOKE, OK
+from fencepost.histories.foreign.names import IGNORE, INPUT, OUTPUT, normalize_name, spellings
+from fencepost.histories.foreign.operations import HistoryOp, IntervalOp, StructField
+from fencepost.histories.foreign.outcomes import ATTEMPTS, QUERIES
 from fencepost.histories.formats import outputs
 from fencepost.histories.formats.fields import time_of
 from fencepost.histories.formats.json_values import read_values
 from fencepost.histories.formats.outputs import Output, output_of, settled
 from fencepost.histories.formats.source import Lines
-from fencepost.histories.names import IGNORE, INPUT, OUTPUT, plain, spellings
-from fencepost.histories.operations import HistoryOp, IntervalOp, StructField
 
 _CALL, _RETURN = "call", "return"
 #: Porcupine's EventKind is a bool in Go.
@@ -103,10 +103,11 @@ class _Reader:
     def _plan(self, names: list[str], side: str) -> list[str]:
         """Of two fields with one meaning the user's choice is read, or the one with our name; the other is unread."""
         table, mapping = _TABLES[side], self._lines.reading.names
-        chosen = {name: mapping.field(name, side, table.get(plain(name))) for name in names}
+        chosen = {name: mapping.field(name, side, table.get(normalize_name(name))) for name in names}
         targets: dict[str, str] = {}
-        for name in sorted(names, key=lambda name: (chosen[name] is None, plain(name) != table.get(plain(name)))):
-            target = chosen[name] or table.get(plain(name))
+        for name in sorted(
+            names, key=lambda name: (chosen[name] is None, normalize_name(name) != table.get(normalize_name(name)))):
+            target = chosen[name] or table.get(normalize_name(name))
             if target is not None and (target == IGNORE or target not in targets.values()):
                 targets[name] = target
         taken = set(table.values()) | set(targets.values())
@@ -133,7 +134,8 @@ class _Reader:
             else:
                 raise self._refusal(f"the input is {asked!r:.60}; it must name the function as f or op")
         invocation = IntervalOp._make(self._invocation(called, client, data))
-        if answer is None and plain(invocation.f) in QUERIES and not has_input:  # one field for argument and result
+        if answer is None and normalize_name(
+            invocation.f) in QUERIES and not has_input:  # one field for argument and result
             answer, invocation = invocation.value, invocation._replace(value=None)
         type_, result, error, extra, ok = self._output(invocation.f, answer, beside)
         if returned is None:
@@ -183,17 +185,17 @@ class _Reader:
         f = fields.pop("f", None)
         if f is None:
             f = fields.pop("type", None)
-            request = next((name for name in fields if plain(name) == plain(str(f))), None)
+            request = next((name for name in fields if normalize_name(name) == normalize_name(str(f))), None)
             if request is not None:  # etcd's: {"Type": "txn", "Txn": {...}, "Range": null}
                 fields = {"value": fields[request]}
         f = self._function(f, fields)
         value = fields.pop("value", None)
-        if plain(f) in ATTEMPTS:
+        if normalize_name(f) in ATTEMPTS:
             if "expected" in fields and not (isinstance(value, list) and not fields["expected"]):
                 value = [fields.pop("expected"), fields.pop("new") if "new" in fields else value]
             elif "new" in fields and not (isinstance(value, list) and not fields["new"]):
                 value = [value, fields.pop("new")]
-        elif value is None and plain(f) not in QUERIES:
+        elif value is None and normalize_name(f) not in QUERIES:
             value = fields.pop("new", None)
         for name in ("expected", "new") if fields else ():
             if unread := fields.pop(name, None):  # Go writes zeros for the other functions

@@ -12,11 +12,11 @@ import json
 from collections.abc import Iterable, Iterator
 from typing import IO
 
+from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.formats.fields import fields_of, operation_of
 from fencepost.histories.formats.json_keywords import marked, unmarked
 from fencepost.histories.formats.json_values import read_values
 from fencepost.histories.formats.source import Lines
-from fencepost.histories.operations import HistoryOp
 
 
 def read_json_lines(lines: Lines) -> Iterator[HistoryOp]:
@@ -29,10 +29,10 @@ def write_json_lines(ops: Iterable[HistoryOp], file: IO[str]) -> None:
     """Write one object a line. Keywords, which JSON has not, are written as `json_keywords` says."""
     for op in ops:
         fields = fields_of(op)
-        plain = {str(name): marked(value) for name, value in fields.items()}
-        plain["type"] = fields["type"]
+        normalize_name = {str(name): marked(value) for name, value in fields.items()}
+        normalize_name["type"] = fields["type"]
         if isinstance(fields["f"], str):
-            plain["f"] = str(fields["f"])
+            normalize_name["f"] = str(fields["f"])
         if isinstance(op.process, str):
-            plain["process"] = str(op.process)
-        file.write(json.dumps(plain, separators=(",", ":")) + "\n")
+            normalize_name["process"] = str(op.process)
+        file.write(json.dumps(normalize_name, separators=(",", ":")) + "\n")

@@ -20,10 +20,10 @@ from typing import Any
 
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import FAIL, INFO
+from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.formats.edn import Keyword, read_piece
 from fencepost.histories.formats.fields import UNNAMED
 from fencepost.histories.formats.source import Lines
-from fencepost.histories.operations import NEMESIS, HistoryOp
 
 #: What stands before an operation: nothing, or the name of the logger that prints them.
 _BEFORE = r"(?:^|jepsen\.(?:util|print|core)(?:: | - |\s+))"

@@ -20,7 +20,10 @@ found nothing, and a write is refused until `--field Ok=applied` or `--field Ok=
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from fencepost.histories.answers import (
+from fencepost.histories.event import FAIL, INFO, INVOKE, OK
+from fencepost.histories.foreign.names import normalize_name, spellings
+from fencepost.histories.foreign.operations import ANSWER, HistoryOp
+from fencepost.histories.foreign.outcomes import (
     ATTEMPTS,
     COMMANDS,
     QUERIES,
@@ -30,10 +33,7 @@ from fencepost.histories.answers import (
     is_trouble,
     type_of,
 )
-from fencepost.histories.event import FAIL, INFO, INVOKE, OK
 from fencepost.histories.formats.source import Lines
-from fencepost.histories.names import plain, spellings
-from fencepost.histories.operations import ANSWER, HistoryOp
 
 FIELDS = spellings(
     value="val v result res ret retval returnvalue", error="err errmsg errormessage", ok="success succeeded",
@@ -54,7 +54,7 @@ class Output(NamedTuple):
 
 def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
     """The output with these fields, named as in `FIELDS`; they are taken out of `fields`."""
-    f, take = plain(f), fields.pop
+    f, take = normalize_name(f), fields.pop
     if f in QUERIES and len(fields) == 1 and "value" in fields:  # half of many a history
         return Output(OK, take("value"), None, fields)
     value, error, ok, found = take("value", None), take("error", None), take("ok", None), take("found", None)
@@ -69,7 +69,7 @@ def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
         return Output(INFO, None, error, fields)
     if error is not None:
         if f in QUERIES and is_not_found(error):
-            lines.reading.says_not_found = True
+            lines.reading.has_not_found_read = True
             return Output(OK, None, None, fields)
         if not is_refusal(error):
             lines.remark("operations with an error that does not prove a failure are read as indeterminate")
@@ -85,7 +85,7 @@ def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
             fields[ANSWER] = value
         value = None
     elif f in QUERIES and _is_no(found):
-        lines.reading.says_not_found = True
+        lines.reading.has_not_found_read = True
         value = None
     return Output(OK, value, None, fields, None if ok is None or found is not None else not _is_no(ok))
 
@@ -115,12 +115,13 @@ def _decided(
     held: list[tuple[HistoryOp, bool | None]], sometimes_true: dict[str, None], lines: Lines
 ) -> list[HistoryOp]:
     """The held operations but the first, which is there for its argument."""
-    has_attempts = any(plain(f) in ATTEMPTS for f in (*sometimes_true, *(op.f for op, _ in held)))
+    has_attempts = any(normalize_name(f) in ATTEMPTS for f in (*sometimes_true, *(op.f for op, _ in held)))
     unused = {op.f for op, ok in held if ok is False and op.f not in sometimes_true and (has_attempts or op.value)}
-    read = {repr(op.value) for op, _ in held if op.type == OK and plain(op.f) in QUERIES and op.value}
-    if any(op.type == INVOKE and op.f not in sometimes_true and plain(op.f) not in QUERIES and repr(op.value) in read
+    read = {repr(op.value) for op, _ in held if op.type == OK and normalize_name(op.f) in QUERIES and op.value}
+    if any(op.type == INVOKE and op.f not in sometimes_true and normalize_name(op.f) not in QUERIES
+           and repr(op.value) in read
            for op, _ in held):
-        unused |= {op.f for op, _ in held if op.f not in sometimes_true and plain(op.f) not in QUERIES}
+        unused |= {op.f for op, _ in held if op.f not in sometimes_true and normalize_name(op.f) not in QUERIES}
     ops = []
     for op, ok in held[1:]:
         if ok is not False:
@@ -128,10 +129,10 @@ def _decided(
         elif op.f in unused:
             lines.reading.leave_out_field("Ok")
             ops.append(op)
-        elif plain(op.f) in QUERIES and not op.value:
+        elif normalize_name(op.f) in QUERIES and not op.value:
             lines.remark(f"a {op.f} with Ok false is read as having found nothing; if it failed, add "
                          "--field Ok=applied")
-            lines.reading.says_not_found = True
+            lines.reading.has_not_found_read = True
             ops.append(op._replace(value=None))
         elif op.f in sometimes_true:
             ops.append(op._replace(type=FAIL, value=None))

@@ -4,11 +4,11 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any
 
-from fencepost.histories.answers import ATTEMPTS, is_error, type_of
 from fencepost.histories.event import INFO, INVOKE, OK
-from fencepost.histories.names import IGNORE, INPUT, OUTPUT, plain, spellings, synonyms
-from fencepost.histories.operations import ANSWER, NEMESIS, HistoryOp
-from fencepost.histories.reading import Reading
+from fencepost.histories.foreign.context import ReadContext
+from fencepost.histories.foreign.names import IGNORE, INPUT, OUTPUT, normalize_name, spellings, synonyms
+from fencepost.histories.foreign.operations import ANSWER, NEMESIS, HistoryOp
+from fencepost.histories.foreign.outcomes import ATTEMPTS, is_error, type_of
 
 _COMMON = {
     "type": "", "index": "", "time": "", "process": "client clientid processid thread threadid worker",
@@ -19,34 +19,34 @@ _SPELLINGS = {INPUT: spellings(**_COMMON, value="val v arg argument input"),
               OUTPUT: spellings(**_COMMON, value="val v result ret retval returnvalue output")}
 
 
-def renamed(data: dict[Any, Any], reading: Reading) -> dict[Any, Any]:
+def renamed(data: dict[Any, Any], reading: ReadContext) -> dict[Any, Any]:
     """The fields of one line, under the names that they are read as."""
     names = reading.names
     if not names.fields and not _has_spelling(tuple(data)):
         return data
     type_ = data.get("type") or next(
-        (value for name, value in data.items() if (names.field(name) or plain(str(name))) == "type"), None)
+        (value for name, value in data.items() if (names.field(name) or normalize_name(str(name))) == "type"), None)
     side = INPUT if isinstance(type_, str) and type_.strip().lower() == INVOKE else OUTPUT
     if names.fields:
         data = _mapped(data, side, reading)
     table = _SPELLINGS[side]
-    for name in [name for name in data if isinstance(name, str) and table.get(plain(name), name) != name]:
-        target = table[plain(name)]
-        if target not in data or (plain(name) == "result" and data[target] is None):
+    for name in [name for name in data if isinstance(name, str) and table.get(normalize_name(name), name) != name]:
+        target = table[normalize_name(name)]
+        if target not in data or (normalize_name(name) == "result" and data[target] is None):
             data[target] = data.pop(name)
     return data
 
 
 @lru_cache(maxsize=1_024)
 def _has_spelling(names: tuple[Any, ...]) -> bool:
-    return any(table.get(plain(name), name) != name
+    return any(table.get(normalize_name(name), name) != name
                for name in names if isinstance(name, str) for table in _SPELLINGS.values())
 
 
-def _mapped(data: dict[Any, Any], side: str, reading: Reading) -> dict[Any, Any]:
+def _mapped(data: dict[Any, Any], side: str, reading: ReadContext) -> dict[Any, Any]:
     fields, chosen = {}, {}
     for name, value in data.items():
-        target = reading.names.field(name, side, _SPELLINGS[side].get(plain(str(name))))
+        target = reading.names.field(name, side, _SPELLINGS[side].get(normalize_name(str(name))))
         if target is None:
             fields[name] = value
         elif target == IGNORE:
@@ -61,7 +61,7 @@ def _mapped(data: dict[Any, Any], side: str, reading: Reading) -> dict[Any, Any]
     expected = chosen.pop("expected", None)
     fields |= chosen
     f = str(fields.get("f"))
-    if plain(reading.names.function(f) or f) in ATTEMPTS and "expected" in reading.names.fields.values():
+    if normalize_name(reading.names.function(f) or f) in ATTEMPTS and "expected" in reading.names.fields.values():
         value = fields.get("value")
         if side == INPUT:
             fields["value"] = [expected, value]
@@ -76,7 +76,7 @@ def _mapped(data: dict[Any, Any], side: str, reading: Reading) -> dict[Any, Any]
     return fields
 
 
-def with_functions(ops: Iterator[HistoryOp], reading: Reading, rename: bool) -> Iterator[HistoryOp]:
+def with_functions(ops: Iterator[HistoryOp], reading: ReadContext, rename: bool) -> Iterator[HistoryOp]:
     """The operations without the functions, arguments and results that the user leaves out.
 
     rename: map the names of functions too; false where the format's reader has done that.
@@ -100,10 +100,10 @@ def with_functions(ops: Iterator[HistoryOp], reading: Reading, rename: bool) -> 
 
 
 def _is_among(functions: list[str], theirs: str, ours: str) -> bool:
-    return any(plain(f) in synonyms(function) for function in functions for f in (theirs, ours))
+    return any(normalize_name(f) in synonyms(function) for function in functions for f in (theirs, ours))
 
 
-def _steps_renamed(value: Any, reading: Reading) -> Any:
+def _steps_renamed(value: Any, reading: ReadContext) -> Any:
     """A value with the names of its micro-operations mapped, if it is a list of them."""
     if not isinstance(value, list) or not all(
             isinstance(step, list) and step and isinstance(step[0], str) for step in value):

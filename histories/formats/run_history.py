@@ -3,10 +3,10 @@
 from collections.abc import Iterator
 
 from fencepost.histories.event import FAULT, OBSERVE
+from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.formats.json_values import check_depth
 from fencepost.histories.formats.source import Lines
 from fencepost.histories.history import event_of, read_header, read_object
-from fencepost.histories.operations import HistoryOp
 
 
 def read_run_history(lines: Lines) -> Iterator[HistoryOp]:

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from fencepost.histories.errors import HistoryError, InputError
-from fencepost.histories.reading import Reading
+from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.store import HISTORY, history_file
 from fencepost.histories.text import encoding_of
 
@@ -50,9 +50,9 @@ class Lines:
     """
 
     def __init__(self, file: IO[bytes], name: str, owned: IO[bytes] | None = None,
-                 reading: Reading | None = None) -> None:
+                 reading: ReadContext | None = None) -> None:
         self.name = name
-        self.reading = reading or Reading()
+        self.reading = reading or ReadContext()
         self._unpaced_bytes = 0
         self.number = 0
         self._file: IO[bytes] | _Recoded = file
@@ -98,7 +98,7 @@ class Lines:
         self.reading.left_out["lines without an operation"] += 1
 
     def pace(self) -> None:
-        """Look at the limits of time and memory; raises what `Reading.pace` raises."""
+        """Look at the limits of time and memory; raises what `ReadContext.pace` raises."""
         self._unpaced_bytes = 0
         self.reading.spend()
 
@@ -176,7 +176,7 @@ class _Pipe(io.RawIOBase):
         return os.readv(self._descriptor, [buffer])
 
 
-def _paced(file: IO[bytes], reading: Reading | None) -> IO[bytes]:
+def _paced(file: IO[bytes], reading: ReadContext | None) -> IO[bytes]:
     """The stream, as a `_Pipe` if reading it can block and there are limits."""
     if reading is None or reading.pace is None or os.name != "posix":
         return file
@@ -202,7 +202,7 @@ def parts_of(source: Source) -> list[Source]:
     return [source]
 
 
-def account_for_watches(source: Source, reading: Reading) -> None:
+def account_for_watches(source: Source, reading: ReadContext) -> None:
     """Count the files that lie beside the operations of a report of etcd's and are not read."""
     is_path = isinstance(source, (str, Path)) and str(source) != "-"
     if clients := len([*Path(str(source)).glob("client-*/watch.json")]) if is_path else 0:
@@ -210,7 +210,7 @@ def account_for_watches(source: Source, reading: Reading) -> None:
         reading.left_out["files of watches"] += clients
 
 
-def open_lines(source: Source, name: str | None = None, reading: Reading | None = None) -> Lines:
+def open_lines(source: Source, name: str | None = None, reading: ReadContext | None = None) -> Lines:
     """The lines of a source; gzip is known by its first bytes. Raises InputError, in one line."""
     if isinstance(source, (str, Path)):
         if str(source) == "-":

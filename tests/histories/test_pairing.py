@@ -3,7 +3,7 @@
 import pytest
 
 from fencepost.histories.errors import HistoryError
-from fencepost.histories.operations import NEMESIS, HistoryOp, IntervalOp
+from fencepost.histories.foreign.operations import NEMESIS, HistoryOp, IntervalOp
 from fencepost.histories.pairing import Call, pair
 
 

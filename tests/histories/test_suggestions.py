@@ -2,7 +2,7 @@
 
 import pytest
 
-from fencepost.harness.checking.check import MODEL_WORDS, contracts
+from fencepost.harness.checking.check import MODEL_SYNONYMS, model_descriptions
 from fencepost.histories.suggestions import did_you_mean, nearest
 from fencepost.nemesis.core.aliases import KIND_ALIASES, ROLE_ALIASES
 from fencepost.nemesis.core.targets import ROLES
@@ -20,7 +20,7 @@ def test_a_fault_is_known_by_its_other_words_by_a_part_and_by_spelling(typed: ob
 
 def test_other_words_lead_to_names_that_there_are() -> None:
     for words, known in (
-            (KIND_ALIASES, KINDS), (ROLE_ALIASES, ROLES), (MODEL_WORDS, [name for name, _ in contracts()])):
+            (KIND_ALIASES, KINDS), (ROLE_ALIASES, ROLES), (MODEL_SYNONYMS, [name for name, _ in model_descriptions()])):
         assert {name for names in words.values() for name in names} <= set(known)
         assert not set(words) & set(known)
 

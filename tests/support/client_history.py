@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from fencepost.histories.operations import HistoryOp
+from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.pairing import Call, pair
 
 

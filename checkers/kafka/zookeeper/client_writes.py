@@ -17,7 +17,7 @@ from fencepost.checkers.core.findings import BaseChecker, Checker, Result
 from fencepost.checkers.linearizability import WorkBudget, linearizable
 from fencepost.checkers.linearizability.models import MODELS, make_model
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.operations import HistoryOp
+from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.pairing import pair
 
 LINEARIZABLE, ZXID_ORDER = "LinearizableWrites", "ZxidOrder"

@@ -26,7 +26,7 @@ from fencepost.checkers.linearizability.models.reading import Reader, done, hash
 from fencepost.checkers.linearizability.near_linear import appends
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
 from fencepost.histories.errors import HistoryError
-from fencepost.histories.keyed import split_keys
+from fencepost.histories.interpretation.keys import split_keys
 from fencepost.histories.pairing import FAIL, Call
 
 

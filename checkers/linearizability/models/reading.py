@@ -13,13 +13,13 @@ from typing import Any
 from fencepost.checkers.core.pace import paced
 from fencepost.checkers.linearizability.models.base import rank
 from fencepost.checkers.linearizability.operation import Operation, Recorded
-from fencepost.histories.completions import REPEATING
 from fencepost.histories.errors import HistoryError
-from fencepost.histories.names import plain, synonyms
+from fencepost.histories.foreign.context import ReadContext
+from fencepost.histories.foreign.names import normalize_name, synonyms
+from fencepost.histories.interpretation.completions import REPEATING
+from fencepost.histories.interpretation.pipeline import interpret_calls
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
-from fencepost.histories.reading import Reading
 from fencepost.histories.suggestions import nearest
-from fencepost.histories.understood import understood
 
 #: What one function's call means; None when it proves nothing.
 Conversion = Callable[[Call], Operation | None]
@@ -43,16 +43,16 @@ class Reader:
 
     def __call__(self, calls: Iterable[Call]) -> Recorded:
         """The operations. Raises HistoryError, in one line, for calls that the model does not understand."""
-        return self.read(list(calls), Reading())
+        return self.read(list(calls), ReadContext())
 
-    def read(self, calls: Sequence[Call], reading: Reading, per_key: bool | None = None) -> Recorded:
-        """As calling it, with notes and counts in `reading`. per_key: see `understood`."""
+    def read(self, calls: Sequence[Call], reading: ReadContext, per_key: bool | None = None) -> Recorded:
+        """As calling it, with notes and counts in `reading`. per_key: see `interpret_calls`."""
         spelled = self._spelled(calls)
         for theirs, ours in spelled.items():
             reading.note(f"the function {theirs} is read as {ours}")
         if spelled:
             calls = [call._replace(f=spelled[call.f]) if call.f in spelled else call for call in calls]
-        calls = understood(calls, reading, per_key, self.fields, REPEATING.union(self.repeating))
+        calls = interpret_calls(calls, reading, per_key, self.fields, REPEATING.union(self.repeating))
         if self.validate is not None:
             self.validate(calls)
         operations = Recorded()
@@ -70,7 +70,7 @@ class Reader:
         """The model's name for the function; None if it has no such function."""
         if f in self.functions:
             return f
-        return next((ours for name in synonyms(f) for ours in self.functions if plain(ours) == name), None)
+        return next((ours for name in synonyms(f) for ours in self.functions if normalize_name(ours) == name), None)
 
     def _spelled(self, calls: Sequence[Call]) -> dict[str, str]:
         spelled: dict[str, str] = {}

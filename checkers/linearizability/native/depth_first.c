@@ -1,4 +1,4 @@
-/* ../depth_first.py: linearize only what the next return needs, and remember what was tried; and ../foresighted.py.
+/* ../depth_first.py: linearize only what the next return needs, and remember what was tried; and ../lookahead_search.py.
  *
  * The stack holds configurations still to be tried, and (`rest`) those of which so far only the first move was: the
  * others are found when it is their turn, which in a good history is seldom.
@@ -7,7 +7,7 @@
 
 #define FURTHEST_KEPT 1024
 
-/* as in ../foresighted.py */
+/* as in ../lookahead_search.py */
 #define SPAN 32
 #define PATIENCE 64
 #define TRIES 64
@@ -42,37 +42,37 @@ static int settle(Search *search, Configuration *one) {
 /* The configuration of every so many returns that the search goes back to. */
 static void keep(Search *search, const Configuration *one) {
     const Layout *layout = &search->moves.layout;
-    Configuration *kept = pool_at(&search->foresight.kept, layout, (size_t)(one->place / SPAN));
+    Configuration *kept = pool_at(&search->lookahead.kept, layout, (size_t)(one->place / SPAN));
     if (kept->place < 0 || one->place <= kept->place) memcpy(kept, one, layout->bytes);
 }
 
 static int begin_keeping(Search *search) {
     const Layout *layout = &search->moves.layout;
-    Pool *kept = &search->foresight.kept;
+    Pool *kept = &search->lookahead.kept;
     for (int32_t i = 0; i <= search->moves.part->return_count / SPAN; i++) {
         Configuration *one = pool_add(kept, layout, NULL);
         if (!one) return FAILED;
         memset(one, 0, layout->bytes);
         one->place = -1;
     }
-    search->foresight.reached = -1;
+    search->lookahead.reached = -1;
     return 0;
 }
 
 /* 0 when a configuration that covers this one was tried at this return. */
 static int remember(Search *search, const Configuration *one) {
     const Layout *layout = &search->moves.layout;
-    if (search->kind == FORESIGHTED && one->place > search->foresight.reached) {
-        search->foresight.reached = one->place;
-        search->foresight.limit = search->explored + PATIENCE;
-        search->foresight.tries = 0;
+    if (search->kind == LOOKAHEAD_SEARCH && one->place > search->lookahead.reached) {
+        search->lookahead.reached = one->place;
+        search->lookahead.limit = search->explored + PATIENCE;
+        search->lookahead.tries = 0;
     }
     uint64_t compared = search->tried.compared;
     int added = tried_add(&search->tried, layout, one);
     search->explored++;
     search->spent += 1 + (search->tried.compared - compared) / 16;
     if (added <= 0 || !one->entered) return added;
-    if (search->kind == FORESIGHTED) keep(search, one);
+    if (search->kind == LOOKAHEAD_SEARCH) keep(search, one);
     if (one->place < search->placed) return added;
     if (one->place > search->placed) {
         search->placed = one->place;
@@ -83,28 +83,28 @@ static int remember(Search *search, const Configuration *one) {
 }
 
 /* Numbers without much order in them, always the same (a linear congruential generator, Knuth's MMIX). */
-static uint32_t draw(Foresight *foresight) {
-    foresight->drawn = foresight->drawn * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
-    return (uint32_t)(foresight->drawn >> 33);
+static uint32_t draw(Lookahead *lookahead) {
+    lookahead->drawn = lookahead->drawn * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
+    return (uint32_t)(lookahead->drawn >> 33);
 }
 
-/* All moves but the first `from` onto the stack, the first of them on top; with foresight none that it calls hopeless,
+/* All moves but the first `from` onto the stack, the first of them on top; with lookahead none that it calls hopeless,
  * and at times one out of turn. */
 static int push_moves(Search *search, const Configuration *one, size_t from) {
-    Foresight *foresight = &search->foresight;
+    Lookahead *lookahead = &search->lookahead;
     Pool *found = &search->moves.found;
     const Layout *layout = &search->moves.layout;
     if (moves_successors(&search->moves, one, 0) < 0) return FAILED;
     size_t kept = from, count = found->count;
     for (size_t i = from; i < count; i++) {
         Configuration *move = pool_at(found, layout, i);
-        if (search->kind == FORESIGHTED && foresight_is_hopeless(search, one->state, move)) continue;
+        if (search->kind == LOOKAHEAD_SEARCH && lookahead_is_hopeless(search, one->state, move)) continue;
         memmove(pool_at(found, layout, kept++), move, layout->bytes);
     }
-    search->spent += (count - from) / (search->kind == FORESIGHTED ? 4 : 16);
+    search->spent += (count - from) / (search->kind == LOOKAHEAD_SEARCH ? 4 : 16);
     size_t others = kept > from ? kept - from - 1 : 0, preferred = from;
-    if (foresight->tries && others && draw(foresight) % ODDS == 0)
-        preferred = from + 1 + draw(foresight) % (others < BEHIND ? others : BEHIND);
+    if (lookahead->tries && others && draw(lookahead) % ODDS == 0)
+        preferred = from + 1 + draw(lookahead) % (others < BEHIND ? others : BEHIND);
     for (size_t i = kept; i-- > from;)
         if (i != preferred && push(search, pool_at(found, layout, i)) < 0) return FAILED;
     return kept > from ? push(search, pool_at(found, layout, preferred)) : 0;
@@ -113,14 +113,14 @@ static int push_moves(Search *search, const Configuration *one, size_t from) {
 /* The first move onto the stack if it has the returning operation done, with a note of the rest; else all moves. */
 static int push_first(Search *search, Configuration *one) {
     Moves *moves = &search->moves;
-    if (search->foresight.tries) return push_moves(search, one, 0);
+    if (search->lookahead.tries) return push_moves(search, one, 0);
     if (moves_successors(moves, one, 1) < 0) return FAILED;
     if (!moves->found.count) return 0;
     Configuration *first = pool_at(&moves->found, &moves->layout, 0);
     if (!mask_has(done_of(first), moves->part->pendings[moves->window.returning].slot)) return push_moves(search, one, 0);
     one->rest = 1;
     if (push(search, one) < 0) return FAILED;
-    return search->kind == FORESIGHTED && foresight_is_hopeless(search, one->state, first) ? 0 : push(search, first);
+    return search->kind == LOOKAHEAD_SEARCH && lookahead_is_hopeless(search, one->state, first) ? 0 : push(search, first);
 }
 
 /* Take the configuration on top and go on from it: ACCEPTED, or RUNNING. */
@@ -146,20 +146,20 @@ static int start(Search *search) {
     if (!first || moves_enter(moves, first, 0) < 0) return FAILED;
     first->entered = 1;
     search->begun = 1;
-    return search->kind == FORESIGHTED ? begin_keeping(search) : 0;
+    return search->kind == LOOKAHEAD_SEARCH ? begin_keeping(search) : 0;
 }
 
-/* Nothing is left to try, or (foresight) to be tried here: REJECTED, GAVE_UP, or RUNNING from further back. */
+/* Nothing is left to try, or (lookahead) to be tried here: REJECTED, GAVE_UP, or RUNNING from further back. */
 static int end(Search *search) {
-    Foresight *foresight = &search->foresight;
-    if (search->kind != FORESIGHTED) return REJECTED;
-    if (!foresight->has_left || foresight->tries == TRIES) return GAVE_UP;
-    int32_t blocks = 1 << foresight->tries / EQUALLY, number = foresight->reached / SPAN + 1 - blocks;
+    Lookahead *lookahead = &search->lookahead;
+    if (search->kind != LOOKAHEAD_SEARCH) return REJECTED;
+    if (!lookahead->has_left || lookahead->tries == TRIES) return GAVE_UP;
+    int32_t blocks = 1 << lookahead->tries / EQUALLY, number = lookahead->reached / SPAN + 1 - blocks;
     if (number < 0) number = 0;
-    while (pool_at(&foresight->kept, &search->moves.layout, (size_t)number)->place < 0) number--;
-    const Configuration *kept = pool_at(&foresight->kept, &search->moves.layout, (size_t)number);
-    foresight->tries++;
-    foresight->limit = search->explored + PATIENCE + 2 * (uint64_t)(foresight->reached - kept->place);
+    while (pool_at(&lookahead->kept, &search->moves.layout, (size_t)number)->place < 0) number--;
+    const Configuration *kept = pool_at(&lookahead->kept, &search->moves.layout, (size_t)number);
+    lookahead->tries++;
+    lookahead->limit = search->explored + PATIENCE + 2 * (uint64_t)(lookahead->reached - kept->place);
     while (search->moves.window.place < kept->place) window_advance(&search->moves);
     tried_clear(&search->tried);
     search->stack.count = 0;
@@ -168,15 +168,15 @@ static int end(Search *search) {
 
 int depth_first_advance(Search *search) {
     Moves *moves = &search->moves;
-    if (search->kind == FORESIGHTED && !search->foresight.is_learnt) {
-        int learnt = foresight_learn(search);
+    if (search->kind == LOOKAHEAD_SEARCH && !search->lookahead.is_learnt) {
+        int learnt = lookahead_learn(search);
         if (learnt != ACCEPTED) return learnt;
     }
     if (!search->begun && start(search) < 0) return FAILED;
     int progress = RUNNING;
     while (progress == RUNNING && search->spent < search->allowed) {
-        if (search->stack.count && search->kind == FORESIGHTED && search->explored > search->foresight.limit) {
-            search->foresight.has_left = 1;
+        if (search->stack.count && search->kind == LOOKAHEAD_SEARCH && search->explored > search->lookahead.limit) {
+            search->lookahead.has_left = 1;
             search->stack.count = 0;
         }
         if (!search->stack.count) {
@@ -187,7 +187,7 @@ int depth_first_advance(Search *search) {
         progress = step(search);
         search->spent += ASKING * (moves->part->memo->asked - asked);
         if (progress == RUNNING && paths_are_due(&moves->paths)) {
-            Pool *roots[] = {&search->stack, &search->furthest, &search->foresight.kept};
+            Pool *roots[] = {&search->stack, &search->furthest, &search->lookahead.kept};
             if (paths_collect(&moves->paths, &moves->layout, roots, 3) < 0) progress = FAILED;
         }
     }

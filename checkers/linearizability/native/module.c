@@ -5,7 +5,7 @@
 
 #include <structmember.h>
 
-#define INTERFACE 8 /* as in ../compiled.py */
+#define INTERFACE  9 /* as in ../compiled.py */
 
 /* --- advancing ----------------------------------------------------------------------------------------------------- */
 
@@ -68,7 +68,7 @@ static PyObject *part_search(Part *part, PyObject *number) {
     return !state || PyErr_Occurred() ? NULL : (PyObject *)new_search(part, state->search_type, (Kind)kind);
 }
 
-static PyObject *part_glance(Part *part, PyObject *work) {
+static PyObject *part_probe(Part *part, PyObject *work) {
     ModuleState *state = PyType_GetModuleState(Py_TYPE(part));
     Search *search = state ? new_search(part, state->search_type, DEPTH_FIRST) : NULL;
     PyObject *progress = search ? search_advance(search, work) : NULL;
@@ -96,13 +96,13 @@ static PyMemberDef part_members[] = {
     {"key", T_OBJECT, offsetof(Part, key), READONLY, "Its name."},
     {"size", T_INT, offsetof(Part, size), READONLY, "How many operations it has."},
     {"width", T_INT, offsetof(Part, most_pending), READONLY, "How many operations may be pending at a time."},
-    {"explored", T_INT, offsetof(Part, explored), READONLY, "How many configurations the glance looked at."},
+    {"explored", T_INT, offsetof(Part, explored), READONLY, "How many configurations the probe looked at."},
     {NULL, 0, 0, 0, NULL},
 };
 
 static PyMethodDef part_methods[] = {
     {"search", (PyCFunction)part_search, METH_O, "search(kind) -> Search"},
-    {"glance", (PyCFunction)part_glance, METH_O, "glance(work) -> Progress of a search that does no more than that"},
+    {"probe", (PyCFunction)part_probe, METH_O, "probe(work) -> Progress of a search that does no more than that"},
     {NULL, NULL, 0, NULL},
 };
 
@@ -125,15 +125,15 @@ static void search_free(Search *search) {
     PyMem_Free(search->furthest.bytes);
     tried_free(&search->tried);
     possible_free(&search->possible);
-    foresight_free(&search->foresight);
+    lookahead_free(&search->lookahead);
     PyObject_Free(search);
     Py_DECREF(type);
 }
 
-static PyObject *search_dying(Search *search, PyObject *unused) {
+static PyObject *search_failure_point(Search *search, PyObject *unused) {
     (void)unused;
     ModuleState *state = PyType_GetModuleState(Py_TYPE(search));
-    return state ? search_death(search, state) : NULL;
+    return state ? search_failure_point(search, state) : NULL;
 }
 
 static PyObject *search_memory(Search *search, void *unused) {
@@ -142,7 +142,7 @@ static PyObject *search_memory(Search *search, void *unused) {
     size_t pools = search->stack.room + search->furthest.room;
     return PyLong_FromSize_t(
         sizeof *search + moves_bytes(&search->moves) + pools * layout->bytes + tried_bytes(&search->tried, layout)
-        + possible_bytes(&search->possible, layout) + foresight_bytes(&search->foresight, search->moves.part, layout));
+        + possible_bytes(&search->possible, layout) + lookahead_bytes(&search->lookahead, search->moves.part, layout));
 }
 
 static PyGetSetDef search_properties[] = {
@@ -158,7 +158,7 @@ static PyMemberDef search_members[] = {
 
 static PyMethodDef search_methods[] = {
     {"advance", (PyCFunction)search_advance, METH_O, "advance(work) -> Progress"},
-    {"death", (PyCFunction)search_dying, METH_NOARGS, "death() -> Dying"},
+    {"failure_point", (PyCFunction)search_failure_point, METH_NOARGS, "failure_point() -> FailurePoint"},
     {NULL, NULL, 0, NULL},
 };
 
@@ -184,13 +184,13 @@ static const struct {
 } IMPORTS[] = {
     {"operation", "Columns", offsetof(ModuleState, columns)},
     {"operation", "Inconsistent", offsetof(ModuleState, inconsistent)},
-    {"transitions", "refuse_hint", offsetof(ModuleState, refuse_hint)},
+    {"pure.transitions", "refuse_hint", offsetof(ModuleState, refuse_hint)},
     {"models.effects", "ADDED", offsetof(ModuleState, added)},
     {"models.effects", "SAME", offsetof(ModuleState, same)},
     {"models.effects", "REFUSED", offsetof(ModuleState, refused)},
-    {"searching", "Standing", offsetof(ModuleState, standing)},
-    {"searching", "Dying", offsetof(ModuleState, dying)},
-    {"searching", "PROGRESS", offsetof(ModuleState, progress)},
+    {"search.interface", "FrontierEntry", offsetof(ModuleState, entry)},
+    {"search.interface", "FailurePoint", offsetof(ModuleState, failure_point)},
+    {"search.interface", "PROGRESS", offsetof(ModuleState, progress)},
 };
 #define IMPORTED (sizeof IMPORTS / sizeof *IMPORTS)
 

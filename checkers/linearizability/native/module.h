@@ -7,7 +7,7 @@
 
 typedef struct {
     PyTypeObject *part_type, *search_type;
-    PyObject *columns, *inconsistent, *refuse_hint, *added, *same, *refused, *standing, *dying, *progress;
+    PyObject *columns, *inconsistent, *refuse_hint, *added, *same, *refused, *entry, *failure_point, *progress;
 } ModuleState;
 
 #endif

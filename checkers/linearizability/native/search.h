@@ -143,7 +143,7 @@ typedef struct {
     int32_t crashed_count, *crashed_members;
     int32_t width, crashed_bits;
     int most_pending; /* crashed ones included */
-    int explored; /* at the glance */
+    int explored; /* at the probe */
 } Part;
 
 PyObject *prepare(PyObject *module, PyObject *arguments);
@@ -256,9 +256,9 @@ typedef struct {
     int32_t count, room, position;
 } Possible;
 
-/* --- foresight (foresight.c) -------------------------------------------------------------------------------------- */
+/* --- lookahead (lookahead.c) -------------------------------------------------------------------------------------- */
 
-/* See ../foresight.py: which state a class needs and which it gives; negative for none or several. */
+/* See ../lookahead.py: which state a class needs and which it gives; negative for none or several. */
 typedef struct {
     int32_t class_id, needs, gives;
 } ClassNeeds;
@@ -281,14 +281,14 @@ typedef struct {
     Timeline *timelines; /* by state */
     int32_t *supplies;
     Demand *demands;
-    /* ../foresighted.py */
+    /* ../lookahead_search.py */
     Pool kept; /* by block of returns; at place -1 where none is kept yet */
     int has_left;
     int32_t reached, tries;
     uint64_t limit, drawn;
-} Foresight;
+} Lookahead;
 
-typedef enum { DEPTH_FIRST, POSSIBLE_STATES, FORESIGHTED } Kind;
+typedef enum { DEPTH_FIRST, POSSIBLE_STATES, LOOKAHEAD_SEARCH } Kind;
 
 typedef struct {
     PyObject_HEAD
@@ -300,7 +300,7 @@ typedef struct {
     /* depth first */
     Pool stack, furthest;
     Tried tried;
-    Foresight foresight;
+    Lookahead lookahead;
     /* possible states */
     Possible possible;
 } Search;
@@ -308,14 +308,14 @@ typedef struct {
 int depth_first_advance(Search *search);
 int possible_states_advance(Search *search);
 /* ACCEPTED once everything is learnt, GAVE_UP where it does not apply, RUNNING when the allowance is spent. */
-int foresight_learn(Search *search);
+int lookahead_learn(Search *search);
 /* Whether the move from a configuration in this state was a mistake. */
-int foresight_is_hopeless(Search *search, int32_t before, Configuration *one);
-size_t foresight_bytes(const Foresight *foresight, const Part *part, const Layout *layout);
-void foresight_free(Foresight *foresight);
+int lookahead_is_hopeless(Search *search, int32_t before, Configuration *one);
+size_t lookahead_bytes(const Lookahead *lookahead, const Part *part, const Layout *layout);
+void lookahead_free(Lookahead *lookahead);
 size_t possible_bytes(const Possible *possible, const Layout *layout);
 void possible_free(Possible *possible);
-/* A Dying of ../searching.py. */
-PyObject *search_death(Search *search, const ModuleState *module);
+/* A FailurePoint of ../searching.py. */
+PyObject *search_failure_point(Search *search, const ModuleState *module);
 
 #endif

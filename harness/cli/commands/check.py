@@ -13,7 +13,7 @@ from fencepost.harness.cli.run_argument import chosen_run, store_to_look_in
 from fencepost.harness.cli.values import SIZE, TIME, Choice, FileOrName, Name
 from fencepost.harness.text.plain import say
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
-from fencepost.histories.names import Names, mapping_of
+from fencepost.histories.foreign.names import NameMapping, mapping_of
 
 
 @click.command()
@@ -112,20 +112,20 @@ def _judge(history: Path, options: dict[str, Any], report: Path | None, as_json:
         data["notes"].append("no report was written, because the check did not finish")
         report = None
     if report is not None:
-        _write_report(report, history, options["format"], Names(fields, functions), data)
+        _write_report(report, history, options["format"], NameMapping(fields, functions), data)
     output.print_json(data) if as_json else check_output.print_judgement(data, options["explain"])
     _tell(None if as_json else report)
     return EXIT_CODES[data["verdict"]]
 
 
-def _write_report(report: Path, history: Path, format_: str | None, names: Names, data: dict[str, Any]) -> None:
-    from fencepost.harness.checking.check import Question, lines_as_checked
+def _write_report(report: Path, history: Path, format_: str | None, names: NameMapping, data: dict[str, Any]) -> None:
+    from fencepost.harness.checking.check import CheckRequest, lines_as_checked
     from fencepost.harness.report.history_report import write_history_report
     from fencepost.harness.terminal.progress import Progress
 
     with Progress() as watch:
         watch.begin(f"drawing {history}")
-        write_history_report(report, lines_as_checked(Question(history, data["model"], format_, names=names)), data)
+        write_history_report(report, lines_as_checked(CheckRequest(history, data["model"], format_, names=names)), data)
 
 
 def _tell(report: Path | None) -> None:
@@ -144,8 +144,8 @@ def _initial(text: str | None) -> Any:
 
 
 def _list(as_json: bool) -> int:
-    from fencepost.harness.checking.check import contracts
+    from fencepost.harness.checking.check import model_descriptions
     from fencepost.harness.cli.commands import check_output
 
-    check_output.print_contracts(contracts(), as_json)
+    check_output.print_contracts(model_descriptions(), as_json)
     return EXIT_VALID

@@ -16,11 +16,11 @@ from fencepost.harness.cli.options import path_type
 from fencepost.harness.cli.values import Choice, FileOrName, Name
 from fencepost.harness.text.plain import say
 from fencepost.histories.errors import InputError, StoreError
-from fencepost.histories.names import Names, mapping_of
-from fencepost.histories.reading import Reading
+from fencepost.histories.foreign.context import ReadContext
+from fencepost.histories.foreign.names import NameMapping, mapping_of
 
 if TYPE_CHECKING:
-    from fencepost.histories.operations import HistoryOp
+    from fencepost.histories.foreign.operations import HistoryOp
 
 T = TypeVar("T")
 
@@ -59,7 +59,7 @@ def convert(
     from fencepost.histories.formats import read_operations, write_edn, write_json_lines
     from fencepost.histories.formats.in_order import as_in_jepsen, in_order
 
-    reading = Reading(Names(mapping_of("--field", field), mapping_of("--function", function)))
+    reading = ReadContext(NameMapping(mapping_of("--field", field), mapping_of("--function", function)))
     notes = reading.notes
     with Progress(hidden=output is None and sys.stdout.isatty()) as watch, refusing_without_memory(history):
 

@@ -21,11 +21,11 @@ from fencepost.checkers.linearizability import (
     compiled,
     linearizable,
     models,
-    pure,
 )
-from fencepost.checkers.linearizability.portfolio import SearchablePart, SearchEngine
-from fencepost.checkers.linearizability.postmortem import examine
-from fencepost.checkers.linearizability.searching import Progress
+from fencepost.checkers.linearizability.pure import engine as pure
+from fencepost.checkers.linearizability.search.explanation import build_counterexample
+from fencepost.checkers.linearizability.search.interface import Progress
+from fencepost.checkers.linearizability.search.portfolio import SearchablePart, SearchEngine
 
 EXAMPLES = int(os.environ.get("FENCEPOST_SOAK_EXAMPLES", "150"))
 ENGINES = (pure.ENGINE, *((compiled.ENGINE,) if compiled.is_available() else ()))
@@ -80,15 +80,15 @@ def small_histories(draw: st.DrawFn) -> tuple[Model, list[Operation]]:
 
 def outcomes(engine: SearchEngine, part: SearchablePart, work: int) -> Iterator[tuple[Progress, Any]]:
     """What each search of a part says, with its death; those that cannot say within the work are left out."""
-    for entrant in engine.entrants:
-        search = entrant.begin(part)
+    for strategy in engine.strategies:
+        search = strategy.begin(part)
         progress, left = Progress.RUNNING, work
         while progress is Progress.RUNNING and left > 0:
             progress, left = search.advance(7), left - 7
         if progress is Progress.ACCEPTED:
             yield progress, None
         elif progress is Progress.REJECTED or progress is Progress.REFUTED:
-            yield progress, search.death()
+            yield progress, search.failure_point()
 
 
 @bounded(EXAMPLES)
@@ -100,15 +100,15 @@ def test_small_histories(history: tuple[Model, list[Operation]]) -> None:
     refuted: list[int] = []
     for engine in ENGINES:
         (part,) = engine.parts(operations, model, True, Unlimited().spend)
-        for progress, dying in outcomes(engine, part, 10**6):
+        for progress, failure in outcomes(engine, part, 10**6):
             if progress is Progress.REFUTED:
                 assert expected is Progress.REJECTED
-                refuted.append(dying.returned)
+                refuted.append(failure.returned)
                 continue
             assert progress is expected
-            if dying is not None:
-                deaths.add((dying.operation, dying.returned))
-                for order in examine(dying, operations, model).partial_linearizations():
+            if failure is not None:
+                deaths.add((failure.operation, failure.returned))
+                for order in build_counterexample(failure, operations, model).partial_linearizations():
                     check_order(order, model)
     assert len(deaths) == (expected is Progress.REJECTED)
     assert all(returned >= place for returned in refuted for _, place in deaths), "a refutation may come late"
@@ -127,11 +127,11 @@ def test_longer_histories(seed: int, clients: int, count: int, values: int, cras
     refuted = False
     for engine in ENGINES:
         (part,) = engine.parts(operations, model, True, Unlimited().spend)
-        for progress, dying in outcomes(engine, part, 1_000):
+        for progress, failure in outcomes(engine, part, 1_000):
             if progress is Progress.REFUTED:
                 refuted = True
             else:
-                found.add((progress, None if dying is None else (dying.operation, dying.returned)))
+                found.add((progress, None if failure is None else (failure.operation, failure.returned)))
     assert len(found) <= 1, "those that decide agree"
     assert not (refuted and any(progress is Progress.ACCEPTED for progress, _ in found))
     verdicts = {linearizable(operations, model, engine=name, budget=WorkBudget(4_000)).verdict

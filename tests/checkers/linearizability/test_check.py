@@ -106,7 +106,7 @@ def test_keys_are_judged_one_by_one() -> None:
     history = [Operation(0, 1, "put", ("x", "1")), Operation(2, 3, "append", ("x", "2")),
                Operation(4, 5, "get", "x", "12"), Operation(6, 7, "get", "y", "12")]
     analysis = linearizable(history, models.KV)
-    assert [part for part, _ in analysis.deaths] == ["y"]
+    assert [part for part, _ in analysis.counterexamples] == ["y"]
     assert linearizable(history[:3], models.KeyValue(whole=True)).verdict == "valid"
 
 

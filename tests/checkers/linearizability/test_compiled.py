@@ -25,11 +25,11 @@ from fencepost.checkers.linearizability import (
     compiled,
     linearizable,
     models,
-    pure,
 )
 from fencepost.checkers.linearizability.operation import NEVER
-from fencepost.checkers.linearizability.postmortem import examine
-from fencepost.checkers.linearizability.searching import Progress, Search
+from fencepost.checkers.linearizability.pure import engine as pure
+from fencepost.checkers.linearizability.search.explanation import build_counterexample
+from fencepost.checkers.linearizability.search.interface import Progress, Search
 
 built = pytest.mark.skipif(not compiled.is_available(), reason="the compiled engine is not built")
 
@@ -85,18 +85,19 @@ def test_every_compiled_search_agrees_with_brute_force() -> None:
 def _agree(operations: list[Operation], model: Model, possible: bool) -> None:
     plain = linearizable(operations, model, engine="pure", specialised=False)
     (part,) = compiled.ENGINE.parts(operations, model, True, Unlimited().spend)
-    for entrant in compiled.ENGINE.entrants:
-        search = entrant.begin(part)
+    for strategy in compiled.ENGINE.strategies:
+        search = strategy.begin(part)
         progress = run(search)
         if progress is Progress.GAVE_UP or (progress is Progress.REFUTED and not possible):
             continue
         assert progress is (Progress.ACCEPTED if possible else Progress.REJECTED), operations
         if progress is Progress.REJECTED:
-            death = examine(search.death(), operations, model)
-            assert (death.operation, death.returned) == (plain.deaths[0][1].operation, plain.deaths[0][1].returned)
-            for frontier, order in zip(death.frontiers, death.partial_linearizations(), strict=True):
+            counterexample = build_counterexample(search.failure_point(), operations, model)
+            assert (counterexample.operation, counterexample.returned) == (
+                plain.counterexamples[0][1].operation, plain.counterexamples[0][1].returned)
+            for frontier, order in zip(counterexample.frontiers, counterexample.partial_linearizations(), strict=True):
                 check_order(order, model)
-                assert isinstance(model.step(frontier.state, death.operation), Inconsistent)
+                assert isinstance(model.step(frontier.state, counterexample.operation), Inconsistent)
 
 
 # --- what it reads ----------------------------------------------------------------------------------------------------
@@ -124,7 +125,8 @@ def test_columns_are_judged_as_operations(engine: Any, as_arrays: bool) -> None:
     assert columns[1:3] == history[1:3]
     analyses = [linearizable(given, models.REGISTER, engine=engine, specialised=False) for given in (columns, history)]
     assert analyses[0].to_json() == analyses[1].to_json()
-    assert [(part, death.operation) for part, death in analyses[0].deaths] == [("y", history[4])]
+    assert [(part, counterexample.operation) for part, counterexample in analyses[0].counterexamples] == [
+        ("y", history[4])]
 
 
 @pytest.mark.parametrize("engine", [pure, pytest.param(compiled, marks=built)])
@@ -250,9 +252,9 @@ def test_a_model_cannot_advance_the_search_that_asks_it() -> None:
 
     model = Meddling()
     (part,) = compiled.ENGINE.parts([Operation(0, 1, "read", None, 0)], model, True, Unlimited().spend)
-    search = compiled.ENGINE.entrants[0].begin(part)
+    search = compiled.ENGINE.strategies[0].begin(part)
     Meddling.search = search
-    with pytest.raises(RuntimeError, match="the model called the search"):
+    with pytest.raises(RuntimeError, match="the model called back into the running search"):
         search.advance(1)
     Meddling.search = None
 

@@ -10,7 +10,7 @@ from linearizability_cases import brute_force
 from fencepost.checkers.linearizability import Inconsistent, Model, Operation, linearizable, models
 from fencepost.checkers.linearizability.models import MODELS, make_model
 from fencepost.histories.errors import HistoryError, InputError
-from fencepost.histories.operations import HistoryOp
+from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.pairing import pair
 
 #: One step: (f, argument, result), or (f, argument) for one that crashed.
@@ -163,7 +163,8 @@ def test_nothing_is_appended_to_a_number() -> None:
     steps = [("get", "x", 0), ("append", ("x", "a"))]
     assert linearizable(one_after_another(steps), make_model("kv", {"x": 0})).verdict == "valid"
     analysis = linearizable(one_after_another([*steps, ("append", ("x", "b"), None)]), make_model("kv", {"x": 0}))
-    assert (analysis.verdict, analysis.deaths[0][1].reasons) == ("invalid", ("appended to 'x', which holds 0",))
+    assert (analysis.verdict, analysis.counterexamples[0][1].reasons) == (
+        "invalid", ("appended to 'x', which holds 0",))
 
 
 # --- hints, over every state that the examples' operations reach ------------------------------------------------------
@@ -329,7 +330,7 @@ def test_keys_are_kept_apart() -> None:
     steps = (("invoke", "write", 1, {"key": "x"}), ("ok", "write", 1, {"key": "x"}),
              ("invoke", "read", None, {"key": "y"}), ("ok", "read", 1, {"key": "y"}))
     analysis = linearizable(MODELS["register"].read(pair(lines(*steps))), make_model("register", 0))
-    assert [part for part, *_ in analysis.deaths] == ["y"]
+    assert [part for part, *_ in analysis.counterexamples] == ["y"]
     assert read("kv", ("invoke", "put", ["x", "1"]), ("ok", "put", ["x", "1"]), ("invoke", "get", ["x", None]),
                 ("ok", "get", ["x", "1"]), ("invoke", "get", None, {"key": "x"}), ("ok", "get", "1", {"key": "x"})
                 ) == [("put", ("x", "1"), None, False), ("get", "x", "1", False), ("get", "x", "1", False)]
@@ -411,7 +412,7 @@ def test_a_map_is_judged_key_by_key_also_as_a_whole(whole: bool, per_key: bool) 
     """Linearizability is local."""
     history = [Operation(0, 1, "put", ("x", "1")), Operation(2, 3, "get", "y", "1"), Operation(4, 5, "get", "x", "1")]
     analysis = linearizable(history, make_model("kv", whole=whole), per_key=per_key)
-    assert [part for part, *_ in analysis.deaths] == ["y"]
+    assert [part for part, *_ in analysis.counterexamples] == ["y"]
 
 
 def test_a_map_starts_with_its_content() -> None:

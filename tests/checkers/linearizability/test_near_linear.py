@@ -120,10 +120,10 @@ STALE = [Operation(0, 1, "write", "a", 1, 0), Operation(2, 3, "write", "b", 2, 0
 def test_they_come_first_and_a_search_explains_what_they_refuse() -> None:
     analysis = linearizable(STALE, make_model("versioned-register"), engine="pure")
     assert (analysis.verdict, analysis.engine) == ("invalid", "near-linear: versions")
-    (_, death), = analysis.deaths
-    assert death.related == (STALE[1], STALE[2])
-    assert death.reasons == ("read version 1 but the register is at version 2",)
-    assert death.linearization == tuple(STALE[:2])
+    (_, counterexample), = analysis.counterexamples
+    assert counterexample.related == (STALE[1], STALE[2])
+    assert counterexample.reasons == ("read version 1 but the register is at version 2",)
+    assert counterexample.linearization == tuple(STALE[:2])
 
 
 def test_they_can_be_left_out() -> None:

@@ -5,8 +5,8 @@ from collections.abc import Sequence
 import pytest
 
 from fencepost.checkers.linearizability import Exhausted, Operation, WorkBudget
-from fencepost.checkers.linearizability.portfolio import Entrant, Portfolio, SearchEngine
-from fencepost.checkers.linearizability.searching import Dying, Progress
+from fencepost.checkers.linearizability.search.interface import FailurePoint, Progress
+from fencepost.checkers.linearizability.search.portfolio import Portfolio, SearchEngine, SearchStrategy
 
 
 class Scripted:
@@ -24,8 +24,8 @@ class Scripted:
         self.explored += 1
         return self._end if self.explored >= self._pieces else Progress.RUNNING
 
-    def death(self) -> Dying:
-        return Dying(0, self.placed, [], [], 0)
+    def failure_point(self) -> FailurePoint:
+        return FailurePoint(0, self.placed, [], [], 0)
 
 
 class ScriptedPart:
@@ -45,12 +45,12 @@ class ScriptedPart:
 def portfolio_of(*parts: ScriptedPart, budget: WorkBudget, crowds: Sequence[int] = ()) -> Portfolio:
     """All parts have as many searches; the first of them are only for crowds of so many."""
     count = len(parts[0].searches)
-    entrants = tuple(
-        Entrant(lambda part, number=number: part.searches[number], 1,  # type: ignore[misc]
+    strategies = tuple(
+        SearchStrategy(lambda part, number=number: part.searches[number], 1,  # type: ignore[misc]
                 only_refutes=parts[0].has_refuter and number == count - 1,
-                crowd=crowds[number] if number < len(crowds) else 0)
+                min_concurrency=crowds[number] if number < len(crowds) else 0)
         for number in range(count))
-    engine = SearchEngine("scripted", lambda *_: [], lambda *_: Progress.RUNNING, 250, entrants)
+    engine = SearchEngine("scripted", lambda *_: [], lambda *_: Progress.RUNNING, 250, strategies)
     return Portfolio(parts, engine, budget)
 
 
@@ -67,16 +67,16 @@ def decide(*parts: ScriptedPart, budget: WorkBudget | None = None, crowds: Seque
 
 def test_the_search_that_decides_first_decides() -> None:
     slow, quick = Scripted(10**6, Progress.REJECTED), Scripted(5, Progress.ACCEPTED)
-    (trial,) = decide(ScriptedPart("x", slow, quick)).trials
-    assert (trial.decided, trial.by) == (Progress.ACCEPTED, quick)
+    (task,) = decide(ScriptedPart("x", slow, quick)).tasks
+    assert (task.decided, task.by) == (Progress.ACCEPTED, quick)
     assert slow.explored < 20, "turns are about as long for all"
 
 
-@pytest.mark.parametrize(("crowd", "explored"), [(20, 5), (21, 0)])
-def test_what_is_for_crowds_has_its_turn_only_in_one(crowd: int, explored: int) -> None:
+@pytest.mark.parametrize(("min_concurrency", "explored"), [(20, 5), (21, 0)])
+def test_what_is_for_crowds_has_its_turn_only_in_one(min_concurrency: int, explored: int) -> None:
     plain, for_crowds = Scripted(9, Progress.REJECTED), Scripted(5, Progress.ACCEPTED)
-    (trial,) = decide(ScriptedPart("x", for_crowds, plain), crowds=[crowd]).trials
-    assert trial.decided is (Progress.ACCEPTED if explored else Progress.REJECTED)
+    (task,) = decide(ScriptedPart("x", for_crowds, plain), crowds=[min_concurrency]).tasks
+    assert task.decided is (Progress.ACCEPTED if explored else Progress.REJECTED)
     assert for_crowds.explored == explored
 
 
@@ -85,7 +85,7 @@ def test_a_bad_part_answers_however_hard_the_others_are() -> None:
     portfolio = portfolio_of(ScriptedPart("hard", hard), ScriptedPart("bad", bad), budget=WorkBudget(1_000))
     with pytest.raises(Exhausted):
         play(portfolio)
-    assert [trial.decided for trial in portfolio.trials] == [Progress.RUNNING, Progress.REJECTED]
+    assert [task.decided for task in portfolio.tasks] == [Progress.RUNNING, Progress.REJECTED]
 
 
 def test_once_a_part_is_refused_the_others_get_about_as_much_work_again() -> None:
@@ -95,19 +95,19 @@ def test_once_a_part_is_refused_the_others_get_about_as_much_work_again() -> Non
     portfolio = portfolio_of(*parts, budget=WorkBudget(10**9))
     with pytest.raises(Exhausted, match="once a history is refused"):
         play(portfolio)
-    assert [trial.decided for trial in portfolio.trials] == [Progress.RUNNING, Progress.REJECTED, Progress.ACCEPTED]
+    assert [task.decided for task in portfolio.tasks] == [Progress.RUNNING, Progress.REJECTED, Progress.ACCEPTED]
     assert hard.explored < 40_000
 
 
 def test_a_part_whose_searches_all_gave_up_is_left_undecided() -> None:
-    (trial,) = decide(ScriptedPart("x", Scripted(1, Progress.GAVE_UP), Scripted(3, Progress.GAVE_UP))).trials
-    assert trial.decided is Progress.GAVE_UP
+    (task,) = decide(ScriptedPart("x", Scripted(1, Progress.GAVE_UP), Scripted(3, Progress.GAVE_UP))).tasks
+    assert task.decided is Progress.GAVE_UP
 
 
 def test_a_refutation_is_explained_by_a_search_that_stands_there() -> None:
     there, elsewhere = Scripted(10**9, Progress.ACCEPTED, placed=7), Scripted(10**9, Progress.ACCEPTED, placed=3)
-    (trial,) = decide(ScriptedPart("x", elsewhere, there, refuter=Scripted(2, Progress.REFUTED, placed=7))).trials
-    assert (trial.decided, trial.by) == (Progress.REJECTED, there)
+    (task,) = decide(ScriptedPart("x", elsewhere, there, refuter=Scripted(2, Progress.REFUTED, placed=7))).tasks
+    assert (task.decided, task.by) == (Progress.REJECTED, there)
 
 
 def test_what_a_refuter_passes_is_not_placed() -> None:
@@ -115,11 +115,11 @@ def test_what_a_refuter_passes_is_not_placed() -> None:
     portfolio = portfolio_of(ScriptedPart("x", search, refuter=refuter), budget=WorkBudget(50))
     with pytest.raises(Exhausted):
         play(portfolio)
-    assert portfolio.trials[0].placed == 3
+    assert portfolio.tasks[0].placed == 3
 
 
 def test_beyond_the_limit_of_memory_the_largest_search_ends() -> None:
     large, small = Scripted(10**9, Progress.ACCEPTED), Scripted(30, Progress.ACCEPTED)
     large.memory_bytes = 1_000
-    (trial,) = decide(ScriptedPart("x", large, small), budget=WorkBudget(10**6, memory_bytes=500)).trials
-    assert (trial.decided, trial.by, large.explored) == (Progress.ACCEPTED, small, 1)
+    (task,) = decide(ScriptedPart("x", large, small), budget=WorkBudget(10**6, memory_bytes=500)).tasks
+    assert (task.decided, task.by, large.explored) == (Progress.ACCEPTED, small, 1)

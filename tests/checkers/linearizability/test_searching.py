@@ -22,19 +22,19 @@ from fencepost.checkers.linearizability import (
     WorkBudget,
     linearizable,
 )
-from fencepost.checkers.linearizability.depth_first import DepthFirst
-from fencepost.checkers.linearizability.expansion import IDLE, Configuration, Expansion
-from fencepost.checkers.linearizability.foresight import Foresight
-from fencepost.checkers.linearizability.foresighted import Foresighted
-from fencepost.checkers.linearizability.possible_states import PossibleStates
-from fencepost.checkers.linearizability.postmortem import examine
-from fencepost.checkers.linearizability.preparation import Part, Pending, prepare
-from fencepost.checkers.linearizability.searching import Progress, Search
-from fencepost.checkers.linearizability.transitions import REFUSED
-from fencepost.checkers.linearizability.window import Window
+from fencepost.checkers.linearizability.pure.depth_first import DepthFirst
+from fencepost.checkers.linearizability.pure.expansion import IDLE, Configuration, Expansion
+from fencepost.checkers.linearizability.pure.lookahead import Lookahead
+from fencepost.checkers.linearizability.pure.lookahead_search import LookaheadSearch
+from fencepost.checkers.linearizability.pure.possible_states import PossibleStates
+from fencepost.checkers.linearizability.pure.preparation import Part, Pending, prepare
+from fencepost.checkers.linearizability.pure.transitions import REFUSED
+from fencepost.checkers.linearizability.pure.window import Window
+from fencepost.checkers.linearizability.search.explanation import build_counterexample
+from fencepost.checkers.linearizability.search.interface import Progress, Search
 
 SEARCHES: dict[str, Callable[[Part], Search]] = {
-    "depth-first": DepthFirst, "foresighted": Foresighted, "possible-states": PossibleStates}
+    "depth-first": DepthFirst, "lookahead_search": LookaheadSearch, "possible-states": PossibleStates}
 
 
 def run(search: Search) -> Progress:
@@ -72,12 +72,12 @@ def test_every_search_agrees_with_brute_force() -> None:
                 assert name != "depth-first"
                 assert progress is Progress.GAVE_UP or not possible
                 refuted += progress is Progress.REFUTED
-                if name == "foresighted" and isinstance(model, HintedRegister):
+                if name == "lookahead_search" and isinstance(model, HintedRegister):
                     assert not possible, "it leaves nothing untried in a history as small as this"
                 continue
             assert progress is (Progress.ACCEPTED if possible else Progress.REJECTED), (name, operations)
             if progress is Progress.REJECTED:
-                deaths.add(search.death().operation)
+                deaths.add(search.failure_point().operation)
         assert len(deaths) <= 1, f"the first return that cannot be placed is the same to all: {operations}"
     assert refuted > 50
     assert len(verdicts) // 5 < sum(verdicts) < len(verdicts) * 4 // 5, "both verdicts are tried"
@@ -91,18 +91,19 @@ def test_counterexamples_hold() -> None:
         if run(search) is not Progress.REJECTED:
             continue
         seen += 1
-        dying = search.death()
-        death = examine(dying, operations, model)
-        end = death.operation.ret
+        failure = search.failure_point()
+        counterexample = build_counterexample(failure, operations, model)
+        end = counterexample.operation.ret
         assert end is not None
         before = [one for one in operations if one.ret is not None and one.ret < end]
-        assert len(before) <= death.returned
-        assert len(death.frontiers) == len(dying.standings) > 0
-        for frontier, order in zip(death.frontiers, death.partial_linearizations(), strict=True):
+        assert len(before) <= counterexample.returned
+        assert len(counterexample.frontiers) == len(failure.frontier_entries) > 0
+        for frontier, order in zip(counterexample.frontiers, counterexample.partial_linearizations(), strict=True):
             check_order(order, model)
             assert not [one for one in before if not any(one is other for other in order)]
-            assert death.operation not in order or order.count(death.operation) < operations.count(death.operation)
-            assert isinstance(model.step(frontier.state, death.operation), Inconsistent)
+            assert counterexample.operation not in order or order.count(counterexample.operation) < operations.count(
+                counterexample.operation)
+            assert isinstance(model.step(frontier.state, counterexample.operation), Inconsistent)
         assert brute_force([one for one in operations if one.ret is not None and one.ret < end] + [
             one._replace(ret=None, result=None) for one in operations
             if one.call <= end and (one.ret is None or one.ret >= end)], model)
@@ -130,7 +131,7 @@ def looks(kind: Callable[[Part], Search], operations: list[Operation], limit: in
 def test_foresight_accepts_where_plain_depth_first_loses_its_way() -> None:
     plain = foreseeing = accepted = 0
     for operations in crowded_histories():
-        progress, looked = looks(Foresighted, operations, 10_000)
+        progress, looked = looks(LookaheadSearch, operations, 10_000)
         if progress is Progress.ACCEPTED:
             accepted += 1
             foreseeing += looked
@@ -143,11 +144,11 @@ def test_foresight_accepts_where_plain_depth_first_loses_its_way() -> None:
 
 def test_foresight_goes_back_and_gets_further(monkeypatch: pytest.MonkeyPatch) -> None:
     """With little patience it leaves much untried, and is right all the same."""
-    monkeypatch.setattr("fencepost.checkers.linearizability.foresighted._PATIENCE", 1)
-    monkeypatch.setattr("fencepost.checkers.linearizability.foresighted._SPAN", 2)
+    monkeypatch.setattr("fencepost.checkers.linearizability.pure.lookahead_search._PATIENCE", 1)
+    monkeypatch.setattr("fencepost.checkers.linearizability.pure.lookahead_search._SPAN", 2)
     gone_back = accepted = 0
     for model, operations in histories(2_000, seed=5):
-        search = Foresighted(only_part(operations, model))
+        search = LookaheadSearch(only_part(operations, model))
         progress = run(search)
         gone_back += search._has_left and progress is Progress.ACCEPTED
         accepted += progress is Progress.ACCEPTED
@@ -159,11 +160,11 @@ def test_foresight_goes_back_and_gets_further(monkeypatch: pytest.MonkeyPatch) -
 @pytest.mark.parametrize("blind", ["_is_supplied", "_next_supply"])
 def test_foresight_that_overlooks_a_supply_is_noticed(monkeypatch: pytest.MonkeyPatch, blind: str) -> None:
     overlooked: Any = {"_is_supplied": lambda *_: False, "_next_supply": lambda *_: 1 << 62}[blind]
-    monkeypatch.setattr(Foresight, blind, overlooked)
+    monkeypatch.setattr(Lookahead, blind, overlooked)
     draw = random.Random(6)
     for _ in range(3_000):
         operations = random_register_history(draw)
-        if run(Foresighted(only_part(operations, CASES[0][0]))) is Progress.GAVE_UP and brute_force(
+        if run(LookaheadSearch(only_part(operations, CASES[0][0]))) is Progress.GAVE_UP and brute_force(
                 operations, CASES[0][0]):
             return
     pytest.fail("nothing was noticed")

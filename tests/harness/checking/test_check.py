@@ -11,12 +11,12 @@ from peers import HISTORIES, MODEL_ARGUMENTS, Expected, expected, needs_historie
 
 from fencepost.checkers.core.budget import Exhausted, WorkBudget
 from fencepost.checkers.linearizability import compiled
-from fencepost.harness.checking.check import Question, contracts, judge
+from fencepost.harness.checking.check import CheckRequest, model_descriptions, run_check
 from fencepost.harness.runtime import budget
 from fencepost.harness.runtime.budget import WallBudget, resident_bytes
 from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.formats import read_operations, write_json_lines
-from fencepost.histories.operations import HistoryOp
 
 ENSEMBLE = HISTORIES / "zookeeper" / "ensemble-of-3.jsonl.gz"
 SYNCED = ("--only", "write,cas,sync-read")
@@ -116,14 +116,14 @@ def test_explain_tells_the_counterexample(fencepost: Command, history: Path) -> 
 def test_the_models_are_listed_a_line_each(fencepost: Command) -> None:
     code, out, _ = fencepost("check", "--models")
     assert code == 0
-    assert [line.split()[0] for line in out.splitlines()] == [name for name, _ in contracts()]
+    assert [line.split()[0] for line in out.splitlines()] == [name for name, _ in model_descriptions()]
     for name in ("etcd", "cas-register", "register", "versioned-register", "kv", "multi-register", "mutex", "kafka"):
         assert f"\n{name} " in f"\n{out}"
 
 
 def test_the_models_as_data(fencepost: Command) -> None:
     _, out, _ = fencepost("check", "--models", "--json")
-    assert [(row["model"], row["description"]) for row in json.loads(out)] == contracts()
+    assert [(row["model"], row["description"]) for row in json.loads(out)] == model_descriptions()
 
 
 # --- options ----------------------------------------------------------------------------------------------------------
@@ -203,7 +203,7 @@ def test_per_key_takes_the_key_out_of_the_value(fencepost: Command, tmp_path: Pa
 
 def test_a_time_limit_gives_unknown(monkeypatch: pytest.MonkeyPatch, history: Path) -> None:
     history.write_text(GOOD * 1000)
-    data = judge(Question(history, "register"), WallBudget(0.0))
+    data = run_check(CheckRequest(history, "register"), WallBudget(0.0))
     assert (data["verdict"], data["violations"]) == ("unknown", [])
     assert "the time limit of 0 s" in " ".join(data["notes"])
 
@@ -238,7 +238,7 @@ def test_the_watch_is_told_how_far_it_is(history: Path) -> None:
         def at(self, done: float, also: str = "") -> None:
             list(seen.values())[-1].append(done)
 
-    judge(Question(history, "register"), WallBudget(None), Told())
+    run_check(CheckRequest(history, "register"), WallBudget(None), Told())
     assert list(seen) == ["reading", "searching"]
     assert seen["reading"] == [1000, 2000, 3000, 4000]
 

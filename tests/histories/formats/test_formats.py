@@ -13,12 +13,12 @@ from peers import HISTORIES, expected, needs_histories
 
 from fencepost.histories.errors import HistoryError, InputError
 from fencepost.histories.event import Event
+from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.formats import FORMATS, read_operations, write_edn, write_json_lines
 from fencepost.histories.formats.edn import MAX_TEXT, read_forms, read_piece, write_form
 from fencepost.histories.formats.fields import FIRST_TIME, LAST_TIME
 from fencepost.histories.formats.source import MAX_DEPTH, Lines
 from fencepost.histories.history import write_history
-from fencepost.histories.operations import HistoryOp
 from fencepost.histories.pairing import pair
 
 
@@ -84,13 +84,13 @@ def test_forms_of_one_vector_come_as_they_are_read_with_their_lines() -> None:
     assert [next(forms), next(forms)] == [(2, {"a": 1}), (4, {"a": 2})]
 
 
-plain = st.recursive(
+normalize_name = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | st.text(),
     lambda inner: st.lists(inner, max_size=4) | st.dictionaries(st.text() | st.integers(), inner, max_size=4),
     max_leaves=12)
 
 
-@given(plain)
+@given(normalize_name)
 def test_edn_round_trip(value: object) -> None:
     assert form(write_form(value)) == value
 

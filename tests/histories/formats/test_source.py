@@ -10,16 +10,16 @@ import pytest
 from fencepost import check_history
 from fencepost.checkers.core.budget import Exhausted
 from fencepost.histories.errors import HistoryError
+from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.formats import read_operations, source
 from fencepost.histories.formats.source import MAX_DEPTH
-from fencepost.histories.reading import Reading
 
 JSON = '{"process": 0, "type": "invoke", "f": "write", "value": 1}\n'
 EDN = "{:process 0, :type :invoke, :f :write, :value 1}\n"
 LOG = "0\t:invoke\t:write\t1\n"
 
 
-def ending_at(look: int) -> Reading:
+def ending_at(look: int) -> ReadContext:
     """A reading whose limit is reached at this look."""
     looks = count(1)
 
@@ -27,7 +27,7 @@ def ending_at(look: int) -> Reading:
         if next(looks) >= look:
             raise Exhausted("the limit of looks")
 
-    return Reading(pace=pace)
+    return ReadContext(pace=pace)
 
 
 @pytest.mark.parametrize("text", [

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.pace import Spend, paced
 from fencepost.checkers.linearizability.models.base import SequentialModel
 from fencepost.checkers.linearizability.operation import Model, Operation
-from fencepost.checkers.linearizability.transitions import Transitions
+from fencepost.checkers.linearizability.pure.transitions import Transitions
 
 
 class Pending(NamedTuple):

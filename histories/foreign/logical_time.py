@@ -8,7 +8,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from fencepost.histories.event import INVOKE
-from fencepost.histories.operations import HistoryOp
+from fencepost.histories.foreign.operations import HistoryOp
 
 
 class Clock(NamedTuple):

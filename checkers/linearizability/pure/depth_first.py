@@ -8,11 +8,11 @@ everything is tried the history is not linearizable, and the furthest return rea
 
 from collections.abc import Iterator
 
-from fencepost.checkers.linearizability.expansion import IDLE, Configuration, Expansion, configured
-from fencepost.checkers.linearizability.preparation import Part
-from fencepost.checkers.linearizability.searching import Dying, Progress, SteppedSearch, Steps
-from fencepost.checkers.linearizability.standings import dying
-from fencepost.checkers.linearizability.window import Window
+from fencepost.checkers.linearizability.pure.expansion import IDLE, Configuration, Expansion, new_configuration
+from fencepost.checkers.linearizability.pure.failure_point import failure_point_at
+from fencepost.checkers.linearizability.pure.preparation import Part
+from fencepost.checkers.linearizability.pure.window import Window
+from fencepost.checkers.linearizability.search.interface import FailurePoint, Progress, SteppedSearch, Steps
 
 #: A remembered configuration with its share of the path and the stack, nearly.
 _BYTES = 400
@@ -35,10 +35,10 @@ class DepthFirst(SteppedSearch):
         """See `Search`."""
         return _BYTES * len(self._tried)
 
-    def death(self) -> Dying:
+    def failure_point(self) -> FailurePoint:
         """See `Search`."""
         self._window.go_to(self.placed)
-        return dying(self._part, self._window, self._furthest)
+        return failure_point_at(self._part, self._window, self._furthest)
 
     def _steps(self) -> Steps:
         return (yield from self._search_from(self._expansion.first()))
@@ -69,7 +69,7 @@ class DepthFirst(SteppedSearch):
             state, done, crashed, path = configuration
             window.advance()
             configuration = self._expansion.enter(
-                configured((state, done ^ returning.bit, crashed & ~IDLE, path)), window.pure[window.fresh:])
+                new_configuration((state, done ^ returning.bit, crashed & ~IDLE, path)), window.pure[window.fresh:])
             self._spent += 1
         return configuration
 

@@ -47,7 +47,7 @@ _SEPARATORS = re.compile(r"[\s_?-]")
 
 
 @lru_cache(maxsize=4_096)
-def plain(name: str) -> str:
+def normalize_name(name: str) -> str:
     """The name as it is compared: in lower case, without separators."""
     return _SEPARATORS.sub("", name).lower()
 
@@ -55,16 +55,16 @@ def plain(name: str) -> str:
 @lru_cache(maxsize=4_096)
 def synonyms(f: str) -> tuple[str, ...]:
     """The plain names of a function, its own first."""
-    own = plain(f)
+    own = normalize_name(f)
     return (own, *next((names for names in _SYNONYMS if own in names), ()))
 
 
 def spellings(**names: str) -> dict[str, str]:
     """A table from each spelling to its name: `spellings(key="k")` is {"key": "key", "k": "key"}."""
-    return {plain(one): name.rstrip("_") for name, others in names.items() for one in (name, *others.split())}
+    return {normalize_name(one): name.rstrip("_") for name, others in names.items() for one in (name, *others.split())}
 
 
-class Names:
+class NameMapping:
     """The user's mapping of names.
 
     fields, functions: the history's name -> the name to read it as, or "ignore".
@@ -75,7 +75,7 @@ class Names:
         #: (INPUT, OUTPUT or "" for both; the plain name) -> one of TARGETS.
         self.fields: dict[tuple[str, str], str] = {}
         self.functions = {
-            plain(str(theirs).lstrip(":")): ours.lstrip(":") for theirs, ours in (functions or {}).items()}
+            normalize_name(str(theirs).lstrip(":")): ours.lstrip(":") for theirs, ours in (functions or {}).items()}
         #: The plain names of the functions whose results, and whose arguments, are left out.
         self.ignored_results: list[str] = []
         self.ignored_arguments: list[str] = []
@@ -83,30 +83,30 @@ class Names:
             self._add_field(theirs, ours)
 
     def _add_field(self, theirs: str, ours: str) -> None:
-        targets = {plain(target): target for target in TARGETS} | {"result": "value", "argument": "value"}
-        target = targets.get(plain(ours.lstrip(":")))
+        targets = {normalize_name(target): target for target in TARGETS} | {"result": "value", "argument": "value"}
+        target = targets.get(normalize_name(ours.lstrip(":")))
         if target is None:
             raise InputError(f"--field {theirs}={ours}: no field is read as {ours!r}; {did_you_mean(ours, TARGETS)}")
-        before, _, name = plain(theirs.lstrip(":")).partition(".")
+        before, _, name = normalize_name(theirs.lstrip(":")).partition(".")
         if name and before in _SIDES:
             self.fields[_SIDES[before], name] = target
         elif name in ("result", "argument") and target == IGNORE:
             (self.ignored_results if name == "result" else self.ignored_arguments).append(before)
         else:
-            self.fields["", plain(theirs.lstrip(":"))] = target
+            self.fields["", normalize_name(theirs.lstrip(":"))] = target
 
     def field(self, name: Any, side: str = "", known_as: str | None = None) -> str | None:
         """What the user said that the field is, on this side of an operation; None if they said nothing.
 
         known_as: our name for this spelling. Messages propose options with some of these, such as `error` for `Err`.
         """
-        small = plain(str(name))
+        small = normalize_name(str(name))
         found = self.fields.get((side, small)) or self.fields.get(("", small))
         return found or (self.field(known_as, side) if known_as in ("error", "ok", "new", "expected") else None)
 
     def function(self, name: Any) -> str | None:
         """What the user said that the function is; None if they said nothing."""
-        return self.functions.get(plain(str(name))) if self.functions else None
+        return self.functions.get(normalize_name(str(name))) if self.functions else None
 
 
 def mapping_of(option: str, given: Iterable[str]) -> dict[str, str]:

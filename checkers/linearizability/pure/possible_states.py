@@ -10,11 +10,11 @@ It says at which return. If a search got that far, that is the first return that
 configurations which that search has there are the counterexample's.
 """
 
-from fencepost.checkers.linearizability.preparation import Part
-from fencepost.checkers.linearizability.searching import Dying, Progress, SteppedSearch, Steps
-from fencepost.checkers.linearizability.standings import dying
-from fencepost.checkers.linearizability.transitions import REFUSED
-from fencepost.checkers.linearizability.window import Window
+from fencepost.checkers.linearizability.pure.failure_point import failure_point_at
+from fencepost.checkers.linearizability.pure.preparation import Part
+from fencepost.checkers.linearizability.pure.transitions import REFUSED
+from fencepost.checkers.linearizability.pure.window import Window
+from fencepost.checkers.linearizability.search.interface import FailurePoint, Progress, SteppedSearch, Steps
 
 #: With more states than this it gives up.
 _STATES = 2_000
@@ -39,9 +39,9 @@ class PossibleStates(SteppedSearch):
         """See `Search`."""
         return 200 * len(self._done)
 
-    def death(self) -> Dying:
+    def failure_point(self) -> FailurePoint:
         """See `Search`; without configurations."""
-        return dying(self._part, self._window, [])
+        return failure_point_at(self._part, self._window, [])
 
     def _steps(self) -> Steps:
         window = self._window

@@ -1,9 +1,9 @@
-/* ../standings.py: configurations at a death, told by the operations that they consist of. */
+/* ../entries.py: configurations at a failure_point, told by the operations that they consist of. */
 #include "search.h"
 
 #include <stdlib.h>
 
-#define TOLD 8 /* as in ../standings.py */
+#define MAX_FRONTIER_ENTRIES 8 /* as in ../entries.py */
 
 typedef struct {
     int crashed;
@@ -32,7 +32,7 @@ static int32_t order_of(const Moves *moves, uint32_t path, int32_t *order) {
     return count;
 }
 
-static PyObject *standing(
+static PyObject *entry(
     Search *search, const ModuleState *module, const Configuration *one, const int32_t *order, int32_t shared, int32_t count) {
     Moves *moves = &search->moves;
     Part *part = moves->part;
@@ -49,7 +49,7 @@ static PyObject *standing(
         if (mask_has(one->masks + moves->layout.live, i) && append(used, part->crashed_members[i]) < 0) goto done;
     for (int32_t i = shared; i < count; i++)
         if (append(rest, order[i]) < 0) goto done;
-    made = PyObject_CallFunction(module->standing, "OOOiO", value, taken, used, (int)shared, rest);
+    made = PyObject_CallFunction(module->entry, "OOOiO", value, taken, used, (int)shared, rest);
 done:
     Py_XDECREF(taken);
     Py_XDECREF(used);
@@ -73,7 +73,7 @@ static PyObject *waiting(const Moves *moves) {
     return list;
 }
 
-PyObject *search_death(Search *search, const ModuleState *module) {
+PyObject *search_failure_point(Search *search, const ModuleState *module) {
     Moves *moves = &search->moves;
     const Layout *layout = &moves->layout;
     Pool *frontier = &search->furthest;
@@ -84,33 +84,33 @@ PyObject *search_death(Search *search, const ModuleState *module) {
     Ranked *ranked = PyMem_Malloc((frontier->count + 1) * sizeof *ranked);
     int32_t *orders = PyMem_Malloc((2 * (size_t)moves->part->size + 2) * sizeof *orders);
     int32_t *first = orders, *order = orders + (size_t)moves->part->size + 1, first_count = 0;
-    PyObject *standings = PyList_New(0), *pending = waiting(moves), *made = NULL;
+    PyObject *entries = PyList_New(0), *pending = waiting(moves), *made = NULL;
     if (!ranked || !orders) PyErr_NoMemory();
-    if (!ranked || !orders || !standings || !pending) goto done;
+    if (!ranked || !orders || !entries || !pending) goto done;
     for (size_t i = 0; i < frontier->count; i++) {
         Configuration *one = pool_at(frontier, layout, i);
         ranked[i] = (Ranked){mask_count(crashed_of(one, layout), layout->crashed), one};
     }
     qsort(ranked, frontier->count, sizeof *ranked, by_crashed);
-    size_t told = frontier->count < TOLD ? frontier->count : TOLD;
+    size_t told = frontier->count < MAX_FRONTIER_ENTRIES ? frontier->count : MAX_FRONTIER_ENTRIES;
     for (size_t i = 0; i < told; i++) {
         int32_t count = order_of(moves, ranked[i].one->path, i ? order : first), shared = 0;
         if (!i) first_count = count;
         else
             while (shared < count && shared < first_count && order[shared] == first[shared]) shared++;
-        PyObject *item = standing(search, module, ranked[i].one, i ? order : first, shared, count);
-        if (!item || PyList_Append(standings, item) < 0) {
+        PyObject *item = entry(search, module, ranked[i].one, i ? order : first, shared, count);
+        if (!item || PyList_Append(entries, item) < 0) {
             Py_XDECREF(item);
             goto done;
         }
         Py_DECREF(item);
     }
-    made = PyObject_CallFunction(module->dying, "iiOOn", (int)moves->window.returning, (int)moves->window.place, pending, standings,
+    made = PyObject_CallFunction(module->failure_point, "iiOOn", (int)moves->window.returning, (int)moves->window.place, pending, entries,
                                  (Py_ssize_t)(frontier->count - told));
 done:
     PyMem_Free(ranked);
     PyMem_Free(orders);
-    Py_XDECREF(standings);
+    Py_XDECREF(entries);
     Py_XDECREF(pending);
     return made;
 }

@@ -22,7 +22,7 @@ class Progress(Enum):
 #: The members by their numbers.
 PROGRESS = tuple(Progress)
 
-class Standing(NamedTuple):
+class FrontierEntry(NamedTuple):
     """One configuration just before the return that nothing survives. All numbers are indexes of the part's operations.
 
     state: the object's state. taken: pending operations done. crashed_used: crashed operations used.
@@ -36,7 +36,7 @@ class Standing(NamedTuple):
     rest: list[int]
 
 
-class Dying(NamedTuple):
+class FailurePoint(NamedTuple):
     """Where a search rejected: the operation whose return nothing survives, how many returned before it, what else was
     pending, the first few configurations before it (those that used the fewest crashed operations first), and how many
     more there are."""
@@ -44,7 +44,7 @@ class Dying(NamedTuple):
     operation: int
     returned: int
     pending: list[int]
-    standings: list[Standing]
+    frontier_entries: list[FrontierEntry]
     more: int
 
 
@@ -66,7 +66,7 @@ class Search(Protocol):
     def advance(self, work: int) -> Progress:
         """Do about so much work, in configurations."""
 
-    def death(self) -> Dying:
+    def failure_point(self) -> FailurePoint:
         """Called after REJECTED, after REFUTED (without configurations), or where another search refuted the return
         before which this one stands."""
 

@@ -18,12 +18,12 @@ from collections.abc import Collection, Sequence
 from itertools import chain
 from typing import Any, NamedTuple
 
-from fencepost.histories.answers import COMMANDS, is_error, is_not_found, is_success, is_trouble
 from fencepost.histories.errors import HistoryError
-from fencepost.histories.names import MODEL_FIELDS, plain
-from fencepost.histories.operations import ANSWER, StructField
+from fencepost.histories.foreign.context import ReadContext
+from fencepost.histories.foreign.names import MODEL_FIELDS, normalize_name
+from fencepost.histories.foreign.operations import ANSWER, StructField
+from fencepost.histories.foreign.outcomes import COMMANDS, is_error, is_not_found, is_success, is_trouble
 from fencepost.histories.pairing import OK, Call
-from fencepost.histories.reading import Reading
 
 _WORDS = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
 #: Words in the names of fields that describe the circumstances of an operation.
@@ -59,7 +59,7 @@ class _Use(NamedTuple):
     value: Any
 
 
-def account_for_fields(calls: Sequence[Call], used: Collection[str], reading: Reading) -> None:
+def account_for_fields(calls: Sequence[Call], used: Collection[str], reading: ReadContext) -> None:
     """Count the fields that are not among `used`. Raises HistoryError if one of them could change the verdict."""
     for call in calls:
         if call.error is not None and call.type == OK and is_error(call.error) and not is_not_found(call.error):
@@ -128,7 +128,7 @@ def _suspicion(name: Any, uses: list[_Use], has_keys: bool) -> tuple[str, Call] 
     if live and named:
         return named, live[0].call
     for f in dict.fromkeys(use.call.f for use in live if use.call.f not in _WITHOUT_VALUE):
-        takes_value = plain(f) in COMMANDS or f in ("add", "append")
+        takes_value = normalize_name(f) in COMMANDS or f in ("add", "append")
         own = [use.call for use in (live if takes_value else answers) if use.call.f == f]
         if own and all(call.result in (None, "") and (call.argument is None or not takes_value) for call in own):
             return "value", own[0]

@@ -2,7 +2,7 @@
 
 from bisect import bisect_left
 
-from fencepost.checkers.linearizability.preparation import Part, Pending
+from fencepost.checkers.linearizability.pure.preparation import Part, Pending
 
 
 class Window:

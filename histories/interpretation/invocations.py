@@ -9,11 +9,11 @@ from collections.abc import Iterable, Iterator
 from itertools import chain
 from typing import Any
 
-from fencepost.histories.answers import QUERIES
 from fencepost.histories.event import INVOKE
-from fencepost.histories.names import plain
-from fencepost.histories.operations import NEMESIS, HistoryOp
-from fencepost.histories.reading import Reading
+from fencepost.histories.foreign.context import ReadContext
+from fencepost.histories.foreign.names import normalize_name
+from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
+from fencepost.histories.foreign.outcomes import QUERIES
 
 NO_REAL_TIME = "the history has no invocations, so real-time order was not checked"
 #: Functions whose completion shows the argument, and those that have none.
@@ -22,7 +22,7 @@ _REPEATING = frozenset({"txn", "write", "put", "cas", "add", "enqueue", "push", 
 _BARE = QUERIES | {"generate", "drain"}
 
 
-def with_invocations(ops: Iterable[HistoryOp], reading: Reading) -> Iterator[HistoryOp]:
+def with_invocations(ops: Iterable[HistoryOp], reading: ReadContext) -> Iterator[HistoryOp]:
     """The operations; if none is an invocation, with one for each completion whose argument can be known."""
     rest = iter(ops)
     seen: list[HistoryOp] = []
@@ -45,14 +45,14 @@ def with_invocations(ops: Iterable[HistoryOp], reading: Reading) -> Iterator[His
 
 
 def _shows_argument(op: HistoryOp) -> bool:
-    f = plain(op.f)
+    f = normalize_name(op.f)
     if f in ("get", "put", "append"):
         return op.key is not None
     return f in _REPEATING or f in _BARE
 
 
 def _invoked(completions: list[HistoryOp]) -> list[HistoryOp]:
-    is_keyed = any(plain(op.f) not in _BARE for op in completions) and all(
+    is_keyed = any(normalize_name(op.f) not in _BARE for op in completions) and all(
         isinstance(op.value, list) and len(op.value) == 2 for op in completions)
     following: dict[Any, HistoryOp] = {}
     backwards = []
@@ -69,6 +69,6 @@ def _argument(op: HistoryOp, is_keyed: bool) -> Any:
     if isinstance(value, list) and value and all(
             isinstance(step, list) and len(step) == 3 and isinstance(step[0], str) for step in value):
         return [[*step[:2], None] if step[0] in ("r", "read") else step for step in value]
-    if plain(op.f) in _BARE:
+    if normalize_name(op.f) in _BARE:
         return [value[0], None] if is_keyed else None
     return value

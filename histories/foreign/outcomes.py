@@ -4,7 +4,7 @@ import re
 from typing import Any
 
 from fencepost.histories.event import FAIL, INFO, OK
-from fencepost.histories.names import plain
+from fencepost.histories.foreign.names import normalize_name
 
 #: Functions that change something and return no value of the object.
 COMMANDS = frozenset({"write", "put", "set", "store", "cas", "compareandset", "compareandswap", "enqueue", "push",
@@ -27,7 +27,7 @@ _LONGEST = 300
 
 
 def _word(value: Any) -> str:
-    return plain(str(value)[:_LONGEST])
+    return normalize_name(str(value)[:_LONGEST])
 
 
 def is_success(value: Any) -> bool:

@@ -9,11 +9,11 @@ can only accept; else it gives up.
 
 from collections.abc import Iterator
 
-from fencepost.checkers.linearizability.depth_first import DepthFirst
-from fencepost.checkers.linearizability.expansion import Configuration
-from fencepost.checkers.linearizability.foresight import Foresight
-from fencepost.checkers.linearizability.preparation import Part
-from fencepost.checkers.linearizability.searching import Progress, Steps
+from fencepost.checkers.linearizability.pure.depth_first import DepthFirst
+from fencepost.checkers.linearizability.pure.expansion import Configuration
+from fencepost.checkers.linearizability.pure.lookahead import Lookahead
+from fencepost.checkers.linearizability.pure.preparation import Part
+from fencepost.checkers.linearizability.search.interface import Progress, Steps
 
 #: It keeps a configuration every so many returns.
 _SPAN = 32
@@ -29,12 +29,12 @@ _BEHIND = 3
 _QUESTIONS = 16
 
 
-class Foresighted(DepthFirst):
+class LookaheadSearch(DepthFirst):
     """See above."""
 
     def __init__(self, part: Part) -> None:
         super().__init__(part)
-        self._foresight = Foresight(part, self._window)
+        self._lookahead = Lookahead(part, self._window)
         self._kept: list[tuple[int, Configuration] | None] = [None] * (part.returns // _SPAN + 1)
         self._reached = -1
         self._tries = 0
@@ -43,7 +43,7 @@ class Foresighted(DepthFirst):
         self._drawn = 0
 
     def _steps(self) -> Steps:
-        learning = self._foresight.learn()
+        learning = self._lookahead.learn()
         while True:
             try:
                 self._spent += 1 + next(learning) // _QUESTIONS
@@ -96,7 +96,7 @@ class Foresighted(DepthFirst):
     def _moves(self, configuration: Configuration) -> list[Configuration]:
         found = super()._moves(configuration)
         self._spent += len(found) // 4
-        is_hopeless = self._foresight.is_hopeless
+        is_hopeless = self._lookahead.is_hopeless
         moves = [move for move in found if not is_hopeless(configuration, move)]
         if self._tries and len(moves) > 1 and self._draw() % _ODDS == 0:
             moves.insert(0, moves.pop(1 + self._draw() % min(_BEHIND, len(moves) - 1)))

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple, Protocol
 from fencepost.checkers.core.budget import Budget, Exhausted
 from fencepost.checkers.core.pace import Spend
 from fencepost.checkers.linearizability.operation import Model, Operation
-from fencepost.checkers.linearizability.searching import Progress, Search
+from fencepost.checkers.linearizability.search.interface import Progress, Search
 
 #: The unit of the first turns, in configurations: so many, and so many for each operation.
 _FIRST_TURN = 500
@@ -28,14 +28,14 @@ _AFTERWARDS_PER_OPERATION = 2
 #: A part with fewer operations is mostly decided before what is for crowds has begun.
 _SMALL = 500
 #: Where so many operations are pending at a time, foresight is worth its price.
-CROWD = 13
+HIGH_CONCURRENCY = 13
 
 
 #: How to begin a search on a part.
 Begin = Callable[[Any], Search]
 
 
-class Entrant(NamedTuple):
+class SearchStrategy(NamedTuple):
     """A search worth trying.
 
     share: of each turn. only_refutes: then what it passes is not placed. crowd: it is
@@ -45,7 +45,7 @@ class Entrant(NamedTuple):
     begin: Begin
     share: int
     only_refutes: bool = False
-    crowd: int = 0
+    min_concurrency: int = 0
 
 
 class SearchablePart(Protocol):
@@ -83,19 +83,19 @@ class SearchEngine(NamedTuple):
 
     name: str
     parts: Callable[[Any, Model, bool, Spend], Sequence[SearchablePart]]
-    glance: Callable[[Any, int], Progress]
+    probe: Callable[[Any, int], Progress]
     slice_work: int
-    entrants: tuple[Entrant, ...]
+    strategies: tuple[SearchStrategy, ...]
 
 
-def entrants(depth_first: Begin, possible_states: Begin, foresighted: Begin) -> tuple[Entrant, ...]:
+def strategies(depth_first: Begin, possible_states: Begin, lookahead_search: Begin) -> tuple[SearchStrategy, ...]:
     """An engine's three searches, with their shares of the work."""
-    return (Entrant(foresighted, 1, crowd=CROWD), Entrant(depth_first, 1),
-            Entrant(possible_states, 4, only_refutes=True))
+    return (SearchStrategy(lookahead_search, 1, min_concurrency=HIGH_CONCURRENCY), SearchStrategy(depth_first, 1),
+            SearchStrategy(possible_states, 4, only_refutes=True))
 
 
 @dataclass(slots=True, eq=False)
-class Trial:
+class PartSearch:
     """One part and the searches on it.
 
     decided: ACCEPTED or REJECTED once known, GAVE_UP when its searches hold too much, RUNNING before.
@@ -111,8 +111,8 @@ class Trial:
     explored: int = 0
     placed: int = 0
     turn: int = 0
-    waiting: list[Entrant] = field(default_factory=list)
-    begun: list[tuple[Search, Entrant]] = field(default_factory=list)
+    waiting: list[SearchStrategy] = field(default_factory=list)
+    begun: list[tuple[Search, SearchStrategy]] = field(default_factory=list)
     held_bytes: int = 0
 
 
@@ -120,12 +120,12 @@ class Portfolio:
     """All parts of a history."""
 
     def __init__(self, parts: Sequence[SearchablePart], engine: SearchEngine, budget: Budget) -> None:
-        self.trials = [
-            Trial(part, turn=_FIRST_TURN + _FIRST_TURN_PER_OPERATION * part.size,
-                  waiting=sorted((entrant for entrant in engine.entrants if part.width >= entrant.crowd),
-                                 key=lambda entrant: entrant.crowd if part.size < _SMALL else 0))
+        self.tasks = [
+            PartSearch(part, turn=_FIRST_TURN + _FIRST_TURN_PER_OPERATION * part.size,
+                  waiting=sorted((strategy for strategy in engine.strategies if part.width >= strategy.min_concurrency),
+                                 key=lambda strategy: strategy.min_concurrency if part.size < _SMALL else 0))
             for part in parts]
-        self.open = list(self.trials)
+        self.open = list(self.tasks)
         self._slice_work = engine.slice_work
         self._budget = budget
         self._held_bytes = 0
@@ -135,38 +135,38 @@ class Portfolio:
     def refuse(self) -> None:
         """The history is known not to be linearizable: from now on only so much is worth doing."""
         if self._most is None:
-            size = sum(trial.part.size for trial in self.trials)
+            size = sum(task.part.size for task in self.tasks)
             self._most = 2 * self._spent + _AFTERWARDS + _AFTERWARDS_PER_OPERATION * size
 
     def round(self) -> None:
         """A turn for every search of every open part. Raises Exhausted when the budget does, and when it is no longer
         worth going on."""
-        for trial in self.open:
-            self._turn(trial)
-            trial.turn *= _GROWTH
+        for task in self.open:
+            self._turn(task)
+            task.turn *= _GROWTH
         self.close()
 
     def close(self) -> None:
         """Take the decided parts out."""
-        self.open = [trial for trial in self.open if trial.decided is Progress.RUNNING]
+        self.open = [task for task in self.open if task.decided is Progress.RUNNING]
 
-    def _turn(self, trial: Trial) -> None:
-        for search, entrant in list(trial.begun):
-            if self._advance(trial, search, entrant, trial.turn):
+    def _turn(self, task: PartSearch) -> None:
+        for search, strategy in list(task.begun):
+            if self._advance(task, search, strategy, task.turn):
                 return
-        while trial.waiting:
-            if self._begin(trial, trial.turn):
+        while task.waiting:
+            if self._begin(task, task.turn):
                 return
 
-    def _begin(self, trial: Trial, turn: int) -> bool:
-        entrant = trial.waiting.pop(0)
-        search = entrant.begin(trial.part)
-        trial.begun.append((search, entrant))
-        return self._advance(trial, search, entrant, turn)
+    def _begin(self, task: PartSearch, turn: int) -> bool:
+        strategy = task.waiting.pop(0)
+        search = strategy.begin(task.part)
+        task.begun.append((search, strategy))
+        return self._advance(task, search, strategy, turn)
 
-    def _advance(self, trial: Trial, search: Search, entrant: Entrant, turn: int) -> bool:
+    def _advance(self, task: PartSearch, search: Search, strategy: SearchStrategy, turn: int) -> bool:
         """One search's turn, in slices; True when the part is out of the round."""
-        left = entrant.share * turn
+        left = strategy.share * turn
         while left > 0:
             explored = search.explored
             work = min(left, self._slice_work)
@@ -174,58 +174,58 @@ class Portfolio:
             left -= work
             explored = search.explored - explored
             self._spent += work if progress is Progress.RUNNING else explored
-            trial.explored += explored
-            if not entrant.only_refutes:
-                trial.placed = max(trial.placed, search.placed)
+            task.explored += explored
+            if not strategy.only_refutes:
+                task.placed = max(task.placed, search.placed)
             if progress is Progress.REFUTED:
-                trial.refuter, progress = search, Progress.GAVE_UP
+                task.refuter, progress = search, Progress.GAVE_UP
                 self.refuse()
-            by = self._explained(trial)
+            by = self._explained(task)
             if by is not None:
                 progress = Progress.REJECTED
             if progress in (Progress.ACCEPTED, Progress.REJECTED):
-                trial.decided, trial.by = progress, by or search
-                trial.begun.clear()
-                trial.waiting.clear()
-                self._hold(trial)
+                task.decided, task.by = progress, by or search
+                task.begun.clear()
+                task.waiting.clear()
+                self._hold(task)
                 if progress is Progress.REJECTED:
                     self.refuse()
                 return True
-            gone = search if progress is Progress.GAVE_UP else self._too_much(trial)
+            gone = search if progress is Progress.GAVE_UP else self._too_much(task)
             if gone is not None:
-                self._drop(trial, gone)
+                self._drop(task, gone)
             self._budget.spend(explored)
             if self._most is not None and self._spent > self._most:
                 raise Exhausted("the work that is done once a history is refused")
             if gone is search:
-                return trial.decided is Progress.GAVE_UP
+                return task.decided is Progress.GAVE_UP
         return False
 
     @staticmethod
-    def _explained(trial: Trial) -> Search | None:
+    def _explained(task: PartSearch) -> Search | None:
         """A search that stands before the return that is refuted."""
-        if trial.refuter is None:
+        if task.refuter is None:
             return None
-        return next((search for search, _ in trial.begun
-                     if search is not trial.refuter and search.placed == trial.refuter.placed), None)
+        return next((search for search, _ in task.begun
+                     if search is not task.refuter and search.placed == task.refuter.placed), None)
 
-    def _hold(self, trial: Trial) -> None:
-        held = sum(search.memory_bytes for search, _ in trial.begun)
-        self._held_bytes += held - trial.held_bytes
-        trial.held_bytes = held
+    def _hold(self, task: PartSearch) -> None:
+        held = sum(search.memory_bytes for search, _ in task.begun)
+        self._held_bytes += held - task.held_bytes
+        task.held_bytes = held
 
-    def _too_much(self, trial: Trial) -> Search | None:
+    def _too_much(self, task: PartSearch) -> Search | None:
         """The part's search that holds most, when all together hold more than they may."""
         limit = self._budget.memory_bytes
         if limit is None:
             return None
-        self._hold(trial)
+        self._hold(task)
         if self._held_bytes <= limit:
             return None
-        return max((search for search, _ in trial.begun), key=lambda search: search.memory_bytes)
+        return max((search for search, _ in task.begun), key=lambda search: search.memory_bytes)
 
-    def _drop(self, trial: Trial, gone: Search) -> None:
-        trial.begun = [(search, entrant) for search, entrant in trial.begun if search is not gone]
-        self._hold(trial)
-        if not trial.begun and not trial.waiting:
-            trial.decided = Progress.GAVE_UP
+    def _drop(self, task: PartSearch, gone: Search) -> None:
+        task.begun = [(search, strategy) for search, strategy in task.begun if search is not gone]
+        self._hold(task)
+        if not task.begun and not task.waiting:
+            task.decided = Progress.GAVE_UP

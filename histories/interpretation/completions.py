@@ -8,11 +8,11 @@ and is read as `fail`. Another value, another key or other micro-operations in a
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from fencepost.histories.answers import ATTEMPTS, is_success, is_trouble
 from fencepost.histories.errors import HistoryError
-from fencepost.histories.names import plain, synonyms
+from fencepost.histories.foreign.context import ReadContext
+from fencepost.histories.foreign.names import normalize_name, synonyms
+from fencepost.histories.foreign.outcomes import ATTEMPTS, is_success, is_trouble
 from fencepost.histories.pairing import FAIL, OK, Call
-from fencepost.histories.reading import Reading
 
 #: Commands that repeat their argument in every model.
 REPEATING = frozenset({"write", "put", "cas", "add", "remove", "enqueue", "push", "broadcast"})
@@ -23,7 +23,7 @@ _BARE = frozenset({"acquire", "release", "delete", "cas"})
 _WRITES, _READS = ("w", "write", "append"), ("r", "read")
 
 
-def compared(calls: Sequence[Call], repeating: Collection[str], reading: Reading) -> list[Call]:
+def check_completions(calls: Sequence[Call], repeating: Collection[str], reading: ReadContext) -> list[Call]:
     """The calls, with `ok false` as `fail` and without results that only acknowledge.
 
     repeating: the functions whose completion repeats the argument.
@@ -42,7 +42,7 @@ def compared(calls: Sequence[Call], repeating: Collection[str], reading: Reading
     return checked
 
 
-def _command(call: Call, f: str, repeats: bool, reading: Reading) -> Call:
+def _command(call: Call, f: str, repeats: bool, reading: ReadContext) -> Call:
     asked, answer = call.argument, call.result
     if isinstance(answer, bool) and not isinstance(asked, bool):
         # A set's add and remove say whether they changed it.
@@ -62,7 +62,8 @@ def _agrees(call: Call) -> bool:
     if is_success(answer) and not (answer is True and asked is False):
         return True
     if type(answer) is int and not isinstance(asked, int | float | None):  # a count or a version
-        return plain(call.f) not in ATTEMPTS or answer == 1 or (isinstance(asked, list) and answer in asked[-1:])
+        return normalize_name(call.f) not in ATTEMPTS or answer == 1 or (
+            isinstance(asked, list) and answer in asked[-1:])
     return _fills(asked, answer)
 
 

@@ -3,27 +3,27 @@
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.checkers.linearizability.expansion import Configuration
-from fencepost.checkers.linearizability.preparation import Part
-from fencepost.checkers.linearizability.searching import Dying, Standing
-from fencepost.checkers.linearizability.window import Window
+from fencepost.checkers.linearizability.pure.expansion import Configuration
+from fencepost.checkers.linearizability.pure.preparation import Part
+from fencepost.checkers.linearizability.pure.window import Window
+from fencepost.checkers.linearizability.search.interface import FailurePoint, FrontierEntry
 
 #: So many configurations are told; the rest is counted.
-TOLD = 8
+MAX_FRONTIER_ENTRIES = 8
 
 
-def dying(part: Part, window: Window, frontier: Sequence[Configuration]) -> Dying:
+def failure_point_at(part: Part, window: Window, frontier: Sequence[Configuration]) -> FailurePoint:
     """The death at the window's return, which nothing of the frontier survives."""
     assert window.returning is not None
     ordered = sorted(frontier, key=lambda one: (one.crashed.bit_count(), one.state, one.done, one.crashed))
     pending = sorted([*window.pure, *window.active], key=lambda one: one.operation)
-    standings = []
+    frontier_entries = []
     first: list[int] = []
-    for configuration in ordered[:TOLD]:
+    for configuration in ordered[:MAX_FRONTIER_ENTRIES]:
         order = _order(configuration.path)
         shared = next((place for place, (left, right) in enumerate(zip(first, order, strict=False)) if left != right),
                       min(len(first), len(order)))
-        standings.append(Standing(
+        frontier_entries.append(FrontierEntry(
             part.transitions.values[configuration.state],
             [one.operation for one in pending if configuration.done & one.bit],
             [member for shift, members, _ in part.crashed for place, member in enumerate(members)
@@ -33,7 +33,8 @@ def dying(part: Part, window: Window, frontier: Sequence[Configuration]) -> Dyin
     waiting = [one.operation for one in pending if one is not window.returning]
     waiting += [index for crashed, called in zip(part.crashed, window.called, strict=True)
                 for index in crashed.members[:called]]
-    return Dying(window.returning.operation, window.place, waiting, standings, len(ordered) - len(standings))
+    return FailurePoint(
+        window.returning.operation, window.place, waiting, frontier_entries, len(ordered) - len(frontier_entries))
 
 
 def _order(path: Any) -> list[int]:

@@ -3,35 +3,35 @@
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.checkers.linearizability.counterexample import Death, Frontier
+from fencepost.checkers.linearizability.counterexample import Counterexample, Frontier
 from fencepost.checkers.linearizability.operation import Inconsistent, Model, Operation
-from fencepost.checkers.linearizability.searching import Dying
+from fencepost.checkers.linearizability.search.interface import FailurePoint
 
 #: So many reasons, and pending operations tried first, are reported.
 _REASONS = 8
 
 
-def examine(dying: Dying, operations: Sequence[Operation], model: Model) -> Death:
+def build_counterexample(failure: FailurePoint, operations: Sequence[Operation], model: Model) -> Counterexample:
     """The counterexample."""
-    operation = operations[dying.operation]
-    first = dying.standings[0].rest if dying.standings else []
+    operation = operations[failure.operation]
+    first = failure.frontier_entries[0].rest if failure.frontier_entries else []
     linearization = tuple(operations[index] for index in first)
     frontiers = []
-    for standing in dying.standings:
-        then = tuple(operations[index] for index in standing.rest)
-        state = standing.state
+    for entry in failure.frontier_entries:
+        then = tuple(operations[index] for index in entry.rest)
+        state = entry.state
         refusal = model.step(state, operation)
         assert isinstance(refusal, Inconsistent), f"{model.name}.step answers otherwise than before"
-        done = {*standing.taken, *standing.crashed_used, dying.operation}
-        pending = tuple(operations[index] for index in dying.pending if index not in done)
+        done = {*entry.taken, *entry.crashed_used, failure.operation}
+        pending = tuple(operations[index] for index in failure.pending if index not in done)
         frontiers.append(Frontier(
-            state, tuple(operations[index] for index in standing.taken), pending,
-            tuple(operations[index] for index in standing.crashed_used), refusal.reason,
-            _attempts(model, state, pending, operation), standing.shared, then))
+            state, tuple(operations[index] for index in entry.taken), pending,
+            tuple(operations[index] for index in entry.crashed_used), refusal.reason,
+            _attempts(model, state, pending, operation), entry.shared, then))
     reasons = tuple(dict.fromkeys(frontier.reason for frontier in frontiers))[:_REASONS]
     if not frontiers:
         reasons = ("in none of the states that the object may be in is it allowed",)
-    return Death(operation, dying.returned, linearization, tuple(frontiers), reasons, dying.more)
+    return Counterexample(operation, failure.returned, linearization, tuple(frontiers), reasons, failure.more)
 
 
 def _attempts(

@@ -19,9 +19,9 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, NamedTuple
 
-from fencepost.checkers.linearizability.preparation import Part, Pending
-from fencepost.checkers.linearizability.transitions import REFUSED
-from fencepost.checkers.linearizability.window import Window
+from fencepost.checkers.linearizability.pure.preparation import Part, Pending
+from fencepost.checkers.linearizability.pure.transitions import REFUSED
+from fencepost.checkers.linearizability.pure.window import Window
 
 #: A bit that no crashed operation has.
 IDLE = 1
@@ -42,7 +42,7 @@ class Configuration(NamedTuple):
 
 
 #: `Configuration(*fields)` from a tuple of the fields, at half the cost: millions of them are made.
-configured: Callable[[tuple[int, int, int, Any]], Configuration] = partial(tuple.__new__, Configuration)
+new_configuration: Callable[[tuple[int, int, int, Any]], Configuration] = partial(tuple.__new__, Configuration)
 
 
 class Expansion:
@@ -66,7 +66,7 @@ class Expansion:
                 done |= pending.bit
                 crashed &= ~IDLE
                 path = (pending.operation, path)
-        return configured((state, done, crashed, path))
+        return new_configuration((state, done, crashed, path))
 
     def successors(self, configuration: Configuration) -> list[Configuration]:
         """Linearize one more pending operation, in every way worth trying.
@@ -104,7 +104,7 @@ class Expansion:
         return found + overwriting
 
     def _moved(self, before: int, after: tuple[int, int, int, Any]) -> Configuration:
-        configuration = configured(after)
+        configuration = new_configuration(after)
         return configuration if after[0] == before else self.enter(configuration, self._window.pure)
 
     def _after(self, state: int, class_id: int) -> int:

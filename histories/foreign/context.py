@@ -4,14 +4,14 @@ from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from fencepost.histories.names import Names
+from fencepost.histories.foreign.names import NameMapping
 
 
 @dataclass(slots=True)
-class Reading:
+class ReadContext:
     """What all steps from the file to the model's operations share.
 
-    names: see `Names`.
+    names: see `NameMapping`.
     pace: called every few milliseconds, also while a pipe is silent; it raises to end the reading. None: no limits.
     notes: what the user should know of how the history was understood.
     left_out: counts of what is known to prove nothing, by a plural noun.
@@ -19,12 +19,12 @@ class Reading:
     says_not_found: some read says that it found nothing, by an error or a field; its result is nil.
     """
 
-    names: Names = field(default_factory=Names)
+    names: NameMapping = field(default_factory=NameMapping)
     pace: Callable[[], None] | None = None
     notes: list[str] = field(default_factory=list)
     left_out: Counter[str] = field(default_factory=Counter)
     gaps: list[str] = field(default_factory=list)
-    says_not_found: bool = False
+    has_not_found_read: bool = False
 
     def note(self, words: str) -> None:
         """Keep a note, once."""

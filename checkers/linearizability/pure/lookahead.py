@@ -18,10 +18,10 @@ from bisect import bisect_right
 from collections.abc import Generator
 from typing import NamedTuple
 
-from fencepost.checkers.linearizability.expansion import Configuration
-from fencepost.checkers.linearizability.preparation import Part, Pending
-from fencepost.checkers.linearizability.transitions import REFUSED
-from fencepost.checkers.linearizability.window import Window
+from fencepost.checkers.linearizability.pure.expansion import Configuration
+from fencepost.checkers.linearizability.pure.preparation import Part, Pending
+from fencepost.checkers.linearizability.pure.transitions import REFUSED
+from fencepost.checkers.linearizability.pure.window import Window
 
 #: With more states, or more questions to the model, it does not apply.
 _STATES = 512
@@ -45,7 +45,7 @@ class Timeline(NamedTuple):
     soonest: list[int]
 
 
-class Foresight:
+class Lookahead:
     """See above; `learn` first."""
 
     def __init__(self, part: Part, window: Window) -> None:

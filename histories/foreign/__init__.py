@@ -1,0 +1,1 @@
+"""The vocabulary of histories that other tools wrote: operations, names, outcomes and times."""

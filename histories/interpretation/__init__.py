@@ -1,0 +1,1 @@
+"""Interprets the operations of a foreign history for a model, and rejects a history that is ambiguous."""
