@@ -1,4 +1,4 @@
-/* Pools of configurations, what was tried, and paths. */
+/* Storage for configurations: pools, the set of visited configurations, and paths. */
 #include "search.h"
 
 Configuration *pool_add(Pool *pool, const Layout *layout, const Configuration *one) {
@@ -14,7 +14,7 @@ Configuration *pool_add(Pool *pool, const Layout *layout, const Configuration *o
     return added;
 }
 
-/* --- what was tried ------------------------------------------------------------------------------------------------ */
+/* --- visited configurations --------------------------------------------------------------------------------------- */
 
 static size_t hash_of(const Layout *layout, const Configuration *one) {
     uint64_t hash = mix((uint64_t)(uint32_t)one->place << 32 | (uint32_t)one->state);
@@ -94,7 +94,7 @@ uint32_t paths_add(Paths *paths, uint32_t before, int32_t step) {
 }
 
 int paths_collect(Paths *paths, const Layout *layout, Pool *const *pools, int pool_count) {
-    /* A step comes after the one before it, so one pass moves what is needed to the front. */
+    /* Each step is stored after its predecessor, so one pass can compact the steps that are still needed. */
     uint32_t *moved = PyMem_Calloc(paths->count + 1, sizeof *moved);
     if (!moved) {
         PyErr_NoMemory();

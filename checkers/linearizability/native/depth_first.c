@@ -1,13 +1,12 @@
-/* ../depth_first.py: linearize only what the next return needs, and remember what was tried; and ../lookahead_search.py.
+/* The depth-first search (../pure/depth_first.py) and its lookahead variant (../pure/lookahead_search.py).
  *
- * The stack holds configurations still to be tried, and (`rest`) those of which so far only the first move was: the
- * others are found when it is their turn, which in a good history is seldom.
- */
+ * The stack holds configurations that are not tried yet. It also holds configurations marked `rest`, of which only
+ * the first move was tried. Their other moves are generated on backtracking, which is rare in a valid history. */
 #include "search.h"
 
 #define FURTHEST_KEPT 1024
 
-/* as in ../lookahead_search.py */
+/* as in ../pure/lookahead_search.py */
 #define SPAN 32
 #define PATIENCE 64
 #define TRIES 64
@@ -19,7 +18,7 @@ static int push(Search *search, const Configuration *one) {
     return pool_add(&search->stack, &search->moves.layout, one) ? 0 : FAILED;
 }
 
-/* Go on to the first return whose operation is not done yet. */
+/* Skip the returns of operations that are already linearized. */
 static int settle(Search *search, Configuration *one) {
     Moves *moves = &search->moves;
     Window *window = &moves->window;
@@ -39,7 +38,7 @@ static int settle(Search *search, Configuration *one) {
     return 0;
 }
 
-/* The configuration of every so many returns that the search goes back to. */
+/* Save a checkpoint for restarts, one for every SPAN returns. */
 static void keep(Search *search, const Configuration *one) {
     const Layout *layout = &search->moves.layout;
     Configuration *kept = pool_at(&search->lookahead.kept, layout, (size_t)(one->place / SPAN));
@@ -59,7 +58,7 @@ static int begin_keeping(Search *search) {
     return 0;
 }
 
-/* 0 when a configuration that covers this one was tried at this return. */
+/* Mark the configuration as visited. Return 0 if a dominating one was visited at this return. */
 static int remember(Search *search, const Configuration *one) {
     const Layout *layout = &search->moves.layout;
     if (search->kind == LOOKAHEAD_SEARCH && one->place > search->lookahead.reached) {
@@ -82,14 +81,14 @@ static int remember(Search *search, const Configuration *one) {
     return 1;
 }
 
-/* Numbers without much order in them, always the same (a linear congruential generator, Knuth's MMIX). */
-static uint32_t draw(Lookahead *lookahead) {
-    lookahead->drawn = lookahead->drawn * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
-    return (uint32_t)(lookahead->drawn >> 33);
+/* Return the next number of a fixed pseudo-random sequence (Knuth's MMIX linear congruential generator). */
+static uint32_t next_random(Lookahead *lookahead) {
+    lookahead->random_state = lookahead->random_state * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
+    return (uint32_t)(lookahead->random_state >> 33);
 }
 
-/* All moves but the first `from` onto the stack, the first of them on top; with lookahead none that it calls hopeless,
- * and at times one out of turn. */
+/* Push all moves except the first `from`, with the best move on top. The lookahead search drops hopeless moves, and
+ * sometimes promotes a random one. */
 static int push_moves(Search *search, const Configuration *one, size_t from) {
     Lookahead *lookahead = &search->lookahead;
     Pool *found = &search->moves.found;
@@ -103,14 +102,15 @@ static int push_moves(Search *search, const Configuration *one, size_t from) {
     }
     search->spent += (count - from) / (search->kind == LOOKAHEAD_SEARCH ? 4 : 16);
     size_t others = kept > from ? kept - from - 1 : 0, preferred = from;
-    if (lookahead->tries && others && draw(lookahead) % ODDS == 0)
-        preferred = from + 1 + draw(lookahead) % (others < BEHIND ? others : BEHIND);
+    if (lookahead->tries && others && next_random(lookahead) % ODDS == 0)
+        preferred = from + 1 + next_random(lookahead) % (others < BEHIND ? others : BEHIND);
     for (size_t i = kept; i-- > from;)
         if (i != preferred && push(search, pool_at(found, layout, i)) < 0) return FAILED;
     return kept > from ? push(search, pool_at(found, layout, preferred)) : 0;
 }
 
-/* The first move onto the stack if it has the returning operation done, with a note of the rest; else all moves. */
+/* If the first move linearizes the returning operation, push only that move and a `rest` marker. Otherwise push all
+ * moves. */
 static int push_first(Search *search, Configuration *one) {
     Moves *moves = &search->moves;
     if (search->lookahead.tries) return push_moves(search, one, 0);
@@ -123,7 +123,7 @@ static int push_first(Search *search, Configuration *one) {
     return search->kind == LOOKAHEAD_SEARCH && lookahead_is_hopeless(search, one->state, first) ? 0 : push(search, first);
 }
 
-/* Take the configuration on top and go on from it: ACCEPTED, or RUNNING. */
+/* Pop a configuration and expand it. Return ACCEPTED or RUNNING. */
 static int step(Search *search) {
     Moves *moves = &search->moves;
     Configuration *one = moves->spare;
@@ -149,7 +149,8 @@ static int start(Search *search) {
     return search->kind == LOOKAHEAD_SEARCH ? begin_keeping(search) : 0;
 }
 
-/* Nothing is left to try, or (lookahead) to be tried here: REJECTED, GAVE_UP, or RUNNING from further back. */
+/* Handle an empty stack, or a lookahead search that is out of patience. Return REJECTED, GAVE_UP, or RUNNING after a
+ * restart from a checkpoint. */
 static int end(Search *search) {
     Lookahead *lookahead = &search->lookahead;
     if (search->kind != LOOKAHEAD_SEARCH) return REJECTED;

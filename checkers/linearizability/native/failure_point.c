@@ -1,9 +1,9 @@
-/* ../entries.py: configurations at a failure_point, told by the operations that they consist of. */
+/* Describes the configurations at the return where a search failed. See ../pure/failure_point.py. */
 #include "search.h"
 
 #include <stdlib.h>
 
-#define MAX_FRONTIER_ENTRIES 8 /* as in ../entries.py */
+#define MAX_FRONTIER_ENTRIES 8 /* as in ../pure/failure_point.py */
 
 typedef struct {
     int crashed;
@@ -23,7 +23,7 @@ static int append(PyObject *list, int32_t number) {
     return result;
 }
 
-/* The order that a path stands for, into `order`; its length. */
+/* Write the operations of a path into `order`, and return their number. */
 static int32_t order_of(const Moves *moves, uint32_t path, int32_t *order) {
     int32_t count = 0;
     for (uint32_t at = path; at; at = moves->paths.steps[at].before) count++;
@@ -57,7 +57,7 @@ done:
     return made;
 }
 
-/* What else is pending at the return. */
+/* List the other operations that are pending at the return. */
 static PyObject *waiting(const Moves *moves) {
     const Window *window = &moves->window;
     PyObject *list = PyList_New(0);
@@ -92,8 +92,8 @@ PyObject *search_failure_point(Search *search, const ModuleState *module) {
         ranked[i] = (Ranked){mask_count(crashed_of(one, layout), layout->crashed), one};
     }
     qsort(ranked, frontier->count, sizeof *ranked, by_crashed);
-    size_t told = frontier->count < MAX_FRONTIER_ENTRIES ? frontier->count : MAX_FRONTIER_ENTRIES;
-    for (size_t i = 0; i < told; i++) {
+    size_t reported = frontier->count < MAX_FRONTIER_ENTRIES ? frontier->count : MAX_FRONTIER_ENTRIES;
+    for (size_t i = 0; i < reported; i++) {
         int32_t count = order_of(moves, ranked[i].one->path, i ? order : first), shared = 0;
         if (!i) first_count = count;
         else
@@ -106,7 +106,7 @@ PyObject *search_failure_point(Search *search, const ModuleState *module) {
         Py_DECREF(item);
     }
     made = PyObject_CallFunction(module->failure_point, "iiOOn", (int)moves->window.returning, (int)moves->window.place, pending, entries,
-                                 (Py_ssize_t)(frontier->count - told));
+                                 (Py_ssize_t)(frontier->count - reported));
 done:
     PyMem_Free(ranked);
     PyMem_Free(orders);

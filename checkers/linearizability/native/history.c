@@ -1,14 +1,14 @@
-/* Reading operations, from rows or columns: their times, and by what they are made of their classes and parts. */
+/* Reads operations from rows or columns, and finds the times, the class and the part of each. */
 #include "history.h"
 
-#define SLICE 4096 /* the budget and signals are looked at after so many operations */
+#define SLICE 4096 /* operations between two checks of the budget and of signals */
 
 /* --- reading operations ------------------------------------------------------------------------------------------- */
 
 static int read_time(PyObject *value, int64_t *time, Py_ssize_t place) {
     int overflow = 0;
     if (!PyLong_Check(value)) {
-        PyErr_Format(PyExc_TypeError, "operation %zd has the time %R, which is no integer", place, value);
+        PyErr_Format(PyExc_TypeError, "operation %zd has the time %R, which is not an integer", place, value);
         return FAILED;
     }
     *time = PyLong_AsLongLongAndOverflow(value, &overflow);
@@ -19,7 +19,7 @@ static int read_time(PyObject *value, int64_t *time, Py_ssize_t place) {
     return 0;
 }
 
-/* A column of times without boxed integers, if it is a buffer of them. */
+/* Read a column of times directly if it is a buffer of 64-bit integers. */
 static int read_times(History *history, PyObject *column, int number) {
     if (!PyObject_CheckBuffer(column)) return 0;
     Py_buffer *buffer = &history->times[number];
@@ -27,7 +27,7 @@ static int read_times(History *history, PyObject *column, int number) {
     history->has_times[number] = 1;
     int fits = buffer->itemsize == 8 && buffer->format && strchr("ql", buffer->format[0]) && !buffer->format[1];
     if (!fits || buffer->len / 8 != history->count) {
-        PyErr_SetString(PyExc_ValueError, "a column of times must be of signed 64-bit integers, one an operation");
+        PyErr_SetString(PyExc_ValueError, "a column of times must hold one signed 64-bit integer for each operation");
         return FAILED;
     }
     return 0;
@@ -49,7 +49,7 @@ static int open_columns(History *history, PyObject *columns) {
             history->columns[i] = PySequence_Fast(column, "a column must be a sequence");
             if (!history->columns[i]) result = FAILED;
             else if (PySequence_Fast_GET_SIZE(history->columns[i]) != history->count) {
-                PyErr_Format(PyExc_ValueError, "the column %s has another length than the others", names[i]);
+                PyErr_Format(PyExc_ValueError, "the column %s differs in length from the other columns", names[i]);
                 result = FAILED;
             }
         }
@@ -64,7 +64,7 @@ static inline PyObject *cell(History *history, int field, Py_ssize_t place) {
     return column ? PySequence_Fast_GET_ITEM(column, place) : Py_None;
 }
 
-/* The operation's fields that matter, borrowed; its times go into the history's arrays. */
+/* Get borrowed references to the operation's fields, and store its times in the history's arrays. */
 static int read_operation(History *history, Py_ssize_t place, PyObject **fields) {
     PyObject *call = NULL, *ret = NULL;
     if (history->has_columns) {
@@ -98,7 +98,7 @@ PyObject *operation_at(History *history, Py_ssize_t place) {
 
 /* --- classes and parts -------------------------------------------------------------------------------------------- */
 
-/* Whether an operation is one of the class: alike in f, argument, result and whether it crashed. */
+/* Return whether the operation is in the class: equal in f, argument, result and whether it crashed. */
 static int is_of_class(const Memo *memo, int class_id, PyObject **fields, int crashed) {
     PyObject *sample = PyList_GET_ITEM(memo->samples, class_id);
     int is_equal = (PyTuple_GET_ITEM(sample, RET) == Py_None) == crashed;
@@ -109,7 +109,7 @@ static int is_of_class(const Memo *memo, int class_id, PyObject **fields, int cr
     return is_equal;
 }
 
-/* Twice as many places for classes as there are. */
+/* Grow the hash table of classes. */
 static int spread_classes(History *history) {
     const Memo *memo = history->memo;
     size_t places = history->class_places ? 4 * history->class_places : 64;
@@ -194,7 +194,7 @@ int classify(History *history) {
     return 0;
 }
 
-/* --- beginning and end -------------------------------------------------------------------------------------------- */
+/* --- setup and cleanup -------------------------------------------------------------------------------------------- */
 
 int open_history(History *history, PyObject *operations) {
     history->memo = memo_new(history->state, history->model, history->effect);
@@ -207,7 +207,7 @@ int open_history(History *history, PyObject *operations) {
         history->count = PyTuple_GET_SIZE(history->operations);
     }
     if (history->count >= INT32_MAX / 4) {
-        PyErr_SetString(PyExc_ValueError, "more than 500 million operations at a time are too many");
+        PyErr_SetString(PyExc_ValueError, "a history must not have more than 500 million operations");
         return FAILED;
     }
     size_t count = (size_t)history->count + 1;

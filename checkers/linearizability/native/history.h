@@ -1,4 +1,4 @@
-/* A history while it is being prepared: its operations, their times, classes and parts (history.c). */
+/* A history during preparation: its operations with their times, classes and parts (history.c). */
 #ifndef FENCEPOST_HISTORY_H
 #define FENCEPOST_HISTORY_H
 
@@ -7,7 +7,7 @@
 typedef struct {
     ModuleState *state;
     PyObject *operations; /* a tuple of Operations, or Columns */
-    PyObject *columns[FIELDS]; /* of Columns: fast sequences; NULL where left out or in a buffer */
+    PyObject *columns[FIELDS]; /* for Columns: fast sequences; NULL if the column is absent or is a buffer */
     Py_buffer times[2];
     int has_columns, has_times[2];
     PyObject *model, *effect, *init_part, *spend, *partition;
@@ -16,17 +16,17 @@ typedef struct {
     Memo *memo;
     int64_t *call, *ret;
     int32_t *class_of, *part_of;
-    int32_t *classes; /* by hash, the class + 1; 0 for a free place */
+    int32_t *classes; /* hash table of class + 1; 0 marks a free slot */
     size_t class_places;
-    PyObject *part_numbers, *parts; /* a dictionary, and the parts' names in a list */
+    PyObject *part_numbers, *parts; /* a dict from part name to number, and the list of part names */
 } History;
 
-/* Take the operations (or columns) and what goes with them; close_history gives everything back, also after a failure. */
+/* Open a history of operations or columns. Always call close_history afterwards, also after a failure. */
 int open_history(History *history, PyObject *operations);
 void close_history(History *history);
-/* Read every operation: times, class, part. */
+/* Find the times, the class and the part of every operation. */
 int classify(History *history);
-/* The operation itself, a new reference. */
+/* Return a new reference to the operation. */
 PyObject *operation_at(History *history, Py_ssize_t place);
 
 #endif

@@ -1,13 +1,14 @@
-/* ../lookahead.py: which configurations have no future because a state that is still needed cannot come again. */
+/* Detects configurations that must fail, because a state that is still needed cannot occur again. See
+ * ../pure/lookahead.py. */
 #include "search.h"
 
-#define STATES 512 /* as in ../lookahead.py */
+#define STATES 512 /* as in ../pure/lookahead.py */
 #define QUESTIONS 400000
 #define NONE (-1)
 #define SEVERAL (-2)
-#define BEHIND INT32_MAX /* behind the last event */
+#define BEHIND INT32_MAX /* after the last event */
 
-/* --- what classes need and give ----------------------------------------------------------------------------------- */
+/* --- the state that each class needs and produces ----------------------------------------------------------------- */
 
 static void add_class(Lookahead *lookahead, int32_t class_id) {
     if (lookahead->numbers[class_id] >= 0) return;
@@ -32,7 +33,7 @@ static int begin(Lookahead *lookahead, const Part *part) {
     return 0;
 }
 
-/* Note that a class leads from one state to another; SEVERAL when it gives more states than one. */
+/* Record a transition of a class. Return SEVERAL if the class produces more than one state. */
 static int note(Lookahead *lookahead, ClassNeeds *class, int32_t state, int32_t after) {
     class->needs = class->needs == NONE ? state : SEVERAL;
     if (after == state) return 0;
@@ -44,7 +45,7 @@ static int note(Lookahead *lookahead, ClassNeeds *class, int32_t state, int32_t 
     return lookahead->state_count > STATES ? SEVERAL : 0;
 }
 
-/* The timelines' places: counted, then laid one behind the other; each one's demands end with one BEHIND all. */
+/* Allocate the timelines in shared arrays. The demands of each timeline end with a BEHIND sentinel. */
 static int lay_timelines(Lookahead *lookahead, const Part *part) {
     int32_t most = 0, supplies = 0, demands = 0;
     for (int32_t i = 0; i < lookahead->state_count; i++)
@@ -75,7 +76,7 @@ static int lay_timelines(Lookahead *lookahead, const Part *part) {
     return 0;
 }
 
-static int draw_timelines(Lookahead *lookahead, const Part *part) {
+static int build_timelines(Lookahead *lookahead, const Part *part) {
     for (int32_t i = 0; i < lookahead->class_count; i++) {
         ClassNeeds *class = &lookahead->classes[i];
         if (class->needs == SEVERAL || lookahead->state_count == 1) class->needs = NONE;
@@ -118,7 +119,7 @@ int lookahead_learn(Search *search) {
         search->spent += 1 + (uint64_t)lookahead->class_count / 16 + ASKING * (part->memo->asked - asked);
     }
     lookahead->is_learnt = 1;
-    return draw_timelines(lookahead, part) < 0 ? FAILED : ACCEPTED;
+    return build_timelines(lookahead, part) < 0 ? FAILED : ACCEPTED;
 }
 
 void lookahead_free(Lookahead *lookahead) {
@@ -144,7 +145,7 @@ static const ClassNeeds *needs_of(const Lookahead *lookahead, int32_t class_id) 
     return &lookahead->classes[lookahead->numbers[class_id]];
 }
 
-/* Whether a pending operation that gives the state is not done yet. */
+/* Return whether a pending operation that produces the state is not linearized yet. */
 static int is_supplied(Search *search, Configuration *one, int32_t state) {
     Moves *moves = &search->moves;
     const Window *window = &moves->window;
@@ -160,7 +161,7 @@ static int is_supplied(Search *search, Configuration *one, int32_t state) {
     return 0;
 }
 
-/* The next call, from here on, of an operation that gives the state. */
+/* Return the position of the next call of an operation that produces the state. */
 static int32_t next_supply(const Timeline *timeline, int32_t position) {
     int32_t least = 0, most = timeline->supply_count;
     while (least < most) {
@@ -171,7 +172,7 @@ static int32_t next_supply(const Timeline *timeline, int32_t position) {
     return least < timeline->supply_count ? timeline->supplies[least] : BEHIND;
 }
 
-/* The first demand that is called from here on. */
+/* Return the first demand that is called from this position on. */
 static const Demand *next_demand(const Timeline *timeline, int32_t position) {
     int32_t least = 0, most = timeline->demand_count;
     while (least < most) {
@@ -182,7 +183,8 @@ static const Demand *next_demand(const Timeline *timeline, int32_t position) {
     return &timeline->demands[least];
 }
 
-/* Whether a pending operation that is not done returns before `limit` and needs the state (or, `other`, another). */
+/* Return whether a pending operation that is not linearized returns before `limit` and needs the state. With
+ * `other`, it must need a different state. */
 static int is_needed(Search *search, Configuration *one, int32_t state, int32_t limit, int other) {
     const Window *window = &search->moves.window;
     const Pending *lists[] = {window->pure, window->active};

@@ -1,4 +1,4 @@
-/* What the model says: classes of operations, states as numbers, and its answers, as in ../transitions.py. */
+/* Numbers the classes of operations and the states, and caches the model's transitions. See ../pure/transitions.py. */
 #include "search.h"
 
 #define FIRST_PLACES 256
@@ -77,9 +77,9 @@ void memo_release(Memo *memo) {
     PyMem_Free(memo);
 }
 
-/* --- answers ------------------------------------------------------------------------------------------------------- */
+/* --- transitions -------------------------------------------------------------------------------------------------- */
 
-/* Raise what is wrong with a hint: ../transitions.py has the words. */
+/* Raise the error for a wrong hint. ../pure/transitions.py builds the message. */
 static int32_t refuse_hint(Memo *memo, int32_t state, int32_t class_id) {
     PyObject *answer = PyObject_CallFunctionObjArgs(
         memo->module->refuse_hint, memo->model, PyList_GET_ITEM(memo->samples, class_id),
@@ -102,7 +102,7 @@ static int32_t ask(Memo *memo, int32_t state, int32_t class_id) {
     return number == FAILED || agrees ? number : refuse_hint(memo, state, class_id);
 }
 
-/* What a class that is `ADDED` makes of a state: see ../models/effects.py. */
+/* Apply a class with an `ADDED` effect to a state. See ../models/effects.py. */
 static int32_t add(Memo *memo, int32_t state, PyObject *amount) {
     PyObject *value = PyList_GET_ITEM(memo->values, state);
     if (Py_TYPE(value) != Py_TYPE(amount)) return REFUSED;
@@ -116,7 +116,7 @@ int32_t memo_ask(Memo *memo, int32_t state, int32_t class_id) {
     PyObject *amount = memo->classes[class_id].amount;
     int32_t after = amount ? add(memo, state, amount) : ask(memo, state, class_id);
     if (after == FAILED) return after;
-    /* The model ran meanwhile, so the table may have changed: look for a free place only now. */
+    /* Calling the model may have changed the table, so look for a free slot only now. */
     if (10 * (memo->used + 1) > 6 * memo->places && grow(memo) < 0) return FAILED;
     uint64_t key = ((uint64_t)(uint32_t)state << 32 | (uint32_t)class_id) + 1;
     size_t place = mix(key) & (memo->places - 1);
@@ -129,12 +129,12 @@ int32_t memo_ask(Memo *memo, int32_t state, int32_t class_id) {
 
 /* --- classes ------------------------------------------------------------------------------------------------------- */
 
-/* One half of an effect, as a state or as what `memo_next` knows. */
+/* Convert one outcome of an effect to a state number, or to a marker that `memo_next` understands. */
 static int32_t read_after(Memo *memo, PyObject *after) {
     return after == memo->module->same ? SAME : after == memo->module->refused ? REFUSED : number_of(memo, after);
 }
 
-/* `effect` of ../models/effects.py. */
+/* Call the model's `effect` (../models/effects.py) and store the result in the class. */
 static int read_effect(Memo *memo, Class *class, PyObject *operation) {
     PyObject *fields[] = {PyTuple_GET_ITEM(operation, F), PyTuple_GET_ITEM(operation, ARGUMENT),
                           PyTuple_GET_ITEM(operation, RESULT), PyTuple_GET_ITEM(operation, RET) == Py_None ? Py_True : Py_False};
@@ -155,7 +155,7 @@ static int read_effect(Memo *memo, Class *class, PyObject *operation) {
     return class->there == FAILED || class->elsewhere == FAILED || class->known == FAILED ? FAILED : 0;
 }
 
-/* What a hint says of an operation; 0 where the model does not give it. */
+/* Return the value of a hint for the operation, or 0 if the model does not have that hint. */
 static int holds(Memo *memo, const char *hint, PyObject *operation) {
     PyObject *method = PyObject_GetAttrString(memo->model, hint);
     if (!method && PyErr_ExceptionMatches(PyExc_AttributeError)) {

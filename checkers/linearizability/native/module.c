@@ -1,22 +1,22 @@
-/* _search: the compiled search as Python sees it, through ../compiled.py. */
+/* The Python interface of the compiled search, `_search`. Only ../compiled.py uses it. */
 #include "module.h"
 
 #include "search.h"
 
 #include <structmember.h>
 
-#define INTERFACE  9 /* as in ../compiled.py */
+#define INTERFACE 9 /* as in ../compiled.py */
 
 /* --- advancing ----------------------------------------------------------------------------------------------------- */
 
 static PyObject *search_advance(Search *search, PyObject *work) {
     long long more = PyLong_AsLongLong(work);
     if (more < 0) {
-        if (!PyErr_Occurred()) PyErr_SetString(PyExc_ValueError, "work is not negative");
+        if (!PyErr_Occurred()) PyErr_SetString(PyExc_ValueError, "work must not be negative");
         return NULL;
     }
     if (search->busy) {
-        PyErr_SetString(PyExc_RuntimeError, "the model called the search that is asking it, or an answer had failed");
+        PyErr_SetString(PyExc_RuntimeError, "the model called back into the running search, or an earlier model call failed");
         return NULL;
     }
     search->busy = 1;
@@ -24,7 +24,7 @@ static PyObject *search_advance(Search *search, PyObject *work) {
     static int (*const advance[])(Search *) = {
         depth_first_advance, possible_states_advance, depth_first_advance};
     int progress = advance[search->kind](search);
-    if (progress < 0) return NULL; /* and it stays busy: half a move is no place to go on from */
+    if (progress < 0) return NULL; /* the search stays busy, because it cannot resume from a half-finished move */
     search->busy = 0;
     ModuleState *state = PyType_GetModuleState(Py_TYPE(search));
     return state ? Py_NewRef(PyTuple_GET_ITEM(state->progress, progress)) : NULL;
@@ -46,7 +46,7 @@ static void part_free(Part *part) {
     Py_DECREF(type);
 }
 
-/* Its operations: the history's, or this part itself, which makes each when it is asked for. */
+/* Return the part's operations: the whole history, or this part as a lazy sequence. */
 static PyObject *part_operations(Part *part, void *unused) {
     (void)unused;
     return Py_NewRef(part->members ? (PyObject *)part : part->history);
@@ -88,21 +88,21 @@ static PyObject *part_item(Part *part, Py_ssize_t place) {
 }
 
 static PyGetSetDef part_properties[] = {
-    {"operations", (getter)part_operations, NULL, "Its operations.", NULL},
+    {"operations", (getter)part_operations, NULL, "The operations.", NULL},
     {NULL, NULL, NULL, NULL, NULL},
 };
 
 static PyMemberDef part_members[] = {
-    {"key", T_OBJECT, offsetof(Part, key), READONLY, "Its name."},
-    {"size", T_INT, offsetof(Part, size), READONLY, "How many operations it has."},
+    {"key", T_OBJECT, offsetof(Part, key), READONLY, "The name of the part."},
+    {"size", T_INT, offsetof(Part, size), READONLY, "The number of operations."},
     {"width", T_INT, offsetof(Part, most_pending), READONLY, "How many operations may be pending at a time."},
-    {"explored", T_INT, offsetof(Part, explored), READONLY, "How many configurations the probe looked at."},
+    {"explored", T_INT, offsetof(Part, explored), READONLY, "How many configurations the probe explored."},
     {NULL, 0, 0, 0, NULL},
 };
 
 static PyMethodDef part_methods[] = {
     {"search", (PyCFunction)part_search, METH_O, "search(kind) -> Search"},
-    {"probe", (PyCFunction)part_probe, METH_O, "probe(work) -> Progress of a search that does no more than that"},
+    {"probe", (PyCFunction)part_probe, METH_O, "probe(work) -> Progress of a search limited to that work"},
     {NULL, NULL, 0, NULL},
 };
 
@@ -130,7 +130,7 @@ static void search_free(Search *search) {
     Py_DECREF(type);
 }
 
-static PyObject *search_failure_point(Search *search, PyObject *unused) {
+static PyObject *search_get_failure_point(Search *search, PyObject *unused) {
     (void)unused;
     ModuleState *state = PyType_GetModuleState(Py_TYPE(search));
     return state ? search_failure_point(search, state) : NULL;
@@ -146,25 +146,25 @@ static PyObject *search_memory(Search *search, void *unused) {
 }
 
 static PyGetSetDef search_properties[] = {
-    {"memory_bytes", (getter)search_memory, NULL, "What it holds.", NULL},
+    {"memory_bytes", (getter)search_memory, NULL, "Approximate memory use.", NULL},
     {NULL, NULL, NULL, NULL, NULL},
 };
 
 static PyMemberDef search_members[] = {
-    {"explored", T_ULONGLONG, offsetof(Search, explored), READONLY, "Configurations looked at."},
-    {"placed", T_INT, offsetof(Search, placed), READONLY, "How many returns some configuration survives."},
+    {"explored", T_ULONGLONG, offsetof(Search, explored), READONLY, "Configurations explored."},
+    {"placed", T_INT, offsetof(Search, placed), READONLY, "The most returns that a configuration got past."},
     {NULL, 0, 0, 0, NULL},
 };
 
 static PyMethodDef search_methods[] = {
     {"advance", (PyCFunction)search_advance, METH_O, "advance(work) -> Progress"},
-    {"failure_point", (PyCFunction)search_failure_point, METH_NOARGS, "failure_point() -> FailurePoint"},
+    {"failure_point", (PyCFunction)search_get_failure_point, METH_NOARGS, "failure_point() -> FailurePoint"},
     {NULL, NULL, 0, NULL},
 };
 
 static PyType_Slot search_slots[] = {
     {Py_tp_dealloc, search_free}, {Py_tp_getset, search_properties}, {Py_tp_members, search_members},
-    {Py_tp_methods, search_methods}, {Py_tp_doc, "A search over a part, done in pieces."}, {0, NULL},
+    {Py_tp_methods, search_methods}, {Py_tp_doc, "A search over a part, run in slices."}, {0, NULL},
 };
 
 static PyType_Spec search_spec = {

@@ -1,4 +1,4 @@
-/* The Python side of the compiled search: see module.c. */
+/* The state of the Python module. See module.c. */
 #ifndef FENCEPOST_MODULE_H
 #define FENCEPOST_MODULE_H
 

@@ -1,4 +1,5 @@
-/* What is pending at a return, and the moves from one configuration to others: ../window.py and ../expansion.py. */
+/* The operations that are pending at a return (../pure/window.py), and the moves between configurations
+ * (../pure/expansion.py). */
 #include "search.h"
 
 /* --- the window --------------------------------------------------------------------------------------------------- */
@@ -24,7 +25,7 @@ static void take_out(Moves *moves, const Pending *pending) {
     memmove(list + place, list + place + 1, (size_t)(--*count - place) * sizeof *list);
 }
 
-/* Take the calls up to the next return. */
+/* Process the calls up to the next return. */
 static void take_calls(Moves *moves) {
     Part *part = moves->part;
     Window *window = &moves->window;
@@ -70,7 +71,7 @@ void window_retreat(Moves *moves, int32_t place) {
     window->fresh = 0;
 }
 
-/* --- beginning and end -------------------------------------------------------------------------------------------- */
+/* --- setup and cleanup -------------------------------------------------------------------------------------------- */
 
 int moves_begin(Moves *moves, Part *part) {
     moves->part = part;
@@ -138,7 +139,7 @@ int moves_enter(Moves *moves, Configuration *one, int32_t from) {
     return 0;
 }
 
-/* One operation linearized: `found` has it at its end. */
+/* Append to `found` the configuration with one more operation linearized. */
 static int add_successor(
     Moves *moves, const Configuration *from, int32_t state, int slot, int bit, int32_t operation, int idle) {
     Configuration *one = pool_add(&moves->found, &moves->layout, from);
@@ -152,14 +153,14 @@ static int add_successor(
     return state == from->state ? 0 : moves_enter(moves, one, 0);
 }
 
-/* Crashed operations of a class are used from the lowest bit up; how many of those called are used. */
+/* Count the called crashed operations of a class that are used. They are used from the lowest bit up. */
 static int used_of(const Word *crashed, const CrashedClass *class, int32_t called) {
     int32_t used = 0;
     while (used < called && mask_has(crashed, class->shift + used)) used++;
     return used;
 }
 
-/* A pending operation of the class that is to be tried, once; the state after it, REFUSED or FAILED. */
+/* Try a pending operation, once for each class. Return the next state, REFUSED or FAILED. */
 static int32_t try(Moves *moves, const Configuration *from, int32_t class_id) {
     Memo *memo = moves->part->memo;
     if (memo->classes[class_id].tried == memo->stamp) return REFUSED;
@@ -173,7 +174,7 @@ int moves_successors(Moves *moves, const Configuration *from, int first_only) {
     const Word *crashed = from->masks + moves->layout.live;
     moves->found.count = 0;
     part->memo->stamp++;
-    /* The returning operation, what may not fit later, and then blind overwrites. */
+    /* Order: the returning operation, then operations that may be illegal later, then blind overwrites. */
     for (int blind = 0; blind < 2; blind++) {
         for (int32_t i = 0; i < window->active_count; i++) {
             const Pending *pending = &window->active[i];

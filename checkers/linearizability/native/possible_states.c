@@ -1,10 +1,10 @@
-/* ../possible_states.py: a search that can only refuse, in polynomial time. */
+/* A polynomial-time search that can only prove a history invalid. See ../pure/possible_states.py. */
 #include "search.h"
 
-#define STATES 2000 /* as in ../possible_states.py */
+#define STATES 2000 /* as in ../pure/possible_states.py */
 #define LOOKS 64
 
-/* The place of a state among the possible ones, added if need be; FAILED when out of memory. */
+/* Return the index of a state among the possible states, and add it if it is new. Return FAILED if out of memory. */
 static int place_of(Possible *possible, int32_t state, int words) {
     if (state >= possible->place_room) {
         int32_t room = 2 * state + 64;
@@ -39,7 +39,7 @@ static Word *done_at(Possible *possible, int32_t place, int words) {
     return possible->masks + (size_t)place * 2 * (size_t)words;
 }
 
-/* From the state at `from` an operation leads to another; `slot` is -1 for a crashed one. */
+/* Apply an operation to the state at index `from`. `slot` is -1 for a crashed operation. */
 static int follow(Search *search, int32_t from, int slot, int32_t class_id) {
     Possible *possible = &search->possible;
     int words = search->moves.layout.live;
@@ -60,7 +60,7 @@ static int follow(Search *search, int32_t from, int slot, int32_t class_id) {
     return 0;
 }
 
-/* Follow all moves until nothing new is possible. */
+/* Apply all moves until a fixed point is reached. */
 static int close_moves(Search *search) {
     Possible *possible = &search->possible;
     Window *window = &search->moves.window;
@@ -88,7 +88,7 @@ static int close_moves(Search *search) {
     return 0;
 }
 
-/* Operations called since the return before are open everywhere. */
+/* Mark the operations called since the previous return as open in every state. */
 static void open_calls(Search *search) {
     Possible *possible = &search->possible;
     Part *part = search->moves.part;
@@ -102,7 +102,7 @@ static void open_calls(Search *search) {
     for (int32_t place = 0; place < possible->count; place++) possible->states[place].is_changed = 1;
 }
 
-/* Keep the states in which the returning operation may be done. */
+/* Keep only the states in which the returning operation may be linearized. */
 static void keep_done(Search *search, int slot) {
     Possible *possible = &search->possible;
     int words = search->moves.layout.live;

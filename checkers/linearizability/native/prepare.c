@@ -1,4 +1,4 @@
-/* ../preparation.py: from operations to parts with classes, slots and events in the order of time. */
+/* Splits operations into parts, with classes, slots and events sorted by time. See ../pure/preparation.py. */
 #include "history.h"
 
 /* --- one part ----------------------------------------------------------------------------------------------------- */
@@ -8,7 +8,7 @@ typedef struct {
     int32_t operation;
 } Timed;
 
-/* By time, stable. Histories are nearly in order, so a few shifts usually do; else a radix sort. */
+/* Sort stably by time. Histories are nearly sorted, so try an insertion sort first, then a radix sort. */
 static int sort(Timed *items, Timed *room, int32_t count) {
     int64_t shifts = 8 * (int64_t)count + 64;
     for (int32_t i = 1; i < count; i++) {
@@ -53,7 +53,7 @@ static Timed *sorted(Timed **items, Timed **room, int32_t count) {
     return *items;
 }
 
-/* The events: calls and returns in the order of time, calls first at one time. */
+/* Sort the calls and returns by time. At equal times, calls come first. */
 static int order_events(History *history, Part *part, Scratch *scratch) {
     int32_t calls = 0, returns = 0;
     for (int32_t i = 0; i < part->size; i++) {
@@ -64,7 +64,7 @@ static int order_events(History *history, Part *part, Scratch *scratch) {
         scratch->calls[calls++] = (Timed){(uint64_t)history->call[place] ^ sign, i};
         if (!crashed) scratch->returns[returns++] = (Timed){(uint64_t)history->ret[place] ^ sign, i};
     }
-    /* Stable for ties: an insertion or a radix sort that was broken off has not reordered equal keys. */
+    /* Ties keep their order, because an aborted insertion sort or radix sort does not reorder equal keys. */
     Timed *call = sorted(&scratch->calls, &scratch->room, calls);
     Timed *ret = sorted(&scratch->returns, &scratch->room, returns);
     part->events = PyMem_Malloc((size_t)(calls + returns + 1) * sizeof *part->events);
@@ -88,7 +88,7 @@ static void fill_pending(Part *part, Scratch *scratch, int32_t operation, int32_
         class->target != REFUSED, class->pure};
 }
 
-/* Crashed operations that are alike get neighbouring bits in the order of their calls. */
+/* Give crashed operations of the same class adjacent bits, in the order of their calls. */
 static int number_crashed(Part *part, Scratch *scratch, int32_t crashed) {
     part->crashed = PyMem_Calloc((size_t)crashed + 1, sizeof *part->crashed);
     part->crashed_members = PyMem_Malloc(((size_t)crashed + 1) * sizeof *part->crashed_members);
@@ -156,7 +156,7 @@ static int prepare_part(History *history, Part *part, Scratch *scratch) {
         scratch->classes[i] = history->class_of[part->members ? part->members[i] : i];
     int result = order_events(history, part, scratch);
     if (!result) result = assign_slots(part, scratch);
-    for (int32_t i = 0; i < part->size; i++) scratch->crashed_of[scratch->classes[i]] = -1; /* as it was */
+    for (int32_t i = 0; i < part->size; i++) scratch->crashed_of[scratch->classes[i]] = -1; /* reset for the next part */
     return result;
 }
 
@@ -231,9 +231,11 @@ static int make_parts(History *history, Scratch *scratch, PyObject *made) {
     return result;
 }
 
-/* parts(operations, model, effect, init_part, per_key, by_key, spend) -> list of Part, as `prepare` in ../preparation.py.
- * effect: the model's, where it steps by nothing else, or None; init_part: the model's, or None.
- * by_key: the model's part is a matter of the operation's key alone. */
+/* parts(operations, model, effect, init_part, per_key, by_key, spend) -> list of Part. See `prepare` in
+ * ../pure/preparation.py.
+ *
+ * effect: the model's method, if it alone defines the transitions; otherwise None. init_part: the model's method, or
+ * None. by_key: the part of an operation depends only on its key. */
 PyObject *prepare(PyObject *module, PyObject *arguments) {
     PyObject *operations, *model, *effect, *init_part, *spend;
     int per_key, by_key;

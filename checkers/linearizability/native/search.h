@@ -1,12 +1,11 @@
-/* The compiled search: what its files share.
+/* Declarations that the files of the compiled search share.
  *
- * It is the search of ../depth_first.py, ../expansion.py, ../window.py and ../preparation.py, name by name, over flat
- * arrays; their docstrings say why it is right. The model stays in Python, and its answers are remembered.
+ * This is the search of ../pure/ on flat arrays, with the same names. The docstrings there explain why it is
+ * correct. The model stays in Python, and its transitions are cached.
  *
- * Conventions: a function that can fail returns a negative number or NULL with a Python exception set. Operations are
- * numbered within their part. Nothing is released to other threads: the GIL is held throughout, and the caller gets
- * control back after every piece of work, so that signals and clocks are looked at there.
- */
+ * Conventions: a function that fails returns a negative number or NULL, and sets a Python exception. Operations are
+ * numbered within their part. The GIL is never released. The caller gets control back after each slice of work, and
+ * checks signals and clocks then. */
 #ifndef FENCEPOST_SEARCH_H
 #define FENCEPOST_SEARCH_H
 
@@ -18,9 +17,9 @@
 
 #define REFUSED (-1)
 #define FAILED (-2)
-#define NEVER INT64_MAX /* the return of a crashed operation */
+#define NEVER INT64_MAX /* the return time of a crashed operation */
 
-typedef enum { RUNNING, ACCEPTED, REJECTED, GAVE_UP, REFUTED } Progress; /* as in ../searching.py */
+typedef enum { RUNNING, ACCEPTED, REJECTED, GAVE_UP, REFUTED } Progress; /* as in ../search/interface.py */
 
 /* --- masks ------------------------------------------------------------------------------------------------------ */
 
@@ -57,22 +56,22 @@ static inline uint64_t mix(uint64_t key) {
     return key ^ key >> 32;
 }
 
-enum { CALL, RET, F, ARGUMENT, RESULT, PROCESS, KEY, FIELDS }; /* of an Operation */
+enum { CALL, RET, F, ARGUMENT, RESULT, PROCESS, KEY, FIELDS }; /* the fields of an Operation */
 
-/* --- the model's answers (memo.c) ------------------------------------------------------------------------------- */
+/* --- the model's transitions (memo.c) ----------------------------------------------------------------------------- */
 
-/* What an operation makes of a state, beside the number of another: as in ../models/effects.py, or to be asked. */
+/* Outcomes of an operation other than a state number: SAME as in ../models/effects.py, or ASK the model. */
 #define SAME (-3)
 #define ASK (-4)
 
 typedef struct {
-    int32_t known, there, elsewhere; /* a state, what the operation makes of it, and of every other */
-    int32_t target; /* the state a blind overwrite leaves; REFUSED for anything else */
+    int32_t known, there, elsewhere; /* one state, the outcome in that state, and the outcome in all others */
+    int32_t target; /* the state after a blind overwrite; REFUSED for other classes */
     char pure;
-    PyObject *amount; /* what it adds to a state, or NULL */
-    uint64_t tried; /* the stamp of the moves among which it was tried last */
+    PyObject *amount; /* the amount that the class adds to a state, or NULL */
+    uint64_t tried; /* the stamp of the last expansion that tried this class */
     uint64_t hash;
-    PyObject *key; /* of the operation of this class seen last, and its part */
+    PyObject *key; /* the key of the last operation seen in this class, and the part of that key */
     int32_t part;
 } Class;
 
@@ -81,29 +80,29 @@ typedef struct {
     const ModuleState *module;
     PyObject *model, *step, *effect; /* `effect` of ../models/effects.py, NULL for other models */
     PyObject *states, *values; /* the number of each state, and the state of each number */
-    PyObject *samples; /* an operation of each class */
+    PyObject *samples; /* one operation of each class */
     int32_t initial;
     Class *classes;
     int class_count, class_room;
-    uint64_t *keys; /* state << 32 | class, + 1; 0 is a free place */
+    uint64_t *keys; /* (state << 32 | class) + 1; 0 marks a free slot */
     int32_t *after;
     size_t places, used;
-    uint64_t asked, stamp; /* how often the model was asked, and moves were looked for */
+    uint64_t asked, stamp; /* counts of model calls and of expansions */
 } Memo;
 
-#define ASKING 4 /* asking the model is as much work as looking at so many configurations */
+#define ASKING 4 /* one model call costs as much work as this many configurations */
 
-/* The number of a value among others, a new one if need be. */
+/* Return the number of a value. A new value gets the next number. */
 int32_t number_in(PyObject *numbers, PyObject *values, PyObject *value);
 Memo *memo_new(const ModuleState *module, PyObject *model, PyObject *effect);
 void memo_release(Memo *memo);
-/* The number of a state that the model gave, which is released; FAILED for NULL. */
+/* Return the number of a state, and release the reference to it. Return FAILED for NULL. */
 int32_t memo_initial(Memo *memo, PyObject *state);
-/* The number of a new class, that of this operation. */
+/* Add the class of this operation, and return its number. */
 int memo_add_class(Memo *memo, PyObject *operation, uint64_t hash);
 int32_t memo_ask(Memo *memo, int32_t state, int32_t class_id);
 
-/* The state after an operation of the class, REFUSED, or FAILED. */
+/* Return the state after an operation of the class, or REFUSED, or FAILED. */
 static inline int32_t memo_next(Memo *memo, int32_t state, int32_t class_id) {
     const Class *class = &memo->classes[class_id];
     int32_t after = state == class->known ? class->there : class->elsewhere;
@@ -120,7 +119,7 @@ static inline int32_t memo_next(Memo *memo, int32_t state, int32_t class_id) {
 
 typedef struct {
     int32_t operation, deadline, class_id;
-    int32_t slot; /* of a crashed operation: -1 - its crashed class */
+    int32_t slot; /* for a crashed operation: -1 - the number of its crashed class */
     char blind, pure;
 } Pending;
 
@@ -132,10 +131,10 @@ typedef struct {
 
 typedef struct {
     PyObject_HEAD
-    PyObject *key, *history; /* its name; all operations */
+    PyObject *key, *history; /* the part's name; all operations of the history */
     Memo *memo;
     int32_t size, initial;
-    int32_t *members;  /* which of the history's operations are its own; NULL for all */
+    int32_t *members;  /* indexes of the part's operations in the history; NULL for all */
     Pending *pendings; /* by operation */
     int32_t *events;   /* an operation for its call, -1 - operation for its return */
     int32_t event_count, return_count;
@@ -143,25 +142,25 @@ typedef struct {
     int32_t crashed_count, *crashed_members;
     int32_t width, crashed_bits;
     int most_pending; /* crashed ones included */
-    int explored; /* at the probe */
+    int explored; /* configurations that the probe explored */
 } Part;
 
 PyObject *prepare(PyObject *module, PyObject *arguments);
 
 /* --- configurations (configurations.c) --------------------------------------------------------------------------- */
 
-/* See ../expansion.py. Its masks lie behind it: done, crashed. */
+/* See ../pure/expansion.py. Two masks follow the struct: done and crashed. */
 typedef struct {
     int32_t state;
-    uint32_t path;  /* a place in Paths */
-    int32_t place;  /* at which return */
-    /* entered the return; only its first move was tried; IDLE of ../expansion.py */
+    uint32_t path;  /* an index into Paths */
+    int32_t place;  /* the number of the current return */
+    /* entered: it just reached this return; rest: only its first move was tried; idle: IDLE of ../pure/expansion.py */
     unsigned entered : 1, rest : 1, idle : 1;
     Word masks[];
 } Configuration;
 
 typedef struct {
-    int live, crashed; /* words of the masks */
+    int live, crashed; /* the sizes of the masks, in words */
     size_t bytes;
 } Layout;
 
@@ -176,24 +175,25 @@ typedef struct {
 static inline Configuration *pool_at(const Pool *pool, const Layout *layout, size_t place) {
     return (Configuration *)(pool->bytes + place * layout->bytes);
 }
-/* A copy of `one` at the end of the pool (its bytes are left open if NULL). Earlier pointers into the pool are void. */
+/* Append a copy of `one` to the pool, or uninitialized bytes for NULL. This invalidates pointers into the pool. */
 Configuration *pool_add(Pool *pool, const Layout *layout, const Configuration *one);
 
-/* What was tried: configurations in chains by the hash of all but the crashed operations used. */
+/* The visited configurations: a chained hash table. The hash ignores which crashed operations are used. */
 typedef struct {
     Pool pool;
-    uint32_t *next, *heads; /* by place in the pool, and by hash: the place + 1 of the next of its chain */
+    uint32_t *next, *heads; /* by pool index and by hash: the index + 1 of the next entry of the chain */
     size_t room, head_count;
     uint64_t compared;
 } Tried;
 
-/* 1 if added, 0 if one was tried that is alike but for crashed operations, and used no others of these. */
+/* Return 1 if the configuration was added. Return 0 if a visited one dominates it: that one is equal, except that it
+ * used a subset of the crashed operations. */
 int tried_add(Tried *tried, const Layout *layout, const Configuration *one);
 void tried_clear(Tried *tried);
 void tried_free(Tried *tried);
 size_t tried_bytes(const Tried *tried, const Layout *layout);
 
-/* Orders as trees that share their beginnings: a step and the place of the one before. Place 0 is the beginning. */
+/* Linearizations are stored as a tree of shared prefixes. A step points to its predecessor; index 0 is the root. */
 typedef struct {
     int32_t step;
     uint32_t before;
@@ -204,17 +204,17 @@ typedef struct {
     size_t count, room, kept;
 } Paths;
 
-/* The place of the new step; 0 when out of memory. */
+/* Return the index of the new step, or 0 if out of memory. */
 uint32_t paths_add(Paths *paths, uint32_t before, int32_t step);
-/* Whether it is worth collecting what no configuration needs any more. */
+/* Return whether enough steps were added to make a garbage collection worthwhile. */
 static inline int paths_are_due(const Paths *paths) { return paths->count > 2 * paths->kept + 65536; }
-/* Keep only what the configurations of the pools need, and adjust them. */
+/* Free the steps that no configuration in the pools needs, and update the configurations. */
 int paths_collect(Paths *paths, const Layout *layout, Pool *const *pools, int pool_count);
 
 /* --- the window and the moves (moves.c) -------------------------------------------------------------------------- */
 
 typedef struct {
-    int32_t position, place, returning; /* an operation; -1 behind the last return */
+    int32_t position, place, returning; /* returning: an operation, or -1 after the last return */
     Pending *pure, *active;
     int32_t pure_count, fresh, active_count;
     int32_t *called; /* by crashed class */
@@ -225,8 +225,8 @@ typedef struct {
     Layout layout;
     Window window;
     Paths paths;
-    Pool found; /* the successors found last */
-    Configuration *spare; /* a place to work in, outside all pools */
+    Pool found; /* the successors from the last expansion */
+    Configuration *spare; /* scratch space outside all pools */
     size_t fixed_bytes;
 } Moves;
 
@@ -235,11 +235,11 @@ void moves_free(Moves *moves);
 size_t moves_bytes(const Moves *moves);
 void window_advance(Moves *moves);
 void window_retreat(Moves *moves, int32_t place);
-/* The configuration at the start. */
+/* Return the initial configuration. */
 Configuration *moves_first(Moves *moves, Pool *pool);
-/* READ for the pure operations from number `from` on. */
+/* Apply the READ rule to the pure operations from index `from` on. */
 int moves_enter(Moves *moves, Configuration *one, int32_t from);
-/* Linearize one more operation in every way worth trying (only the first way if `first_only`); into moves->found. */
+/* Put the successors that are worth trying into moves->found; with `first_only`, only the first. */
 int moves_successors(Moves *moves, const Configuration *from, int first_only);
 
 /* --- the searches (depth_first.c, possible_states.c) ----------------------------------------------------------- */
@@ -251,14 +251,15 @@ typedef struct {
 
 typedef struct {
     PossibleState *states;
-    Word *masks; /* by place among the states: which operations may be done there, and which open */
-    int32_t *places, place_room; /* by state, its place; -1 for none */
+    Word *masks; /* for each state: the operations that may be linearized there, and those that may be open */
+    int32_t *places, place_room; /* the index of each state; -1 for none */
     int32_t count, room, position;
 } Possible;
 
 /* --- lookahead (lookahead.c) -------------------------------------------------------------------------------------- */
 
-/* See ../lookahead.py: which state a class needs and which it gives; negative for none or several. */
+/* The state that a class needs and the state that it produces; negative for none or several. See
+ * ../pure/lookahead.py. */
 typedef struct {
     int32_t class_id, needs, gives;
 } ClassNeeds;
@@ -270,22 +271,22 @@ typedef struct {
 
 typedef struct {
     int32_t *supplies, supply_count, demand_count;
-    Demand *demands; /* with one behind the last */
+    Demand *demands; /* ends with a sentinel */
 } Timeline;
 
 typedef struct {
     ClassNeeds *classes;
-    int32_t *numbers; /* by class, its place among `classes`; -1 for none */
+    int32_t *numbers; /* the index of each class in `classes`; -1 for none */
     int32_t *states, class_count, state_count, learnt, timeline_count;
     int is_learnt;
     Timeline *timelines; /* by state */
     int32_t *supplies;
     Demand *demands;
-    /* ../lookahead_search.py */
-    Pool kept; /* by block of returns; at place -1 where none is kept yet */
+    /* ../pure/lookahead_search.py */
+    Pool kept; /* a checkpoint for each block of returns; its place is -1 if there is none yet */
     int has_left;
     int32_t reached, tries;
-    uint64_t limit, drawn;
+    uint64_t limit, random_state;
 } Lookahead;
 
 typedef enum { DEPTH_FIRST, POSSIBLE_STATES, LOOKAHEAD_SEARCH } Kind;
@@ -307,15 +308,16 @@ typedef struct {
 
 int depth_first_advance(Search *search);
 int possible_states_advance(Search *search);
-/* ACCEPTED once everything is learnt, GAVE_UP where it does not apply, RUNNING when the allowance is spent. */
+/* Return ACCEPTED when all transitions are known, GAVE_UP if lookahead does not apply, RUNNING at the end of a
+ * slice. */
 int lookahead_learn(Search *search);
-/* Whether the move from a configuration in this state was a mistake. */
+/* Return whether the move from state `before` to this configuration must fail later. */
 int lookahead_is_hopeless(Search *search, int32_t before, Configuration *one);
 size_t lookahead_bytes(const Lookahead *lookahead, const Part *part, const Layout *layout);
 void lookahead_free(Lookahead *lookahead);
 size_t possible_bytes(const Possible *possible, const Layout *layout);
 void possible_free(Possible *possible);
-/* A FailurePoint of ../searching.py. */
+/* Return a FailurePoint (../search/interface.py). */
 PyObject *search_failure_point(Search *search, const ModuleState *module);
 
 #endif

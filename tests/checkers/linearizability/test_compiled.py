@@ -165,14 +165,14 @@ def test_columns_of_different_lengths_are_refused() -> None:
     Columns(array("i", [0]), [1], ["read"]),
 ])
 def test_times_of_another_kind_are_refused(columns: Columns) -> None:
-    with pytest.raises(ValueError, match="signed 64-bit integers"):
+    with pytest.raises(ValueError, match="one signed 64-bit integer"):
         linearizable(columns, models.REGISTER, engine="compiled")
 
 
 @built
 @pytest.mark.parametrize(("operation", "error", "words"), [
     (Operation(5, 4, "write", 1), ValueError, r"operation 0, write\(1\), returns at 4 before it is called at 5"),
-    (Operation("0", 1, "write", 1), TypeError, "operation 0 has the time '0', which is no integer"),  # type: ignore[arg-type]
+    (Operation("0", 1, "write", 1), TypeError, "operation 0 has the time '0', which is not an integer"),  # type: ignore[arg-type]
     (Operation(2**70, None, "write", 1), ValueError, "does not fit 64 bits"),
     ((0, 1, "write"), TypeError, "operation 0 is a tuple, not an Operation"),
     (Operation(0, 1, "write", [1]), TypeError, "unhashable"),
