@@ -111,83 +111,81 @@ class CountsHandledHeartbeatsOnly(ClusterControl):
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "LATE-FORWARDED-REQUEST", "kraft",
-        "A broker forwards a deletion again after a time-out; the first copy arrives late, and deletes the topic that "
-        "was created under the same name since.",
-        "NodeToControllerRequestThread and ControllerApis.deleteTopics of 4.0.0, by reading",
+        "A delayed copy of a forwarded deletion deletes a re-created topic. The broker had timed out and retried the "
+        "request.",
+        "NodeToControllerRequestThread and ControllerApis.deleteTopics of 4.0.0, from reading the source",
         ("TopicLastsUntilDeleted", "NoAckedRecordLost", "MetadataWritesLinearizable"), (CarriesOutWhatWasGivenUp,),
     ),
     KnownBug(
         "LATE-ALTER-PARTITION", "any",
-        "A leader asks again to take a follower into the ISR, is refused, and commits without it. Then the first copy "
-        "arrives and is accepted: the follower may be elected, and acknowledged records are lost.",
-        "ReplicationControlManager.alterPartition, seen on real nodes of 3.9.1 to 4.1.0; no JIRA found",
+        "A delayed AlterPartition adds an out-of-sync follower to the ISR. The leader's retry was refused, so it has "
+        "committed records without that follower. If the follower is elected, acknowledged records are lost.",
+        "ReplicationControlManager.alterPartition, seen on real brokers of 3.9.1 to 4.1.0; no JIRA found",
         ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "NoAckedRecordLost"), (TakesOvertakenProposals,),
         ("StrongIsr", "WeakIsr", "LeaderCompleteness"),
     ),
     KnownBug(
         "LATE-HEARTBEAT", "kraft",
-        "An old heartbeat arrives after its broker has shut down. The broker is unfenced, and elected where nobody "
-        "leads.",
-        "the model of BrokerHeartbeatManager.calculateNextBrokerState", ("NoFencedBrokerInIsr",), (TakesOldHeartbeats,),
-        kafka_config=(("eligible.leader.replicas.enable", "true"),),
+        "A delayed heartbeat unfences a broker that has shut down. The broker is then elected in partitions that have "
+        "no leader.",
+        "the model of BrokerHeartbeatManager.calculateNextBrokerState",
+        ("NoFencedBrokerInIsr",), (TakesOldHeartbeats,), kafka_config=(("eligible.leader.replicas.enable", "true"),),
     ),
     KnownBug(
         "KAFKA-18106", "kraft",
-        "A broker that loses power and registers again after its session ran out, but before it is fenced, stays in "
-        "the ISR although its log has lost its tail; it can be elected.",
+        "A broker that re-registers before it is fenced stays in the ISR. It may have lost the end of its log in a "
+        "power loss, and can still be elected.",
         "PR apache/kafka#18045; ReplicationControlManager.handleBrokerUncleanShutdown of 3.9",
         ("NoFencedBrokerInIsr", "UncleanReplicaExcluded", "LeaderCandidateCompleteness", "NoAckedRecordLost"),
         (KeepsNewIncarnationInIsr,),
     ),
     KnownBug(
         "KIP-903", "kraft",
-        "The controller ignores the broker epochs in a proposed ISR: an AlterPartition sent before a replica lost its "
-        "disk's tail takes the replica's next incarnation into the ISR.",
+        "The controller ignores the broker epochs in a proposed ISR. A delayed AlterPartition then adds a replica that "
+        "has restarted and lost the end of its log.",
         "KIP-903 (KAFKA-14139, KAFKA-14617); commits 79b5f7f1ce2, 8c88cdb7186, d5e216d6183",
-        ("UncleanReplicaExcluded", "LeaderCompleteness", "NoAckedRecordLost"),
-        (IgnoresBrokerEpochsInIsr,),
+        ("UncleanReplicaExcluded", "LeaderCompleteness", "NoAckedRecordLost"), (IgnoresBrokerEpochsInIsr,),
     ),
     KnownBug(
         "KIP-841", "kraft",
-        "The controller takes fenced and shutting-down brokers into an ISR when the leader's metadata lags, and may "
-        "elect them after they have lost records.",
+        "The controller accepts fenced or stopping brokers into an ISR. A leader with stale metadata proposes them, "
+        "and they can be elected after they have lost records.",
         "KIP-841 (KAFKA-13916); commits 151ca12a56c, f83d95d9a28",
-        ("NoFencedBrokerInIsr", "LeaderCandidateCompleteness"),
-        (AcceptsFencedMembers,),
+        ("NoFencedBrokerInIsr", "LeaderCandidateCompleteness"), (AcceptsFencedMembers,),
     ),
     KnownBug(
         "KAFKA-14154", "kraft",
-        "A deposed controller answers a leader with newer epochs FENCED_LEADER_EPOCH or INVALID_UPDATE_VERSION instead "
-        "of NOT_CONTROLLER; the leader waits for metadata that never comes and its ISR is stuck.",
+        "A deposed controller fences a leader that has newer epochs. It answers FENCED_LEADER_EPOCH or "
+        "INVALID_UPDATE_VERSION instead of NOT_CONTROLLER. The leader waits for metadata that never comes, and its ISR "
+        "is stuck.",
         "KAFKA-14154; commit 5990471b8ca",
-        ("IsrEventuallyConverges", "IsrBoundedTime"),
-        (FencesWhoIsAhead,),
+        ("IsrEventuallyConverges", "IsrBoundedTime"), (FencesWhoIsAhead,),
     ),
     KnownBug(
         "KAFKA-16952", "kraft",
-        "A broker incarnation that repeats its registration after a lost answer gets a new broker epoch, which fences "
-        "its own requests under way.",
+        "A retried broker registration gets a new broker epoch. That fences the requests that the same process has in "
+        "flight.",
         "KAFKA-16952; commit 2fd00ce5367",
-        ("BrokerEpochOnlyOnRestart",),
-        (RaisesEpochOfSameIncarnation,),
+        ("BrokerEpochOnlyOnRestart",), (RaisesEpochOfSameIncarnation,),
     ),
     KnownBug(
         "KAFKA-14292", "kraft",
-        "With every heartbeat of a broker that shuts down, the controller raises the offset that all others must have "
-        "applied before it may go: while the log is busy, it never may.",
-        "commit 0cb1d614136", ("ShutdownAwaitsOneChange",), (AwaitsEveryChange,),
+        "Controlled shutdown never finishes while the metadata log is busy. Each heartbeat of the stopping broker "
+        "raises the offset that all other brokers must apply first.",
+        "commit 0cb1d614136",
+        ("ShutdownAwaitsOneChange",), (AwaitsEveryChange,),
     ),
     KnownBug(
         "KAFKA-13959", "kraft",
-        "A broker is unfenced only once it has applied the newest record. Where the controller writes a NoOpRecord as "
-        "often as brokers fetch, it never has.",
-        "commit 50e5b32a6d5", ("EventuallyUnfenced",), (WaitsForTheNewestRecord,),
-        kafka_config=(("metadata.max.idle.interval.ms", "50"),),
+        "A broker is never unfenced while the metadata log keeps growing. It must apply the newest record first, which "
+        "never happens if the controller writes a NoOpRecord as often as brokers fetch.",
+        "commit 50e5b32a6d5",
+        ("EventuallyUnfenced",), (WaitsForTheNewestRecord,), kafka_config=(("metadata.max.idle.interval.ms", "50"),),
     ),
     KnownBug(
         "KAFKA-15019", "kraft",
-        "An overloaded controller lets the heartbeats in its queue time out, and fences the brokers that sent them, "
-        "though they live.",
-        "commit 9b3db6d50a9", ("NoSpuriousFencing",), (CountsHandledHeartbeatsOnly,),
+        "An overloaded controller fences healthy brokers. Their heartbeats time out in its queue.",
+        "commit 9b3db6d50a9",
+        ("NoSpuriousFencing",), (CountsHandledHeartbeatsOnly,),
     ),
 )

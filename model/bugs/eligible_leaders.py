@@ -47,27 +47,32 @@ _ELR = (("eligible.leader.replicas.enable", "true"),)
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "UNCLEAN-DEFAULT", "any",
-        "A replica from outside the ISR is elected when no member is left, and what it lacks is gone. "
-        "(unclean.leader.election.enable=true, the default of 0.8.2)",
-        "KafkaConfig of 0.8.2, line 284", ("NoAckedRecordLost", "LeaderCompleteness"), (),
-        kafka_config=(("unclean.leader.election.enable", "true"),)),
+        "A replica outside the ISR is elected, and its missing records are lost. This happens when no ISR member is "
+        "available. (unclean.leader.election.enable=true, the default of 0.8.2)",
+        "KafkaConfig of 0.8.2, line 284",
+        ("NoAckedRecordLost", "LeaderCompleteness"), (), kafka_config=(("unclean.leader.election.enable", "true"),),
+    ),
     KnownBug(
         "KIP-966", "kraft",
-        "The last replica standing loses power and with it what it had not written back, and stays eligible all the "
-        "same: it is elected, and the others cut off what was committed.",
+        "The last replica stays eligible after an unclean shutdown. It has lost its unsynced records but is elected, "
+        "and the other replicas truncate committed records.",
         "KIP-966 (KAFKA-15332); PartitionChangeBuilder.maybePopulateTargetElr",
         ("LeaderCompleteness", "LeaderCandidateCompleteness", "NoAckedRecordLost"), (TakesEveryEndForClean,),
-        kafka_config=_ELR),
+        kafka_config=_ELR,
+    ),
     KnownBug(
         "KAFKA-19522", "kraft",
-        "With nobody in the ISR and nobody eligible the last known leader is elected, be it fenced or dead.",
+        "The last known leader is elected although it is fenced. This happens when both the ISR and the eligible "
+        "leader replicas are empty.",
         "PR apache/kafka#20200; PartitionChangeBuilder.canElectLastKnownLeader of 3.9",
-        ("NoFencedBrokerInIsr",), (ElectsWhoeverLedLast,), kafka_config=_ELR),
+        ("NoFencedBrokerInIsr",), (ElectsWhoeverLedLast,), kafka_config=_ELR,
+    ),
     KnownBug(
         "ELR-CLEARED", "kraft",
-        "A new min.insync.replicas clears the eligible leader replicas. A partition that has no leader at that moment "
-        "never gets one again.",
+        "Changing min.insync.replicas clears the eligible leader replicas. A partition that has no leader at that "
+        "moment never gets one again.",
         "ClearElrRecord (KAFKA-16540); TopicDelta.replay and ReplicationControlManager.replay of 4.1",
         ("IsrEventuallyConverges", "IsrBoundedTime", "LeaderBoundedTime", "EventuallyWriteAcked"),
-        (ForgetsWhoIsEligible,), kafka_config=_ELR),
+        (ForgetsWhoIsEligible,), kafka_config=_ELR,
+    ),
 )

@@ -88,36 +88,50 @@ _SOURCE = "GroupCoordinator.validateOffsetCommit; KIP-345 commits 0f995ba6be1, 9
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "OFFSET-COMMIT-FENCING", "any",
-        "The group coordinator accepts an offset commit from a member of an old generation, or from a static member "
-        "that was replaced: a zombie consumer overwrites its successor's position.",
-        _SOURCE, (_STALE, "AtMostOnceOwner"), (NoCommitFencing,)),
+        "The coordinator does not fence offset commits at all. It accepts old generations and replaced static members, "
+        "so a zombie consumer overwrites its successor's position.",
+        _SOURCE,
+        (_STALE, "AtMostOnceOwner"), (NoCommitFencing,),
+    ),
     KnownBug(
         "OFFSET-COMMIT-FENCING-GENERATION", "any",
-        "The group coordinator accepts a delayed offset commit of a member's own old generation.",
-        _SOURCE, (_STALE, "AtMostOnceOwner"), (NoGenerationCheck,)),
+        "The coordinator accepts an offset commit from a member's old generation.",
+        _SOURCE,
+        (_STALE, "AtMostOnceOwner"), (NoGenerationCheck,),
+    ),
     KnownBug(
         "OFFSET-COMMIT-FENCING-MEMBER", "any",
-        "The group coordinator accepts an offset commit from a member that it has removed.",
-        _SOURCE, (_STALE, "AtMostOnceOwner"), (NoMemberAndGenerationCheck,)),
+        "The coordinator accepts an offset commit from a removed member.",
+        _SOURCE,
+        (_STALE, "AtMostOnceOwner"), (NoMemberAndGenerationCheck,),
+    ),
     KnownBug(
         "OFFSET-COMMIT-FENCING-INSTANCE", "any",
-        "The group coordinator accepts an offset commit from a static member whose group.instance.id another member "
-        "holds by now.",
-        _SOURCE, (_STALE, "AtMostOnceOwner"), (NoInstanceAndMemberCheck,)),
+        "The coordinator accepts an offset commit from a replaced static member. Another member now holds its "
+        "group.instance.id.",
+        _SOURCE,
+        (_STALE, "AtMostOnceOwner"), (NoInstanceAndMemberCheck,),
+    ),
     KnownBug(
         "KAFKA-10614", "any",
-        "A resignation that was overtaken by a newer election wipes the coordinator's cache, or an old cache is served "
-        "in a new epoch.",
-        "commit c72ce005e70", ("CommittedOffsetReadable", "GroupEventuallyJoined"), (NoCoordinatorEpoch,),
-        ("CommitEventuallyReadable",)),
+        "A group coordinator handles elections and resignations out of order. A late resignation wipes its cache, or "
+        "it serves a stale cache in a new epoch.",
+        "commit c72ce005e70",
+        ("CommittedOffsetReadable", "GroupEventuallyJoined"), (NoCoordinatorEpoch,), ("CommitEventuallyReadable",),
+    ),
     KnownBug(
         "KAFKA-16030", "any",
-        "A coordinator serves a partition whose loading stopped early: old offsets are answered as committed.",
-        "commit 46132860765", ("CommittedOffsetReadable",), (ServeAfterPartialLoad,)),
+        "A group coordinator serves a partition that it loaded only partly. It returns old offsets as the committed "
+        "ones.",
+        "commit 46132860765",
+        ("CommittedOffsetReadable",), (ServeAfterPartialLoad,),
+    ),
     KnownBug(
         "KAFKA-20634", "any",
-        "A deposed coordinator answers a commit ok when the new leader's high watermark passes the commit's offset, "
-        "though the commit's own record was truncated.",
-        "PR apache/kafka#22444", ("CommittedOffsetReadable", "NoAckedRecordLost"), (CompleteByOffsetOnly,),
-        kafka_config=(("offsets.commit.timeout.ms", "5000"),)),
+        "A deposed group coordinator acknowledges an offset commit that was truncated. It only checks that the high "
+        "watermark, now the new leader's, has passed the offset of the record.",
+        "PR apache/kafka#22444",
+        ("CommittedOffsetReadable", "NoAckedRecordLost"), (CompleteByOffsetOnly,),
+        kafka_config=(("offsets.commit.timeout.ms", "5000"),),
+    ),
 )

@@ -40,18 +40,23 @@ class StopsWhatHasAStraysName(ReplicaManager):
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "LATE-REGISTRATION", "kraft",
-        "The registration of a broker process that has died arrives behind its successor's, and replaces it: the "
-        "successor's heartbeats are refused until it is restarted.",
-        "BrokerLifecycleManager and ClusterControlManager.registerBroker of 3.9.1 to 4.1.0, and real nodes",
-        ("EventuallyUnfenced",), (NeverRegistersAgain,)),
+        "A dead process's delayed registration replaces that of the running broker. The running broker's heartbeats "
+        "are refused until it is restarted.",
+        "BrokerLifecycleManager and ClusterControlManager.registerBroker of 3.9.1 to 4.1.0, and real brokers",
+        ("EventuallyUnfenced",), (NeverRegistersAgain,),
+    ),
     KnownBug(
         "KAFKA-13127", "kraft",
-        "A broker that starts takes for stray what it should keep: it deletes all its replicas, and is elected where "
-        "it is the last member of the ISR.",
-        "commit a75997f2794", ("NoAckedRecordLost", "LeaderCompleteness"), (DeletesWhatIsNotStray,)),
+        "A starting broker deletes its own replicas as stray. It is then elected with an empty log wherever it is the "
+        "last ISR member.",
+        "commit a75997f2794",
+        ("NoAckedRecordLost", "LeaderCompleteness"), (DeletesWhatIsNotStray,),
+    ),
     KnownBug(
         "KAFKA-14616", "kraft",
-        "A topic is deleted and created anew while a broker is down. The broker deletes its old replica when it "
-        "starts, and the new one with it: the partition stays under-replicated until the broker is started again.",
-        "commit f7feb43af35", ("IsrEventuallyConverges",), (StopsWhatHasAStraysName,)),
+        "Deleting a stray replica also stops the re-created topic's replica. This happens when a broker starts, if the "
+        "topic was re-created while it was down. The partition stays under-replicated until the next restart.",
+        "commit f7feb43af35",
+        ("IsrEventuallyConverges",), (StopsWhatHasAStraysName,),
+    ),
 )

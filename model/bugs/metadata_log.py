@@ -89,45 +89,65 @@ class DeletesPastSnapshots(RaftReplica):
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "KAFKA-15345", "kraft",
-        "A controller is told that it leads before it has replayed what was committed before its epoch, and decides "
-        "from an old state.",
-        "commit 3f4816dd3ea", ("ControllerStateIsPrefix",), (ClaimsBeforeItHasReplayed,)),
+        "A controller becomes active before it has replayed the committed log. It then makes decisions from stale "
+        "state.",
+        "commit 3f4816dd3ea",
+        ("ControllerStateIsPrefix",), (ClaimsBeforeItHasReplayed,),
+    ),
     KnownBug(
         "KAFKA-17333", "kraft",
-        "A controller that is started again becomes active in the epoch that it led before, which is over for it.",
-        "commit 7b6d4fbc572", ("SingleControllerPerEpoch",), (ClaimsWhatItHadBefore,)),
+        "A restarted controller becomes active again in its old epoch. Its Raft replica has already resigned from that "
+        "epoch.",
+        "commit 7b6d4fbc572",
+        ("SingleControllerPerEpoch",), (ClaimsWhatItHadBefore,),
+    ),
     KnownBug(
         "KAFKA-14457", "kraft",
-        "The controller answers what changes nothing from its own uncommitted state; a new leader without that record "
-        "makes it a state that never was.",
+        "The controller answers a no-op request from uncommitted state. If the next leader lacks that record, the "
+        "client has seen a state that never existed.",
         "ControllerWriteEvent of QuorumController; commit 44b3177a087",
-        ("AcknowledgedMetadataWrite",), (ShowsWhatIsNotCommitted,)),
+        ("AcknowledgedMetadataWrite",), (ShowsWhatIsNotCommitted,),
+    ),
     KnownBug(
         "KAFKA-13114", "kraft",
-        "A controller that loses its leadership keeps what it had applied and what was never committed.",
-        "commit 4efd9bf0cfd", ("StateMachineDeterminism",), (KeepsWhatIsNotCommitted,)),
+        "A deposed controller keeps changes that were never committed.",
+        "commit 4efd9bf0cfd",
+        ("StateMachineDeterminism",), (KeepsWhatIsNotCommitted,),
+    ),
     KnownBug(
         "KAFKA-13104", "kraft",
-        "A controller gives up after an exception, but its replica goes on leading the quorum: nobody controls the "
-        "cluster. (To be found it takes the fault controller-exception.)",
-        "commit 56ef910358e", ("ControllerAvailability",), (StaysTheQuorumsLeader,),
-        ("ControllerBoundedTime",), faults=("controller-exception",)),
+        "A controller steps down after an exception but stays Raft leader. The cluster then has no active controller. "
+        "Finding this needs the fault controller-exception.",
+        "commit 56ef910358e",
+        ("ControllerAvailability",), (StaysTheQuorumsLeader,), ("ControllerBoundedTime",),
+        faults=("controller-exception",),
+    ),
     KnownBug(
         "KAFKA-14618", "kraft",
-        "A snapshot is named by the last offset in it, not by the one after that: whoever loads it applies the last "
-        "record twice.",
-        "commit 058d8d530b0", ("SnapshotEquivalence",), (NamesSnapshotsByTheirLastOffset,)),
+        "The end offset of a snapshot is off by one. It names the last included record, so a node that loads the "
+        "snapshot applies that record twice.",
+        "commit 058d8d530b0",
+        ("SnapshotEquivalence",), (NamesSnapshotsByTheirLastOffset,),
+    ),
     KnownBug(
         "KAFKA-14238", "kraft",
-        "The metadata log is deleted past the latest snapshot, so that a part of the metadata is nowhere.",
-        "commit b166ac43cb6", ("SnapshotAtLogStart",), (DeletesPastSnapshots,)),
+        "The metadata log is deleted beyond the latest snapshot. Part of the metadata is then in neither the log nor a "
+        "snapshot.",
+        "commit b166ac43cb6",
+        ("SnapshotAtLogStart",), (DeletesPastSnapshots,),
+    ),
     KnownBug(
         "KAFKA-13968", "kraft",
-        "A broker that starts writes a snapshot of the metadata after each batch that it applies, until it is let in.",
-        "PR apache/kafka#12265; commit 98726c2bac8", ("NoSnapshotWhileStarting",), (SnapshotsWhileItStarts,)),
+        "A starting broker writes a metadata snapshot after every batch. It stops only when it first publishes its "
+        "metadata.",
+        "PR apache/kafka#12265; commit 98726c2bac8",
+        ("NoSnapshotWhileStarting",), (SnapshotsWhileItStarts,),
+    ),
     KnownBug(
         "KAFKA-20839", "kraft",
-        "The first controller of a new cluster is deposed before its first records are committed. Active again, it "
-        "takes the log for one that has them: the cluster has no metadata.version.",
-        "PR apache/kafka#22954, review", ("BootstrapRecordsPresent",), (RemembersWhatItTookBack,)),
+        "A new cluster can end up without metadata.version. Its first controller is deposed before the bootstrap "
+        "records are committed. When it is active again, it assumes that the log has them.",
+        "PR apache/kafka#22954, review",
+        ("BootstrapRecordsPresent",), (RemembersWhatItTookBack,),
+    ),
 )

@@ -109,48 +109,68 @@ class KnowsTopicsByName(HybridControlRequests):
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "KAFKA-15010", "migration",
-        "A controller dies before it has written to ZooKeeper what the quorum has committed. Its successor goes on "
-        "with what comes next: after a way back to ZooKeeper the change is gone.",
-        "commit d27ba5bfba4", ("WrittenUpToOffset", "WrittenBehind"), (GoesOnWithWhatComesNext,)),
+        "A new controller skips changes that never reached ZooKeeper. Its predecessor died after the quorum committed "
+        "them. They are lost after a rollback to ZooKeeper.",
+        "commit d27ba5bfba4",
+        ("WrittenUpToOffset", "WrittenBehind"), (GoesOnWithWhatComesNext,),
+    ),
     KnownBug(
         "KAFKA-16171", "migration",
-        "A new controller has an old version of /migration in mind, so that each of its writes to ZooKeeper fails.",
-        "commits 16ed7357b18 and 8aee314a466 (KAFKA-16667)", ("DualWriteBoundedTime", "MigrationEventuallyCompletes"),
-        (TrustsItsRead,)),
+        "A new controller caches a stale version of /migration. All of its writes to ZooKeeper then fail.",
+        "commits 16ed7357b18 and 8aee314a466 (KAFKA-16667)",
+        ("DualWriteBoundedTime", "MigrationEventuallyCompletes"), (TrustsItsRead,),
+    ),
     KnownBug(
         "MIG-FENCE", "migration",
-        "A controller that the quorum has replaced still writes to ZooKeeper, over what its successor has written.",
-        "KIP-866; KafkaZkClient.retryMigrationRequestsUntilConnected", ("ZkWriteFencing", "WrittenBehind"),
-        (WritesBehindUnfenced,)),
+        "A deposed KRaft controller overwrites its successor's data in ZooKeeper.",
+        "KIP-866; KafkaZkClient.retryMigrationRequestsUntilConnected",
+        ("ZkWriteFencing", "WrittenBehind"), (WritesBehindUnfenced,),
+    ),
     KnownBug(
         "KAFKA-15552", "migration",
-        "The quorum begins with the producer ids that ZooKeeper handed out last: two producers get the same one.",
-        "commit 3c054833acd", ("MetadataArrivesWhole",), (TakesTheLastBlock,)),
+        "The KRaft controller reuses ZooKeeper's last block of producer ids. Two producers can get the same id.",
+        "commit 3c054833acd",
+        ("MetadataArrivesWhole",), (TakesTheLastBlock,),
+    ),
     KnownBug(
         "KAFKA-15109", "migration",
-        "The quorum takes a replica out of an ISR under the same leader epoch. Leaders on ZooKeeper ignore that.",
-        "commit d0457f7360e", ("IsrBoundedTime", "IsrEventuallyConverges"), (ShrinksIsrSilently, IgnoresEqualEpoch)),
+        "The KRaft controller shrinks an ISR without raising the leader epoch. A leader that is still in ZooKeeper "
+        "mode ignores the change.",
+        "commit d0457f7360e",
+        ("IsrBoundedTime", "IsrEventuallyConverges"), (ShrinksIsrSilently, IgnoresEqualEpoch),
+    ),
     KnownBug(
         "KAFKA-16120", "migration",
-        "A partition is reassigned, and its former replica on ZooKeeper stops, but stays on the disk. It is in the way "
-        "of a new topic with the same name.",
-        "commit d0f845a5e1a", ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"), (KeepsReassignedReplicas,)),
+        "A reassignment stops the old replica but does not delete it. The log stays on the ZooKeeper-mode broker, and "
+        "blocks a new topic with the same name.",
+        "commit d0f845a5e1a",
+        ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"), (KeepsReassignedReplicas,),
+    ),
     KnownBug(
         "KAFKA-15605", "migration",
-        "A topic is deleted while a broker on ZooKeeper is down. When it comes back, nobody tells it.",
-        "commit 339d2556c64", ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"), (KeepsStrays,)),
+        "A broker that was down keeps the replicas of deleted topics. It is still in ZooKeeper mode, and the KRaft "
+        "controller never asks it to delete them.",
+        "commit 339d2556c64",
+        ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"), (KeepsStrays,),
+    ),
     KnownBug(
         "KAFKA-16180", "migration",
-        "A topic is deleted and created anew while a broker on ZooKeeper is down. When it comes back, it takes its old "
-        "replica for one of the new topic, and refuses to have the new one.",
-        "commit 4169ac9f5dc", ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"), (KnowsTopicsByName,)),
+        "A broker mistakes its old replica for one of a re-created topic. The topic was re-created while this "
+        "ZooKeeper-mode broker was down, and the broker then refuses the new replica.",
+        "commit 4169ac9f5dc",
+        ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"), (KnowsTopicsByName,),
+    ),
     KnownBug(
         "KAFKA-15149", "migration",
-        "Brokers on ZooKeeper are not told of topics that are created in the migration: nobody leads them.",
-        "commit 1223b79973c", ("LeaderBoundedTime", "IsrBoundedTime"), (TellsOfKnownTopicsOnly,)),
+        "ZooKeeper-mode brokers never learn of topics created during the migration. The partitions of these topics get "
+        "no working leader.",
+        "commit 1223b79973c",
+        ("LeaderBoundedTime", "IsrBoundedTime"), (TellsOfKnownTopicsOnly,),
+    ),
     KnownBug(
         "KAFKA-17506", "migration",
-        "The quorum elects its first leader before that one's migration driver is ready, which never hears of it: the "
-        "migration does not begin.",
-        "commit 0e30209f017", ("MigrationEventuallyCompletes",), (ForgetsEarlyElection,)),
+        "The migration driver misses an election that happens before it is ready. The migration then never starts.",
+        "commit 0e30209f017",
+        ("MigrationEventuallyCompletes",), (ForgetsEarlyElection,),
+    ),
 )

@@ -128,64 +128,83 @@ class KeepsDeletedTopics(RolledBackRequests):
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "MIG-PRODUCER-IDS", "migration",
-        "A controller on ZooKeeper has yet to notice that the quorum has taken over, and hands out producer ids that "
-        "the quorum gives to somebody else.",
+        "A deposed ZooKeeper-mode controller still allocates producer ids. The KRaft controller gives the same ids to "
+        "other producers.",
         "KafkaController.processAllocateProducerIds and ZkProducerIdManager in 3.9; no JIRA found",
-        ("WrittenBehind",), (HandsOutLate,)),
+        ("WrittenBehind",), (HandsOutLate,),
+    ),
     KnownBug(
         "MIG-QUOTA-REMOVAL", "migration",
-        "During dual writes the last quota of a client id is removed. The controller fails to write that, and "
-        "ZooKeeper keeps the quota, although /migration says that it has everything.",
-        "KRaftMigrationZkWriter.handleClientQuotasDelta, seen on real nodes of 3.9.1; no JIRA found",
-        ("WrittenUpToOffset", "RolledBackWhole"), (FailsWithoutQuotas,)),
+        "Removing a client id's last quota is not written to ZooKeeper. The dual write fails and ZooKeeper keeps the "
+        "quota, although /migration says that it is up to date.",
+        "KRaftMigrationZkWriter.handleClientQuotasDelta, seen on real brokers of 3.9.1; no JIRA found",
+        ("WrittenUpToOffset", "RolledBackWhole"), (FailsWithoutQuotas,),
+    ),
     KnownBug(
         "ROLL-BACK-EPOCH", "migration",
-        "After a way back to ZooKeeper, the states of partitions are of a later epoch than the new controller's. It "
-        "leaves them alone, and partitions lose their leaders for good.",
+        "After a rollback, partitions have a higher controller epoch than the controller. The ZooKeeper-mode "
+        "controller refuses to change them, so they never get a new leader.",
         "ZkTopicMigrationClient and PartitionStateMachine.doElectLeaderForPartitions in 3.9; KAFKA-20488",
-        ("LeaderBoundedTime", "EventuallyLeaderElected"), (AddsOne, SkipsEpochCheck)),
+        ("LeaderBoundedTime", "EventuallyLeaderElected"), (AddsOne, SkipsEpochCheck),
+    ),
     KnownBug(
         "ROLL-BACK-PARTITION-EPOCH", "migration",
-        "After a way back to ZooKeeper, partitions' epochs are lower than the brokers know them.",
+        "After a rollback, ZooKeeper has lower partition epochs than the brokers.",
         "ZkTopicMigrationClient and Partition.makeLeader in 3.9; no JIRA found",
-        ("IsrBoundedTime", "LeaderBoundedTime"), (WritesStatesOnce,)),
+        ("IsrBoundedTime", "LeaderBoundedTime"), (WritesStatesOnce,),
+    ),
     KnownBug(
         "ROLL-BACK-UNWRITTEN", "migration",
-        "On the way back to ZooKeeper, the controllers end before they have written the last changes there.",
+        "A rollback stops the controllers before their last changes reach ZooKeeper.",
         "docs/ops.html of 3.9, \"Reverting to ZooKeeper mode During the Migration\"; no JIRA found",
-        ("RolledBackWhole",), (EndsAllControllers,)),
+        ("RolledBackWhole",), (EndsAllControllers,),
+    ),
     KnownBug(
         "ROLL-BACK-STRAY", "migration",
-        "The quorum deletes a topic and cannot tell a broker. After the way back to ZooKeeper nobody does, and the log "
-        "is in the way of the next topic of that name.",
-        "the model of 3.9", ("IsrBoundedTime", "LeaderBoundedTime", "IsrEventuallyConverges"), (KeepsDeletedTopics,)),
+        "A rollback leaves a deleted topic's log on a broker. The KRaft controller could not reach that broker, and "
+        "the ZooKeeper-mode controller does not know the topic. The log blocks the next topic with that name.",
+        "the model of 3.9",
+        ("IsrBoundedTime", "LeaderBoundedTime", "IsrEventuallyConverges"), (KeepsDeletedTopics,),
+    ),
     KnownBug(
         "MIG-STRAY-TOPIC", "migration",
-        "A broker on ZooKeeper is down while the quorum deletes a topic. It keeps the log up to the next fail-over, "
-        "and refuses a new topic of that name.",
+        "A broker that misses a topic deletion gets no full LeaderAndIsr. This ZooKeeper-mode broker keeps the log "
+        "until the next controller failover, and refuses a new topic with that name.",
         "MigrationPropagator.sendRPCsToBrokersFromMetadataDelta in 3.9",
-        ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"), (NamesOnlyWhatIs,)),
+        ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"), (NamesOnlyWhatIs,),
+    ),
     KnownBug(
         "MIG-EARLY-OBEDIENCE", "migration",
-        "A broker on ZooKeeper has lost records with its power, and obeys what the quorum meant for its last process.",
-        "ZkBrokerEpochManager in 3.9", ("LeaderCompleteness", "NoAckedRecordLost"), (ObeysUnregistered,)),
+        "A restarted broker obeys requests meant for its previous process. It is in ZooKeeper mode, has no KRaft "
+        "broker epoch yet, and leads although it lost records in a power loss.",
+        "ZkBrokerEpochManager in 3.9",
+        ("LeaderCompleteness", "NoAckedRecordLost"), (ObeysUnregistered,),
+    ),
     KnownBug(
         "MIG-UNSEEN-RESTART", "migration",
-        "A broker loses records with its power between the quorum's claim and its copy, and counts as in sync.",
-        "ZkMigrationClient in 3.9", ("UncleanReplicaExcluded", "LeaderCandidateCompleteness"),
-        (KeepsRestartedMembers,)),
+        "A broker that restarts just before the metadata copy stays in sync. It loses power and records after the "
+        "KRaft controller's claim, but remains in the copied ISRs.",
+        "ZkMigrationClient in 3.9",
+        ("UncleanReplicaExcluded", "LeaderCandidateCompleteness"), (KeepsRestartedMembers,),
+    ),
     KnownBug(
         "MIG-LEADER-GONE", "migration",
-        "The quorum copies leaders and ISRs with a broker that it has fenced already. Nobody is elected in its place.",
-        "ZkMigrationClient in 3.9", ("NoFencedBrokerInIsr", "LeaderBoundedTime"), (KeepsGoneLeaders,)),
+        "The metadata copy keeps an already fenced broker as leader. It also stays in the ISRs, and no other leader is "
+        "elected.",
+        "ZkMigrationClient in 3.9",
+        ("NoFencedBrokerInIsr", "LeaderBoundedTime"), (KeepsGoneLeaders,),
+    ),
     KnownBug(
         "MIG-LOST-ANSWER", "migration",
-        "The answer to a write of /migration is lost. The controller takes its own write for another one's, and never "
-        "writes to ZooKeeper again.",
+        "One lost response from ZooKeeper stops all dual writes. The controller mistakes its own write to /migration "
+        "for another controller's, and never writes to ZooKeeper again.",
         "KafkaZkClient.retryMigrationRequestsUntilConnected in 3.9",
-        ("DualWriteBoundedTime", "MigrationEventuallyCompletes"), (KeepsItsVersion,)),
+        ("DualWriteBoundedTime", "MigrationEventuallyCompletes"), (KeepsItsVersion,),
+    ),
     KnownBug(
         "MIG-LATE-ACL", "migration",
-        "A broker writes an ACL to ZooKeeper after the quorum has copied them. It is acknowledged, and lost.",
-        "AclAuthorizer in 3.9", ("AcknowledgedMetadataWrite", "WrittenBehind"), (WritesAclsUnguarded,)),
+        "An ACL written to ZooKeeper after the metadata copy is lost. The broker has already acknowledged it.",
+        "AclAuthorizer in 3.9",
+        ("AcknowledgedMetadataWrite", "WrittenBehind"), (WritesAclsUnguarded,),
+    ),
 )

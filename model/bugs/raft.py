@@ -67,49 +67,52 @@ class NeverAsksForPreVotes(RaftReplica):
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "KAFKA-10661", "kraft",
-        "A restarted leader re-enters its epoch as Unattached without a vote and votes there for another candidate: "
-        "two leaders in one epoch.",
+        "A restarted Raft leader votes for another candidate in its own epoch. It restarts as Unattached without a "
+        "vote, so the epoch gets two leaders.",
         "commit f49c6c203f6; QuorumState.initialize",
         ("ElectionSafety", "SingleLeader"), (ForgetsItsLeadership,), ("VoteOncePerEpoch", "NoIllegalState"),
     ),
     KnownBug(
         "KAFKA-10527", "kraft",
-        "A restarted leader resumes the leadership of its epoch after it has lost records that were not synced: an "
-        "offset and epoch no longer name one record.",
-        "commit 05f9803d72b", ("LogMatching", "ConsistentCommittedData"), (ResumesItsLeadership,),
+        "A restarted Raft leader resumes its epoch after losing unsynced records. One offset and epoch can then "
+        "identify two different records.",
+        "commit 05f9803d72b",
+        ("LogMatching", "ConsistentCommittedData"), (ResumesItsLeadership,),
     ),
     KnownBug(
         "KAFKA-10533", "kraft",
-        "A voter fetches past the end of what it has synced, which counts as an acknowledgement: a power cut loses "
-        "records that the leader has committed.",
+        "A voter acknowledges records that it has not synced. Its next fetch counts as the acknowledgement, so a power "
+        "loss drops records that the leader has committed.",
         "commit a72f0c1eac6; RaftFsync.tla",
         ("LeaderCompleteness", "LogMatching", "MajorityReachedHighWatermark"), (FetchesPastItsSyncedEnd,),
         ("ConsistentCommittedData",),
     ),
     KnownBug(
         "VOTE-NOT-FSYNCED", "kraft",
-        "A vote is answered before it is durable: a voter that loses power votes again, for another candidate of the "
+        "A vote is sent before it is synced. A voter that loses power can vote again, for another candidate in the "
         "same epoch.",
         "QuorumState.durableTransitionTo; FileQuorumStateStore.writeElectionStateToFile; KIP-595",
         ("VoteOncePerEpoch", "ElectionSafety", "MonotonicEpoch"), (VotesWithoutSync,),
     ),
     KnownBug(
         "KAFKA-12619", "kraft",
-        "The high watermark is exposed as soon as a majority reaches the start of the leader's epoch: records of "
-        "earlier epochs count as committed and can still be replaced (Raft, figure 8).",
-        "commit d2c06c9c3c3", ("ConsistentCommittedData", "LeaderCompleteness", "MonotonicHighWatermark"),
-        (CommitsAtEpochStart,),
+        "A Raft leader commits before a majority has its first record. Records of earlier epochs then count as "
+        "committed, but can still be overwritten (Raft paper, figure 8).",
+        "commit d2c06c9c3c3",
+        ("ConsistentCommittedData", "LeaderCompleteness", "MonotonicHighWatermark"), (CommitsAtEpochStart,),
     ),
     KnownBug(
         "KAFKA-15489", "kraft",
-        "A leader that can send but not receive stays the leader: brokers that reach it see a controller that can do "
-        "nothing.",
-        "commit 37416e1aeba; LeaderState.CHECK_QUORUM_TIMEOUT_FACTOR", ("StaleLeaderBoundedTime",),
-        (NeverChecksQuorum,),
+        "A Raft leader that receives nothing never resigns. It can still send, so brokers keep using a controller that "
+        "cannot commit.",
+        "commit 37416e1aeba; LeaderState.CHECK_QUORUM_TIMEOUT_FACTOR",
+        ("StaleLeaderBoundedTime",), (NeverChecksQuorum,),
     ),
     KnownBug(
         "KIP-996", "kraft",
-        "Without PreVote an isolated voter keeps raising its epoch and deposes a healthy leader when it reconnects.",
-        "KIP-996; KAFKA-16164", ("LeaderStability",), (NeverAsksForPreVotes,),
+        "An isolated voter deposes a healthy leader when it reconnects. Without PreVote it keeps raising its epoch "
+        "while it is cut off.",
+        "KIP-996; KAFKA-16164",
+        ("LeaderStability",), (NeverAsksForPreVotes,),
     ),
 )

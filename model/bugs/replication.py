@@ -141,85 +141,105 @@ _ASKING = (("fencepost.replica.truncation.on.fetch", "false"),)
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "KAFKA-7395", "any",
-        "Fetches are not fenced by leader epoch: a zombie leader advances its high watermark with followers of another "
+        "Fetches are not fenced by leader epoch. A zombie leader advances its high watermark with followers of another "
         "epoch, and followers truncate against a stale leader.",
         "KIP-320; commit ed3bd79633a",
-        ("StrongIsr", "NoAckedRecordLost", "ConsistentRead"), (NoFetchEpochFencing,), ("EpochFencing",)),
+        ("StrongIsr", "NoAckedRecordLost", "ConsistentRead"), (NoFetchEpochFencing,), ("EpochFencing",),
+    ),
     KnownBug(
         "KAFKA-1211", "any",
-        "A follower truncates to its own high watermark when it begins to follow; elected soon after, it has lost "
-        "committed records.",
+        "A new follower truncates its log to its own high watermark. That value can be stale, so committed records are "
+        "lost if this follower is elected soon after.",
         "KIP-101; commit 0baea2ac135",
         ("NoAckedRecordLost", "StrongIsr", "WeakIsr", "LogMatching", "LeaderCompleteness",
          "LeaderCandidateCompleteness"),
-        (TruncateToHighWatermark, NoLastFetchedEpoch)),
+        (TruncateToHighWatermark, NoLastFetchedEpoch),
+    ),
     KnownBug(
         "KAFKA-13141", "any",
-        "The leader takes a follower's fetch offset for its log end even when it answers with a diverging epoch, so "
-        "the high watermark passes records that the follower does not have.",
-        "commit fe0fe686e92", ("StrongIsr", "NoAckedRecordLost"), (CountDivergingFetch,)),
+        "A leader counts the fetch offset of a diverged follower. The high watermark then passes records that the "
+        "follower does not have.",
+        "commit fe0fe686e92",
+        ("StrongIsr", "NoAckedRecordLost"), (CountDivergingFetch,),
+    ),
     KnownBug(
         "ISR-EQUAL-EPOCH", "any",
-        "Metadata of the partition epoch that the leader already has wipes out its pending ISR change; the answer is "
-        "then ignored.",
-        "Partition.makeLeader in branch 3.9, by reading",
-        ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "NoAckedRecordLost"), (EqualEpochClearsPending,)),
+        "Metadata with an unchanged partition epoch clears a pending ISR change. The leader then ignores the "
+        "controller's response to that change.",
+        "Partition.makeLeader in branch 3.9, from reading the source",
+        ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "NoAckedRecordLost"), (EqualEpochClearsPending,),
+    ),
     KnownBug(
         "KAFKA-7128", "any",
-        "A new leader lets a follower into the ISR once it has reached the stale high watermark, not the beginning of "
-        "the leader's epoch.",
-        "commit 70c51633f2f", ("OnlyInSyncReplicasJoin", "LeaderCandidateCompleteness", "NoAckedRecordLost"),
-        (JoinAtHighWatermark,)),
+        "A follower joins the ISR at a new leader's stale high watermark. It has not reached the start of the leader's "
+        "epoch, so it can lack committed records.",
+        "commit 70c51633f2f",
+        ("OnlyInSyncReplicasJoin", "LeaderCandidateCompleteness", "NoAckedRecordLost"), (JoinAtHighWatermark,),
+    ),
     KnownBug(
         "KAFKA-13091", "any",
-        "A leader whose ISR shrinks does not look at its high watermark again: what waited for the leaving replica "
-        "goes on waiting until somebody fetches or writes.",
-        "commit 26ee78f3923", ("CommitBoundedTime",), (WaitsForWhoHasLeft, LooksWithTheNextWrite)),
+        "The high watermark does not advance after an ISR shrink. Records that waited for the removed replica stay "
+        "uncommitted until the next fetch or write.",
+        "commit 26ee78f3923",
+        ("CommitBoundedTime",), (WaitsForWhoHasLeft, LooksWithTheNextWrite),
+    ),
     KnownBug(
         "KAFKA-15021", "any",
-        "A follower that shuts down has left the ISR, and the high watermark waits for it for another "
-        "replica.lag.time.max.ms, though it fetches no more.",
-        "commit 8ad0ed3e618", ("CommitBoundedTime",), (WaitsForWhoShutsDown, LooksWithTheNextWrite)),
+        "The high watermark waits for a follower that has shut down. The follower has left the ISR and no longer "
+        "fetches, but commits stall for replica.lag.time.max.ms.",
+        "commit 8ad0ed3e618",
+        ("CommitBoundedTime",), (WaitsForWhoShutsDown, LooksWithTheNextWrite),
+    ),
     KnownBug(
         "SLEPT-THROUGH-CREATION", "kraft",
-        "A deposed controller wakes up and refuses an ISR change of a topic that was created meanwhile, for it does "
-        "not know it. The leader waits for metadata that would say so, and never asks again.",
-        "Partition.handleAlterPartitionError of 4.0, by reading", ("IsrBoundedTime", "IsrEventuallyConverges"),
-        (BelievesThatThereIsNoTopic,)),
+        "A deposed controller's unknown-topic error blocks an ISR change. It was paused while the topic was created. "
+        "The leader waits for metadata that never comes, and does not retry.",
+        "Partition.handleAlterPartitionError of 4.0, from reading the source",
+        ("IsrBoundedTime", "IsrEventuallyConverges"), (BelievesThatThereIsNoTopic,),
+    ),
     KnownBug(
         "GONE-BEFORE-JOINING", "any",
-        "A follower is caught up, and gone before it has joined the ISR. What is written then waits for it longer than "
-        "replica.lag.time.max.ms: until somebody writes again.",
-        "Partition.updateFollowerFetchState and maybeIncrementLeaderHW of 4.0, by reading", ("CommitBoundedTime",),
-        (LooksWithTheNextWrite,)),
+        "A follower that disappears before joining the ISR blocks commits. The high watermark waits for it beyond "
+        "replica.lag.time.max.ms, until the next write.",
+        "Partition.updateFollowerFetchState and maybeIncrementLeaderHW of 4.0, from reading the source",
+        ("CommitBoundedTime",), (LooksWithTheNextWrite,),
+    ),
     KnownBug(
         "KAFKA-6361", "any",
-        "After two quick changes of the leader a follower asks where its last epoch ends, which the new leader never "
-        "had, and keeps a record of its own in the place of the leader's.",
-        "KIP-279; commit 9679c44d2b5", ("LogMatching", "WeakIsr"), (AsksOnce,), kafka_config=_ASKING),
+        "Logs diverge after two quick leader changes. A follower asks for the end of an epoch that the new leader "
+        "never had, truncates too little, and keeps a record that differs from the leader's.",
+        "KIP-279; commit 9679c44d2b5",
+        ("LogMatching", "WeakIsr"), (AsksOnce,), kafka_config=_ASKING,
+    ),
     KnownBug(
         "KAFKA-7164", "any",
-        "A follower that has missed an epoch, and has the same leader as before, does not cut its log: it keeps what "
-        "another leader has replaced meanwhile.",
-        "commit 69283b4038a", ("LogMatching", "WeakIsr", "StrongIsr", "LeaderCandidateCompleteness"),
-        (CutsForAnotherLeaderOnly,),
-        # A broker that was away hears of several changes at once.
-        kafka_config=(*_ASKING, ("fencepost.raft.max.fetch.records", "1000"))),
+        "A follower that missed an epoch skips truncation under the same leader. It keeps records that another leader "
+        "has replaced in between.",
+        "commit 69283b4038a",
+        ("LogMatching", "WeakIsr", "StrongIsr", "LeaderCandidateCompleteness"), (CutsForAnotherLeaderOnly,),
+        kafka_config=(*_ASKING, ("fencepost.raft.max.fetch.records", "1000")),
+    ),
     KnownBug(
         "KAFKA-15221", "kraft",
-        "A leader finds that a follower has caught up, and asks for it under the broker epoch of a later fetch, by "
-        "when the follower has lost its log's tail: the controller cannot tell.",
-        "commit d46781d4db3", ("UncleanReplicaExcluded", "LeaderCandidateCompleteness"), (JudgesAnOlderFetch,)),
+        "A leader combines an old fetch offset with a newer broker epoch. It proposes the follower for the ISR "
+        "although that has lost the end of its log in between, and the controller cannot detect this.",
+        "commit d46781d4db3",
+        ("UncleanReplicaExcluded", "LeaderCandidateCompleteness"), (JudgesAnOlderFetch,),
+    ),
     KnownBug(
         "KIP-497", "any",
-        "The high watermark is computed over the committed ISR alone while a change is pending.",
+        "The high watermark ignores a pending ISR expansion. It waits only for the committed ISR, so the new member "
+        "can lack committed records.",
         "KIP-497; commit 57de67db22e",
         ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "WeakIsr", "NoAckedRecordLost"),
-        (CommittedIsrOnly,)),
+        (CommittedIsrOnly,),
+    ),
     KnownBug(
         "ZK-REASSIGNMENT-END", "zk",
-        "A leader that is told its new replicas at the end of a reassignment forgets the old ones that are still in "
-        "the ISR, and commits without them; a controller that takes over just then may elect one.",
-        "KafkaController.onPartitionReassignment (B3 to B6) and Partition.maybeIncrementLeaderHW of 3.9, by reading",
-        ("LeaderCandidateCompleteness", "StrongIsr", "WeakIsr"), (ForgetsLeavingReplicas,)),
+        "At the end of a reassignment, the leader ignores departing ISR members. It commits without them, and a "
+        "controller that takes over at that moment can elect one.",
+        "KafkaController.onPartitionReassignment (B3 to B6) and Partition.maybeIncrementLeaderHW of 3.9, from reading "
+        "the source",
+        ("LeaderCandidateCompleteness", "StrongIsr", "WeakIsr"), (ForgetsLeavingReplicas,),
+    ),
 )

@@ -90,66 +90,73 @@ _FAULT = "(To be found it takes the faults add-controller and remove-controller.
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "KAFKA-16530", "kraft",
-        "A leader that has removed itself from the voters still counts its own log: what it calls committed, its own "
-        f"removal first of all, is held by too few of the voters that are left. {_FAULT}",
-        "commit f880ad6ccfe; LeaderState.maybeUpdateHighWatermark", ("MajorityReachedHighWatermark",),
-        (CountsItselfAsObserver,), kafka_config=_NEEDS, faults=_KINDS,
+        "A leader removed from the voters still counts its own log. It commits records, starting with its own removal, "
+        "that too few of the remaining voters have. Finding this needs the faults add-controller and "
+        "remove-controller.",
+        "commit f880ad6ccfe; LeaderState.maybeUpdateHighWatermark",
+        ("MajorityReachedHighWatermark",), (CountsItselfAsObserver,), kafka_config=_NEEDS, faults=_KINDS,
     ),
     KnownBug(
         "KAFKA-16531", "kraft",
-        "A leader that has removed itself from the voters takes itself for a part of the majority that follows it, and "
-        f"leads on without one. {_FAULT}",
-        "commit d646a09dd0b; LeaderState.updateCheckQuorumForFollowingVoter", ("StaleLeaderBoundedTime",),
-        (HearsItselfAsObserver,), kafka_config=_NEEDS, faults=_KINDS,
+        "A leader removed from the voters counts itself in check-quorum. It keeps leading although no majority follows "
+        "it. Finding this needs the faults add-controller and remove-controller.",
+        "commit d646a09dd0b; LeaderState.updateCheckQuorumForFollowingVoter",
+        ("StaleLeaderBoundedTime",), (HearsItselfAsObserver,), kafka_config=_NEEDS, faults=_KINDS,
     ),
     KnownBug(
         "ONLY-VOTER-AWAY", "kraft",
-        "Of two controllers the active one is removed from the voters while the other is away. It takes the only voter "
-        f"that is left for itself, and leads on without ever committing anything. {_FAULT}",
-        "LeaderState.timeUntilCheckQuorumExpires in 4.1.0; no JIRA found", ("StaleLeaderBoundedTime",),
-        (TakesTheOnlyVoterForItself,), ("ControllerBoundedTime",), kafka_config=_NEEDS, faults=_KINDS,
+        "A removed leader mistakes the only remaining voter for itself. If that voter is unavailable, it keeps leading "
+        "and never commits anything. Finding this needs the faults add-controller and remove-controller.",
+        "LeaderState.timeUntilCheckQuorumExpires in 4.1.0; no JIRA found",
+        ("StaleLeaderBoundedTime",), (TakesTheOnlyVoterForItself,), ("ControllerBoundedTime",), kafka_config=_NEEDS,
+        faults=_KINDS,
     ),
     KnownBug(
         "REMOVED-LEADER-NEEDED", "kraft",
-        "Of two controllers the active one is removed from the voters, and ends before the other one has heard of it. "
-        f"Back again, it stands for no election, and does not vote for the other, whose log is shorter. {_FAULT}",
+        "A two-voter quorum deadlocks if its leader restarts during its own removal. The leader no longer stands for "
+        "election, and does not vote for the other controller, whose log lacks the removal. Finding this needs the "
+        "faults add-controller and remove-controller.",
         "QuorumState.transitionToCandidate in 4.1.0; Raft, 4.2.2; no JIRA found",
         ("EventuallyLeaderElected", "ControllerBoundedTime"), (StandsNoMore,), kafka_config=_NEEDS, faults=_KINDS,
     ),
     KnownBug(
         "REMOVED-LEADER-STAYS", "kraft",
-        "The active controller is removed from the voters, and the commit of that takes longer than the request may: "
-        f"it goes on controlling the cluster as no voter. {_FAULT}",
-        "RemoveVoterHandler.highWatermarkUpdated in 4.1.0; no JIRA found", ("EventuallyLeaderElected",),
-        (ResignsIfSomebodyWaits,), kafka_config=_NEEDS, faults=_KINDS,
+        "A removed leader stays active if the removal request times out. The removal commits later, and a non-voter "
+        "keeps controlling the cluster. Finding this needs the faults add-controller and remove-controller.",
+        "RemoveVoterHandler.highWatermarkUpdated in 4.1.0; no JIRA found",
+        ("EventuallyLeaderElected",), (ResignsIfSomebodyWaits,), kafka_config=_NEEDS, faults=_KINDS,
     ),
     KnownBug(
         "KAFKA-17608", "kraft",
-        "The active controller is removed from the voters. It has to go back to its state after the removal was "
-        f"committed, which it has not kept, and crashes. {_FAULT}",
-        "PR apache/kafka#17146; commit 68b97705062", ("NoIllegalState",), (KeepsNoStateAfterControlBatches,),
-        kafka_config=_NEEDS, faults=_KINDS,
+        "The active controller crashes when it is removed from the voters. It must roll back to the offset of the "
+        "removal, and has kept no state for that offset. Finding this needs the faults add-controller and "
+        "remove-controller.",
+        "PR apache/kafka#17146; commit 68b97705062",
+        ("NoIllegalState",), (KeepsNoStateAfterControlBatches,), kafka_config=_NEEDS, faults=_KINDS,
     ),
     KnownBug(
         "KAFKA-17332", "kraft",
-        "A controller that is no voter yet does not sync what it fetches. The leader counts it as soon as it is made "
-        f"one, and a power cut loses what is committed. {_FAULT}",
-        "commit ee71156295f; KafkaRaftClient.appendAsFollower", ("MajorityReachedHighWatermark", "LeaderCompleteness"),
-        (FollowsWithoutSync,), kafka_config=_NEEDS, faults=_KINDS,
+        "An observer controller does not sync what it fetches. The leader counts its log as soon as it becomes a "
+        "voter, so a power loss drops committed records. Finding this needs the faults add-controller and "
+        "remove-controller.",
+        "commit ee71156295f; KafkaRaftClient.appendAsFollower",
+        ("MajorityReachedHighWatermark", "LeaderCompleteness"), (FollowsWithoutSync,), kafka_config=_NEEDS,
+        faults=_KINDS,
     ),
     KnownBug(
         "VOTER-WITHOUT-DIRECTORY", "kraft",
-        "A voter that comes back with an empty disk still votes and is counted, for only its id is looked at: it may "
-        "elect a leader that lacks what it had acknowledged.",
-        "KIP-853, motivation; VoterSet.VoterNode.isVoter", ("LeaderCompleteness", "VoteOncePerEpoch", "ElectionSafety"),
-        (KnowsVotersById,), ("ConsistentCommittedData", "MonotonicHighWatermark", "NoIllegalState"),
-        kafka_config=_NEEDS, faults=_KINDS,
+        "A voter that returns with an empty disk still counts. Only its node id is checked, so it can elect a leader "
+        "that lacks records which it had acknowledged.",
+        "KIP-853, motivation; VoterSet.VoterNode.isVoter",
+        ("LeaderCompleteness", "VoteOncePerEpoch", "ElectionSafety"), (KnowsVotersById,),
+        ("ConsistentCommittedData", "MonotonicHighWatermark", "NoIllegalState"), kafka_config=_NEEDS, faults=_KINDS,
     ),
     KnownBug(
         "VOTER-CHANGES-AT-ONCE", "kraft",
-        "The next voter is removed before the removal of the last one is committed: a leader without followers is left "
-        f"as its own majority. {_FAULT}",
-        "Raft, 4.1; RemoveVoterHandler.handleRemoveVoterRequest", ("LeaderCompleteness", "ConsistentCommittedData"),
-        (ChangesBeforeCommit,), ("MonotonicHighWatermark", "NoIllegalState"), kafka_config=_NEEDS, faults=_KINDS,
+        "A voter change starts before the previous one is committed. A leader without followers can then become a "
+        "majority on its own. Finding this needs the faults add-controller and remove-controller.",
+        "Raft, 4.1; RemoveVoterHandler.handleRemoveVoterRequest",
+        ("LeaderCompleteness", "ConsistentCommittedData"), (ChangesBeforeCommit,),
+        ("MonotonicHighWatermark", "NoIllegalState"), kafka_config=_NEEDS, faults=_KINDS,
     ),
 )

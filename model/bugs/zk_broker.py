@@ -90,45 +90,57 @@ _ZOMBIE = "ReplicaManager.becomeLeaderOrFollower, maybeUpdateMetadataCache, stop
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "ZOMBIE-CTRL", "zk",
-        "A broker obeys whatever a controller sends that has been replaced.",
-        _ZOMBIE, ("EpochFencing",),
-        (ObeysZombieLeaderAndIsr, ObeysZombieUpdateMetadata, ObeysZombieStopReplica)),
+        "A broker obeys every request from a deposed controller.",
+        _ZOMBIE,
+        ("EpochFencing",), (ObeysZombieLeaderAndIsr, ObeysZombieUpdateMetadata, ObeysZombieStopReplica),
+    ),
     KnownBug(
         "ZOMBIE-CTRL-LEADER-AND-ISR", "zk",
-        "A broker obeys the LeaderAndIsr of a controller that has been replaced; the leader epochs mask most of it.",
-        _ZOMBIE, ("EpochFencing",), (ObeysZombieLeaderAndIsr,)),
+        "A broker obeys LeaderAndIsr from a deposed controller. The check of leader epochs hides most of the effect.",
+        _ZOMBIE,
+        ("EpochFencing",), (ObeysZombieLeaderAndIsr,),
+    ),
     KnownBug(
         "ZOMBIE-CTRL-UPDATE-METADATA", "zk",
-        "A broker takes over the metadata of a controller that has been replaced.",
-        _ZOMBIE, ("EpochFencing", "EventuallyMetadataConverges"), (ObeysZombieUpdateMetadata,)),
+        "A broker accepts UpdateMetadata from a deposed controller.",
+        _ZOMBIE,
+        ("EpochFencing", "EventuallyMetadataConverges"), (ObeysZombieUpdateMetadata,),
+    ),
     KnownBug(
         "ZOMBIE-CTRL-STOP-REPLICA", "zk",
-        "A broker deletes replicas on the word of a controller that has been replaced, also those of a topic that was "
-        "created anew under the same name.",
-        _ZOMBIE, ("EpochFencing", "NoAckedRecordLost"), (ObeysZombieStopReplica,)),
+        "A broker obeys StopReplica from a deposed controller. It deletes replicas, even those of a topic that was "
+        "re-created with the same name.",
+        _ZOMBIE,
+        ("EpochFencing", "NoAckedRecordLost"), (ObeysZombieStopReplica,),
+    ),
     KnownBug(
         "KIP-380-A-BROKER", "zk",
-        "A broker obeys what was meant for its previous incarnation: it leads a replica whose log has lost its tail.",
-        "KAFKA-7235; commit 2155c6d54b0; KafkaApis.isBrokerEpochStale", ("EpochFencing",),
-        (ObeysWhatWasMeantForPredecessor,)),
+        "A broker does not check the broker epoch of controller requests. It obeys a request for its previous "
+        "incarnation, and leads a replica that has lost the end of its log.",
+        "KAFKA-7235; commit 2155c6d54b0; KafkaApis.isBrokerEpochStale",
+        ("EpochFencing",), (ObeysWhatWasMeantForPredecessor,),
+    ),
     KnownBug(
         "LATE-CONTROL-REQUEST", "zk",
-        "The controller sends a request again after a time-out; the first copy arrives late. The broker goes back to "
-        "the metadata of then, takes up a replica of a topic that was deleted, or deletes its replica of one that was "
-        "created anew under the same name.",
-        "RequestSendThread, KafkaApis.handleUpdateMetadataRequest and handleStopReplicaRequest of 3.9, by reading",
-        ("EventuallyMetadataConverges", "LeaderEpochMonotone", "NoAckedRecordLost"), (ObeysWhatWasGivenUp,)),
+        "A broker obeys a delayed copy of a retried controller request. It goes back to old metadata, starts a replica "
+        "of a deleted topic, or deletes its replica of a re-created topic.",
+        "RequestSendThread, KafkaApis.handleUpdateMetadataRequest and handleStopReplicaRequest of 3.9, from reading "
+        "the source",
+        ("EventuallyMetadataConverges", "LeaderEpochMonotone", "NoAckedRecordLost"), (ObeysWhatWasGivenUp,),
+    ),
     KnownBug(
         "ZK-STARTED-BROKER", "zk",
-        "A broker that has just started obeys a controller that has been replaced: it leads again without what it lost "
-        "with its power, and a follower that has not heard of the new controller either cuts its log to that.",
-        "ReplicaManager.controllerEpoch of 3.9, by reading",
-        ("CommittedOffsetReadable", "NoAckedRecordLost", "LeaderCompleteness"), (KnowsNoControllerAtFirst,)),
+        "A freshly started broker obeys a deposed controller. It leads again without the records that it lost in a "
+        "power loss. A follower that also missed the new controller truncates its log to match.",
+        "ReplicaManager.controllerEpoch of 3.9, from reading the source",
+        ("CommittedOffsetReadable", "NoAckedRecordLost", "LeaderCompleteness"), (KnowsNoControllerAtFirst,),
+    ),
     KnownBug(
         "KAFKA-1188", "zk",
-        "After a fail-over the new controller repeats what it has read earlier; a broker that has gone on to a newer "
-        "leader epoch goes back.",
+        "A broker accepts LeaderAndIsr with an old leader epoch. After a failover the new controller resends the state "
+        "that it read earlier, and a broker with a newer leader epoch goes back.",
         "commit 3d830c9ef1a",
         ("LeaderEpochMonotone", "AtMostOneLeaderPerLeaderEpoch", "StrongIsr"), (TakesAnyLeaderEpoch, GoesBackInEpochs),
-        also=("ReplicationQuorumSuperset",)),
+        also=("ReplicationQuorumSuperset",),
+    ),
 )

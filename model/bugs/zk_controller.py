@@ -110,61 +110,73 @@ class LeavesTheLeadershipOpen(PartitionReassignment):
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "KAFKA-1096", "zk",
-        "A deposed controller adopts its successor's epoch from a watch, so that brokers cannot fence what it still "
-        "sends.",
-        "commit 62f208704fe", ("SingleControllerPerEpoch", "StrongIsr"), (AdoptsWatchedEpoch,)),
+        "A deposed controller adopts its successor's epoch from a watch. Brokers then cannot fence the requests that "
+        "it still sends.",
+        "commit 62f208704fe",
+        ("SingleControllerPerEpoch", "StrongIsr"), (AdoptsWatchedEpoch,),
+    ),
     KnownBug(
         "KAFKA-6082", "zk",
-        "A deposed controller keeps writing partitions and topics to ZooKeeper, for its writes are not conditional on "
+        "A deposed controller keeps writing to ZooKeeper. Its writes of partitions and topics are not conditional on "
         "the controller epoch.",
         "commit 297fb396a00; KafkaZkClient.wrapRequestWithControllerEpochCheck",
-        ("ZkWriteFencing", "EventuallyMetadataConverges"), (WritesWithoutEpochCheck,)),
+        ("ZkWriteFencing", "EventuallyMetadataConverges"), (WritesWithoutEpochCheck,),
+    ),
     KnownBug(
         "KIP-380-A", "zk",
-        "A request that was meant for a broker's previous incarnation is obeyed by the next one: it leads, or stops, a "
-        "replica whose log has lost its tail.",
+        "Controller requests carry no broker epoch. A restarted broker obeys a request for its previous incarnation: "
+        "it leads, or stops, a replica that has lost the end of its log.",
         "KAFKA-7235; commit 2155c6d54b0; KafkaApis.isBrokerEpochStale",
-        ("EpochFencing", "IsrEventuallyConverges"), (SendsNoBrokerEpoch,)),
+        ("EpochFencing", "IsrEventuallyConverges"), (SendsNoBrokerEpoch,),
+    ),
     KnownBug(
         "KIP-380-B", "zk",
-        "A broker that bounces before the controller looks is taken for one that was never away: it stays in the ISR "
-        "with a lost tail, and is told nothing.",
+        "The controller misses a quick restart of a broker. The broker stays in the ISR although it has lost the end "
+        "of its log, and receives no state from the controller.",
         "KAFKA-7235; KafkaController.processBrokerChange",
-        ("NoAckedRecordLost", "IsrEventuallyConverges", "EventuallyMetadataConverges"), (ComparesBrokerIdsOnly,)),
+        ("NoAckedRecordLost", "IsrEventuallyConverges", "EventuallyMetadataConverges"), (ComparesBrokerIdsOnly,),
+    ),
     KnownBug(
         "KAFKA-7165", "zk",
-        "A broker that registers again takes its old session's znode for its own, and vanishes when that session "
+        "A re-registering broker adopts the znode of its old session. Its registration disappears when that session "
         "expires.",
         "commits eb3335ef592, 1daf6ac5106, f3f8fa5c8c1; CheckedEphemeral",
-        ("LiveBrokerEventuallyRegistered", "RegisteredImpliesOwnedByLiveSession"), (AdoptsForeignRegistration,)),
+        ("LiveBrokerEventuallyRegistered", "RegisteredImpliesOwnedByLiveSession"), (AdoptsForeignRegistration,),
+    ),
     KnownBug(
         "KAFKA-2729", "zk",
-        "The controller changes a partition's ISR without raising the leader epoch: the leader ignores the news, and "
-        "every change it wants fails on the version that it has cached.",
-        "Partition.scala of 1.0, lines 598-607", ("IsrEventuallyConverges", "EventuallyWriteAcked"),
-        (ChangesIsrSilently,)),
+        "The controller changes an ISR without raising the leader epoch. The leader ignores the update, and all its "
+        "own ISR changes fail because its cached znode version is stale.",
+        "Partition.scala of 1.0, lines 598-607",
+        ("IsrEventuallyConverges", "EventuallyWriteAcked"), (ChangesIsrSilently,),
+    ),
     KnownBug(
         "KAFKA-928", "zk",
-        "A controller that is elected again in the same process misses new topics and brokers, for it does not watch "
-        "them again.",
-        "commit 658427638f1", ("EventuallyMetadataConverges", "IsrEventuallyConverges"), (WatchesOnlyOnce,)),
+        "A re-elected controller does not register its watches again. It misses new topics and brokers until its "
+        "process restarts.",
+        "commit 658427638f1",
+        ("EventuallyMetadataConverges", "IsrEventuallyConverges"), (WatchesOnlyOnce,),
+    ),
     KnownBug(
         "ZK-LOST-ALTER-PARTITION", "zk",
-        "An AlterPartition whose answer from ZooKeeper got lost is tried again, meets the version that it wrote itself "
-        "and fails; the leader's change stays pending until the next leader epoch.",
-        "KafkaZkClient.retryRequestsUntilConnected and updateLeaderAndIsr of 3.9, by reading",
-        ("IsrEventuallyConverges",), (MistakesOwnUpdate,)),
+        "A lost ZooKeeper response leaves an ISR change pending. The controller retries its write, which fails on the "
+        "version that the first attempt wrote. The leader's change stays pending until the next leader epoch.",
+        "KafkaZkClient.retryRequestsUntilConnected and updateLeaderAndIsr of 3.9, from reading the source",
+        ("IsrEventuallyConverges",), (MistakesOwnUpdate,),
+    ),
     KnownBug(
         "ZK-LOST-NEW-PARTITION", "zk",
-        "A new partition whose state's creation was answered into a lost connection meets NODEEXISTS, and has no "
-        "leader until the next fail-over.",
-        "PartitionStateMachine.initializeLeaderAndIsrForPartitions of 3.9, by reading",
-        ("LeaderBoundedTime", "EventuallyMetadataConverges", "IsrEventuallyConverges"), (MistakesOwnCreation,)),
+        "A lost ZooKeeper response leaves a new partition without a leader. The controller retries the creation of the "
+        "state znode and gets NODEEXISTS. Only the next controller failover repairs this.",
+        "PartitionStateMachine.initializeLeaderAndIsrForPartitions of 3.9, from reading the source",
+        ("LeaderBoundedTime", "EventuallyMetadataConverges", "IsrEventuallyConverges"), (MistakesOwnCreation,),
+    ),
     KnownBug(
         "ZK-REASSIGNMENT-CHANGED", "zk",
-        "A reassignment is changed while a replica leads that only the former one added: the partition has no leader "
-        "any more, for the next one is elected when the new target is in the ISR, and only a leader lets it in. If "
-        "that replica was the only one in the ISR, it is deleted, with what was acknowledged.",
-        "KafkaController.updateCurrentReassignment and onPartitionReassignment of 3.9, by reading",
-        ("LeaderBoundedTime", "IsrEventuallyConverges"), (LeavesTheLeadershipOpen,)),
+        "Changing a reassignment in progress can leave a partition leaderless. The controller stops a leader that only "
+        "the old reassignment added. It elects the next one when the new replicas are in the ISR, which needs a "
+        "leader. If the stopped replica was the only ISR member, it is deleted with its acknowledged records.",
+        "KafkaController.updateCurrentReassignment and onPartitionReassignment of 3.9, from reading the source",
+        ("LeaderBoundedTime", "IsrEventuallyConverges"), (LeavesTheLeadershipOpen,),
+    ),
 )

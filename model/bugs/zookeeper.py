@@ -15,8 +15,8 @@ class AcknowledgesBeforePersisting(Learner):
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "ZOOKEEPER-3911", "zk",
-        "A learner acknowledges NEWLEADER before the transactions of its DIFF are on disk: the ensemble takes them for "
-        "committed, and they are gone when leader and learner die.",
+        "A ZooKeeper learner acknowledges NEWLEADER before it has synced its DIFF. The ensemble treats these "
+        "transactions as committed, and loses them if leader and learner both die.",
         "ZooKeeper commits b978dfb94, 315abde35 (ZOOKEEPER-4785)",
         ("ZkCommittedTxnDurable", "ZkLogMatching"), (AcknowledgesBeforePersisting,),
     ),
