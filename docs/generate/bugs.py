@@ -1,18 +1,27 @@
-"""Generates `bugs.md`."""
+"""Generates `bugs.md`: one line for each known bug, grouped by mode."""
 
-from docs.generate.markdown import names_in_code, page, table
+from docs.generate.markdown import names_in_code, page
 from fencepost.model.bugs.catalogue import all_bugs
+from fencepost.model.bugs.registry import KnownBug
+
+_INTRODUCTION = """\
+`--bug ID` switches a bug on in the simulation. Each line ends with the rules of which at least one must catch it;
+`campaign --until-failure` runs until one does. Some entries are bugs that Kafka had, some are
+[flaws that Fencepost found](../explanation/flaws-found-in-kafka.md), and some remove a check that Kafka always had.
+
+- `fencepost bugs show ID` prints the details: versions, trigger, fix, source and other violated rules.
+- `fencepost bugs replay ID` runs a minimal reproduction; `--without` runs it without the bug."""
+
+_HEADINGS = {"any": "Any mode", "kraft": "KRaft mode", "zk": "ZooKeeper mode", "migration": "Migration"}
 
 
 def render() -> str:
-    """The page about the known bugs."""
-    rows = [
-        (f"`{bug.bug_id}`", bug.mode, bug.what_went_wrong, names_in_code(bug.rules), names_in_code(bug.also),
-            bug.source)
-        for bug in all_bugs().values()]
-    return page(
-        "Known bugs", "`--bug ID` switches one on. One of the rules in the fourth column must catch it: `campaign "
-        "--until-failure` goes on until one does. Those in the fifth it breaks on its way. `fencepost bugs show ID` "
-        "tells more: the versions, the least that triggers it, what mended it, and the guard that it removes. "
-        "`fencepost bugs replay ID` shows it in a minimal run, and `--without` what happens without the bug.",
-        table(("id", "mode", "what went wrong", "caught by", "breaks, too", "source"), rows))
+    sections = {mode: [f"## {heading}\n"] for mode, heading in _HEADINGS.items()}
+    for bug in all_bugs().values():
+        sections[bug.mode].append(_line(bug))
+    return page("Known bugs", _INTRODUCTION, *("\n".join(lines) for lines in sections.values()))
+
+
+def _line(bug: KnownBug) -> str:
+    first_sentence = bug.what_went_wrong.partition(". ")[0].removesuffix(".")
+    return f"- `{bug.bug_id}`: {first_sentence}. {names_in_code(bug.rules)}"

@@ -1,1 +1,1 @@
-"""Known bugs, one file an area: each breaks the fewest guards of the real components."""
+"""Known bugs, one module per area. A bug overrides as few methods of the correct components as possible."""

@@ -1,4 +1,4 @@
-"""All known bugs, from the files of their areas."""
+"""The catalogue of all known bugs, and the settings and patches that switch them on."""
 
 from collections.abc import Mapping, Sequence
 from functools import cache
@@ -24,7 +24,7 @@ def all_bugs() -> dict[str, KnownBug]:
 
 
 def find_bug(bug_id: str, mode: str) -> KnownBug:
-    """The bug of that id. Raises InputError when there is none, or when it is one of another mode."""
+    """Return the bug with that id. Raises InputError if it is unknown or belongs to another mode."""
     bugs = all_bugs()
     bug = bugs.get(bug_id)
     if bug is None:
@@ -36,13 +36,18 @@ def find_bug(bug_id: str, mode: str) -> KnownBug:
 
 
 def consumer_config_with(bug_ids: Sequence[str], mode: str, given: Mapping[str, str]) -> dict[str, str]:
-    """The old consumer's properties: what the user gave, and the settings that these bugs are. Raises InputError when
-    a bug is unknown or they contradict each other."""
+    """Return the `given` properties of the old consumer, plus those that these bugs need.
+
+    Raises InputError if a bug is unknown or the properties conflict.
+    """
     return _config_with({bug_id: find_bug(bug_id, mode).consumer_config for bug_id in bug_ids}, given)
 
 
 def kafka_config_with(bug_ids: Sequence[str], mode: str, given: Mapping[str, str]) -> dict[str, str]:
-    """The same for the properties of brokers and controllers."""
+    """Return the `given` properties of brokers and controllers, plus those that these bugs need.
+
+    Raises InputError if a bug is unknown or the properties conflict.
+    """
     return _config_with({bug_id: find_bug(bug_id, mode).kafka_config for bug_id in bug_ids}, given)
 
 
@@ -56,7 +61,10 @@ def _config_with(needed: Mapping[str, tuple[tuple[str, str], ...]], given: Mappi
 
 
 def composer_with(bug_ids: Sequence[str], mode: str) -> Composer:
-    """The composer that switches these bugs on. Raises InputError when one is unknown or two break the same method."""
+    """Return the composer that switches these bugs on.
+
+    Raises InputError if a bug is unknown, or two bugs override the same method.
+    """
     patches = [patch for bug_id in dict.fromkeys(bug_ids) for patch in find_bug(bug_id, mode).patches]
     try:
         composer = Composer(patches)

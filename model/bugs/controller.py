@@ -1,4 +1,4 @@
-"""Known bugs of the controller, each over the guard that mends it in `fencepost.model.controller`."""
+"""Known bugs of the KRaft controller (`fencepost.model.controller`)."""
 
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.controller.cluster_control import ClusterControl
@@ -17,34 +17,30 @@ from fencepost.model.protocol.controller import (
 
 
 class KeepsNewIncarnationInIsr(ClusterControl):
-    """A broker that registers anew before it was fenced stays in every ISR, and leads what it led."""
+    """A broker that re-registers before it is fenced keeps its ISRs and leaderships, as before 4.0-IV0."""
 
     def must_leave_isrs(self, request: BrokerRegistrationRequest, existing: BrokerRegistration) -> bool:
-        """Never, as below metadata.version 4.0-IV0."""
         return False
 
 
 class IgnoresBrokerEpochsInIsr(ReplicationControl):
-    """A member of a proposed ISR may be any incarnation of its broker."""
+    """The broker epochs in a proposed ISR are ignored, as before NewIsrWithEpochs."""
 
     def is_other_incarnation(self, broker_epoch: int, registration: BrokerRegistration) -> bool:
-        """Never, as before NewIsrWithEpochs."""
         return False
 
 
 class AcceptsFencedMembers(ReplicationControl):
-    """A member of a proposed ISR may be fenced or in its controlled shutdown."""
+    """A proposed ISR may contain fenced or stopping brokers, as before INELIGIBLE_REPLICA."""
 
     def is_fenced_or_shutting_down(self, registration: BrokerRegistration) -> bool:
-        """Never, as before INELIGIBLE_REPLICA."""
         return False
 
 
-class FencesWhoIsAhead(ReplicationControl):
-    """A deposed controller tells a leader with newer epochs that it is the leader who is late."""
+class FencesNewerLeader(ReplicationControl):
+    """A deposed controller treats a leader's newer epochs as stale ones."""
 
     def error_for_epochs_ahead(self, request: AlterPartitionRequest, partition: PartitionRegistration) -> str | None:
-        """As if every difference of epochs meant that the sender's are old."""
         if request.leader_epoch > partition.leader_epoch:
             return errors.FENCED_LEADER_EPOCH
         if request.partition_epoch > partition.partition_epoch:
@@ -53,58 +49,51 @@ class FencesWhoIsAhead(ReplicationControl):
 
 
 class RaisesEpochOfSameIncarnation(ClusterControl):
-    """A broker that repeats its registration gets a new broker epoch, and its own requests under way are stale."""
+    """A retried registration gets a new broker epoch."""
 
     def keeps_broker_epoch(self, request: BrokerRegistrationRequest, existing: BrokerRegistration) -> bool:
-        """Never."""
         return False
 
 
 class TakesOvertakenProposals(LateRequests):
-    """A proposal counts whenever it arrives."""
+    """An AlterPartition is accepted even if it arrives after its retry."""
 
     def is_overtaken(self, request: AlterPartitionRequest, reply: Reply) -> bool:
-        """Never."""
         return False
 
 
 class TakesOldHeartbeats(LateRequests):
-    """A heartbeat counts whenever it arrives."""
+    """A heartbeat is accepted even if it arrives after the broker has shut down."""
 
     def is_from_before_shutdown(self, registration: BrokerRegistration | None, reply: Reply) -> bool:
-        """Never."""
         return False
 
 
-class CarriesOutWhatWasGivenUp(QuorumController):
-    """A forwarded request counts whenever it arrives."""
+class ExecutesAbandonedRequests(QuorumController):
+    """A forwarded request is executed even if the broker has abandoned it, as in 4.0."""
 
     def is_abandoned(self, reply: Reply) -> bool:
-        """Never looked at, as in 4.0."""
         return False
 
 
 class WaitsForTheNewestRecord(ClusterControl):
-    """A broker has caught up only when it has applied everything, and the log grows while it does."""
+    """A broker has caught up only when it has applied the whole log, which keeps growing."""
 
     def has_caught_up(self, request: BrokerHeartbeatRequest, registration: BrokerRegistration) -> bool:
-        """Up to the end of the log."""
         return request.current_metadata_offset >= self._image.next_offset - 1
 
 
 class AwaitsEveryChange(ClusterControl):
-    """A broker that shuts down has to wait for all that is written while it does."""
+    """Every heartbeat raises the offset that a controlled shutdown waits for."""
 
     def sets_shutdown_offset(self, state: HeartbeatState) -> bool:
-        """At every heartbeat."""
         return True
 
 
 class CountsHandledHeartbeatsOnly(ClusterControl):
-    """A heartbeat that the controller is too busy to handle in time says nothing of its broker."""
+    """A heartbeat that times out in the queue does not renew the session."""
 
     def renews_session_on_arrival(self) -> bool:
-        """No."""
         return False
 
 
@@ -114,13 +103,13 @@ BUGS: tuple[KnownBug, ...] = (
         "A delayed copy of a forwarded deletion deletes a re-created topic. The broker had timed out and retried the "
         "request.",
         "NodeToControllerRequestThread and ControllerApis.deleteTopics of 4.0.0, from reading the source",
-        ("TopicLastsUntilDeleted", "NoAckedRecordLost", "MetadataWritesLinearizable"), (CarriesOutWhatWasGivenUp,),
+        ("TopicLastsUntilDeleted", "NoAckedRecordLost", "MetadataWritesLinearizable"), (ExecutesAbandonedRequests,),
     ),
     KnownBug(
         "LATE-ALTER-PARTITION", "any",
         "A delayed AlterPartition adds an out-of-sync follower to the ISR. The leader's retry was refused, so it has "
         "committed records without that follower. If the follower is elected, acknowledged records are lost.",
-        "ReplicationControlManager.alterPartition, seen on real brokers of 3.9.1 to 4.1.0; no JIRA found",
+        "ReplicationControlManager.alterPartition, seen on real brokers of 3.9.1 to 4.4.0; no JIRA found",
         ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "NoAckedRecordLost"), (TakesOvertakenProposals,),
         ("StrongIsr", "WeakIsr", "LeaderCompleteness"),
     ),
@@ -159,7 +148,7 @@ BUGS: tuple[KnownBug, ...] = (
         "INVALID_UPDATE_VERSION instead of NOT_CONTROLLER. The leader waits for metadata that never comes, and its ISR "
         "is stuck.",
         "KAFKA-14154; commit 5990471b8ca",
-        ("IsrEventuallyConverges", "IsrBoundedTime"), (FencesWhoIsAhead,),
+        ("IsrEventuallyConverges", "IsrBoundedTime"), (FencesNewerLeader,),
     ),
     KnownBug(
         "KAFKA-16952", "kraft",

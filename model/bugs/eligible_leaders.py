@@ -1,7 +1,6 @@
-"""Known bugs about who is elected when the ISR cannot help: eligible leader replicas (KIP-966) and unclean elections.
+"""Known bugs of elections outside the ISR: eligible leader replicas (ELR, KIP-966) and unclean elections.
 
-Eligible leader replicas are on with the bugs about them: without them the last member of an ISR stays in it whatever it
-has lost, which is what they are there to mend.
+The ELR bugs switch ELR on. Without ELR, the last member stays in the ISR whatever it has lost.
 """
 
 from typing import Any
@@ -15,27 +14,24 @@ from fencepost.model.metadata.records import PartitionChangeRecord
 from fencepost.model.protocol.controller import BrokerRegistrationRequest
 
 
-class TakesEveryEndForClean(ClusterControl):
-    """A broker that lost power stays eligible, whatever its logs have lost."""
+class AssumesCleanShutdown(ClusterControl):
+    """Every shutdown counts as clean, so a broker stays eligible after a power loss."""
 
     def has_shut_down_cleanly(self, request: BrokerRegistrationRequest, existing: BrokerRegistration) -> bool:
-        """Always."""
         return True
 
 
-class ElectsWhoeverLedLast(PartitionChangeBuilder):
+class ElectsFencedLastLeader(PartitionChangeBuilder):
     """The last known leader is elected although it is fenced."""
 
     def may_lead_again(self, replica: int) -> bool:
-        """Always."""
         return True
 
 
-class ForgetsWhoIsEligible(ReplicationControl):
-    """A new min.insync.replicas makes nobody eligible, whoever would be by the new minimum (ClearElrRecord)."""
+class ClearsEligibleLeaders(ReplicationControl):
+    """A change of min.insync.replicas clears every ELR instead of recomputing it (ClearElrRecord)."""
 
     def minimum_isr_changes(self, topic: str, minimum: int) -> list[Any]:
-        """Nobody, for every partition."""
         topic_id = self._image.topics.get(topic, "")
         return [PartitionChangeRecord(topic_id, index, eligible_leader_replicas=(), last_known_elr=())
                 for index, partition in enumerate(self._image.topic_partitions(topic_id))
@@ -57,7 +53,7 @@ BUGS: tuple[KnownBug, ...] = (
         "The last replica stays eligible after an unclean shutdown. It has lost its unsynced records but is elected, "
         "and the other replicas truncate committed records.",
         "KIP-966 (KAFKA-15332); PartitionChangeBuilder.maybePopulateTargetElr",
-        ("LeaderCompleteness", "LeaderCandidateCompleteness", "NoAckedRecordLost"), (TakesEveryEndForClean,),
+        ("LeaderCompleteness", "LeaderCandidateCompleteness", "NoAckedRecordLost"), (AssumesCleanShutdown,),
         kafka_config=_ELR,
     ),
     KnownBug(
@@ -65,7 +61,7 @@ BUGS: tuple[KnownBug, ...] = (
         "The last known leader is elected although it is fenced. This happens when both the ISR and the eligible "
         "leader replicas are empty.",
         "PR apache/kafka#20200; PartitionChangeBuilder.canElectLastKnownLeader of 3.9",
-        ("NoFencedBrokerInIsr",), (ElectsWhoeverLedLast,), kafka_config=_ELR,
+        ("NoFencedBrokerInIsr",), (ElectsFencedLastLeader,), kafka_config=_ELR,
     ),
     KnownBug(
         "ELR-CLEARED", "kraft",
@@ -73,6 +69,6 @@ BUGS: tuple[KnownBug, ...] = (
         "moment never gets one again.",
         "ClearElrRecord (KAFKA-16540); TopicDelta.replay and ReplicationControlManager.replay of 4.1",
         ("IsrEventuallyConverges", "IsrBoundedTime", "LeaderBoundedTime", "EventuallyWriteAcked"),
-        (ForgetsWhoIsEligible,), kafka_config=_ELR,
+        (ClearsEligibleLeaders,), kafka_config=_ELR,
     ),
 )

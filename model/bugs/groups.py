@@ -1,4 +1,4 @@
-"""Known bugs of the group coordinator: what it did, or would do without one of its guards."""
+"""Known bugs of the group coordinator: real ones, and checks that are removed on purpose."""
 
 from fencepost.model.broker.group_coordinator import GroupCoordinator
 from fencepost.model.broker.group_partition import GroupPartition
@@ -7,78 +7,66 @@ from fencepost.model.bugs.registry import KnownBug
 
 
 class NoCommitFencing(GroupCoordinator):
-    """Commits are taken from any instance, member and generation."""
+    """Commits are accepted from any instance, member and generation."""
 
     def is_fenced_instance(self, group: Group, instance_id: str | None, member_id: str) -> bool:
-        """Never."""
         return False
 
     def is_unknown_member(self, group: Group, instance_id: str | None, member_id: str) -> bool:
-        """Never."""
         return False
 
     def is_illegal_generation(self, group: Group, generation: int) -> bool:
-        """Never."""
         return False
 
 
 class NoGenerationCheck(GroupCoordinator):
-    """Commits are taken from members in any generation."""
+    """Commits are accepted with any generation."""
 
     def is_illegal_generation(self, group: Group, generation: int) -> bool:
-        """Never."""
         return False
 
 
 class NoMemberAndGenerationCheck(GroupCoordinator):
-    """Commits are taken from members that were removed: without the second check, the first is masked."""
+    """Commits are accepted from removed members. The generation check is removed too, because it would hide that."""
 
     def is_unknown_member(self, group: Group, instance_id: str | None, member_id: str) -> bool:
-        """Never."""
         return False
 
     def is_illegal_generation(self, group: Group, generation: int) -> bool:
-        """Never."""
         return False
 
 
 class NoInstanceAndMemberCheck(GroupCoordinator):
-    """Commits are taken from static members whose instance id another member holds by now."""
+    """Commits are accepted from static members that were replaced."""
 
     def is_fenced_instance(self, group: Group, instance_id: str | None, member_id: str) -> bool:
-        """Never."""
         return False
 
     def is_unknown_member(self, group: Group, instance_id: str | None, member_id: str) -> bool:
-        """Never."""
         return False
 
 
 class NoCoordinatorEpoch(GroupCoordinator):
-    """Elections and resignations are obeyed in whatever order they are handled; what is owned is not loaded again."""
+    """Elections and resignations are applied in any order, and a loaded partition is never reloaded."""
 
     def is_overtaken(self, partition: int, epoch: int) -> bool:
-        """Never."""
         return False
 
     def is_cache_current(self, shard: GroupPartition, epoch: int) -> bool:
-        """Always."""
         return True
 
 
 class ServeAfterPartialLoad(GroupCoordinator):
-    """A partition is served though its loading stopped early."""
+    """A partition is served after the first step of its load."""
 
     def is_loaded(self, position: int, end_offset: int, error: str | None) -> bool:
-        """After the first step already."""
         return True
 
 
 class CompleteByOffsetOnly(GroupCoordinator):
-    """A high watermark completes writes whatever log it is of."""
+    """A high watermark completes pending writes even if it belongs to another leader epoch."""
 
     def is_from_other_epoch(self, shard: GroupPartition, leader_epoch: int) -> bool:
-        """Nobody looks."""
         return False
 
 

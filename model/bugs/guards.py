@@ -1,4 +1,4 @@
-"""The methods that a known bug breaks: each overrides one of a real component, and that one is the guard."""
+"""Finds the methods of the model that a known bug overrides. These methods are called its guards."""
 
 import inspect
 from typing import NamedTuple
@@ -9,10 +9,11 @@ _PACKAGE = "fencepost."
 
 
 class Guard(NamedTuple):
-    """A method of the model that a bug replaces.
+    """A method of the model that a bug overrides.
 
-    file: from the top of the source, as in `model/broker/partition.py`. method: with its class. decides: what it says
-    of itself, in a sentence.
+    file: its path in the source tree, such as `model/broker/partition.py`.
+    method: `Class.method`.
+    decides: the first sentence of its docstring.
     """
 
     file: str
@@ -21,12 +22,12 @@ class Guard(NamedTuple):
 
 
 def guards_of(bug: KnownBug) -> list[Guard]:
-    """What the bug breaks, each once; nothing for a bug that is a setting."""
+    """Return each method that the bug overrides, once. The list is empty for a bug that is only a setting."""
     found: dict[tuple[type, str], None] = {}
     for patch in bug.patches:
-        ours = [one for one in patch.__mro__ if one.__module__.startswith(__package__ + ".")]
-        components = [one for one in patch.__mro__ if one not in ours]
-        for name in dict.fromkeys(name for one in ours for name in vars(one) if not name.startswith("__")):
+        patch_classes = [one for one in patch.__mro__ if one.__module__.startswith(__package__ + ".")]
+        components = [one for one in patch.__mro__ if one not in patch_classes]
+        for name in dict.fromkeys(name for one in patch_classes for name in vars(one) if not name.startswith("__")):
             component = next((one for one in components if name in vars(one)), None)
             if component is not None:
                 found[component, name] = None
@@ -35,6 +36,6 @@ def guards_of(bug: KnownBug) -> list[Guard]:
 
 def _guard(component: type, name: str) -> Guard:
     file = component.__module__.removeprefix(_PACKAGE).replace(".", "/") + ".py"
-    told = inspect.cleandoc(vars(component)[name].__doc__ or "").split("\n\n")[0]
-    sentence, stop, _ = " ".join(told.split()).partition(". ")
+    paragraph = inspect.cleandoc(vars(component)[name].__doc__ or "").split("\n\n")[0]
+    sentence, stop, _ = " ".join(paragraph.split()).partition(". ")
     return Guard(file, f"{component.__name__}.{name}", sentence + stop.strip())

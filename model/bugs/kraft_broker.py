@@ -1,4 +1,4 @@
-"""Known bugs of a broker's life in KRaft mode, each over the guard that mends it in `fencepost.model.broker`."""
+"""Known bugs of a KRaft broker's registration and startup (`fencepost.model.broker`)."""
 
 from fencepost.model.broker.lifecycle import BrokerLifecycle
 from fencepost.model.broker.replica_manager import ReplicaManager
@@ -6,26 +6,23 @@ from fencepost.model.bugs.registry import KnownBug
 
 
 class NeverRegistersAgain(BrokerLifecycle):
-    """A broker that another incarnation has replaced goes on with its heartbeats, which are refused for ever."""
+    """A broker whose registration was replaced keeps sending heartbeats that are refused, as in 3.9 to 4.1."""
 
     def must_register_again(self) -> bool:
-        """Never, as in 3.9 to 4.1."""
         return False
 
 
-class DeletesWhatIsNotStray(ReplicaManager):
-    """A broker that starts keeps the logs of others' partitions, and deletes its own."""
+class InvertsStrayCheck(ReplicaManager):
+    """The test for stray logs is inverted: a starting broker deletes its own logs and keeps the others."""
 
     def is_stray(self, topic_id: str, index: int) -> bool:
-        """The other way round."""
         return not super().is_stray(topic_id, index)
 
 
-class StopsWhatHasAStraysName(ReplicaManager):
-    """Stray logs go once the replicas are there, each with the replica that has the partition's name by then."""
+class DeletesStraysByName(ReplicaManager):
+    """Stray logs are deleted after the replicas have started, and a replica with the same name is stopped too."""
 
     def delete_stray_logs(self) -> None:
-        """Not yet."""
         self._node.schedule(0, self._delete_by_name)
 
     def _delete_by_name(self) -> None:
@@ -50,13 +47,13 @@ BUGS: tuple[KnownBug, ...] = (
         "A starting broker deletes its own replicas as stray. It is then elected with an empty log wherever it is the "
         "last ISR member.",
         "commit a75997f2794",
-        ("NoAckedRecordLost", "LeaderCompleteness"), (DeletesWhatIsNotStray,),
+        ("NoAckedRecordLost", "LeaderCompleteness"), (InvertsStrayCheck,),
     ),
     KnownBug(
         "KAFKA-14616", "kraft",
         "Deleting a stray replica also stops the re-created topic's replica. This happens when a broker starts, if the "
         "topic was re-created while it was down. The partition stays under-replicated until the next restart.",
         "commit f7feb43af35",
-        ("IsrEventuallyConverges",), (StopsWhatHasAStraysName,),
+        ("IsrEventuallyConverges",), (DeletesStraysByName,),
     ),
 )

@@ -1,4 +1,4 @@
-"""Published bugs of the migration from ZooKeeper to KRaft, each over the guard in `fencepost.model.migration`."""
+"""Published bugs of the migration from ZooKeeper to KRaft (`fencepost.model.migration`)."""
 
 from collections.abc import Callable
 from typing import Any
@@ -13,48 +13,42 @@ from fencepost.model.migration.zookeeper_metadata import ZooKeeperMetadata
 from fencepost.model.zk_controller import znodes
 
 
-class GoesOnWithWhatComesNext(MigrationDriver):
-    """A new controller writes to ZooKeeper what changes from now on."""
+class SkipsSyncToZooKeeper(MigrationDriver):
+    """A new controller skips SYNC_KRAFT_TO_ZK, and writes only new changes to ZooKeeper."""
 
     def state_after_fail_over(self) -> str:
-        """The next one but one."""
         return KRAFT_CONTROLLER_TO_BROKER_COMM
 
 
 class ForgetsEarlyElection(MigrationDriver):
-    """Who leads is of no interest to a driver without a session."""
+    """The driver ignores a leader change while it has no ZooKeeper session."""
 
     def on_leader_change(self, leads: bool, epoch: int) -> None:
-        """Forgotten."""
         if self._client.session_id:
             super().on_leader_change(leads, epoch)
 
 
-class TrustsItsRead(MigrationZk):
-    """The version of /migration is the one that was read before the claim."""
+class UsesStaleMigrationVersion(MigrationZk):
+    """The controller uses the version of /migration that it read before its claim."""
 
     def learn_version(self, znode: znodes.MigrationZnode, then: Callable[..., None], *context: Any) -> None:
-        """Nothing to learn."""
         then(*context)
 
 
 class WritesBehindUnfenced(MigrationZk):
-    """Writes go out bare."""
+    """Dual writes check neither /controller_epoch nor /migration."""
 
     def must_check_controller_epoch(self) -> bool:
-        """Never."""
         return False
 
     def must_check_migration_version(self) -> bool:
-        """Never."""
         return False
 
 
 class TakesTheLastBlock(ZooKeeperMetadata):
-    """The quorum begins with the last block of producer ids that ZooKeeper handed out."""
+    """The KRaft controller starts with the last block of producer ids that ZooKeeper allocated."""
 
     def next_producer_id(self, block: znodes.ProducerIdBlockZnode) -> int:
-        """The block's first."""
         return block.first_producer_id
 
 
@@ -62,47 +56,41 @@ class ShrinksIsrSilently(PartitionChangeBuilder):
     """A replica leaves the ISR without a new leader epoch."""
 
     def must_raise_epoch_for_shrink(self, isr: tuple[int, ...]) -> bool:
-        """Never."""
         return False
 
 
 class IgnoresEqualEpoch(HybridControlRequests):
-    """A role of the leader epoch that is known is no news."""
+    """A LeaderAndIsr with the current leader epoch is ignored, even from the KRaft controller."""
 
     def is_stale_leader_epoch(self, leader_epoch: int, local_epoch: int) -> bool:
-        """Whoever asks."""
         return leader_epoch <= local_epoch
 
 
-class TellsOfKnownTopicsOnly(MigrationPropagator):
-    """What the writer to ZooKeeper has dealt with is not new any more when the brokers are to be told."""
+class SkipsNewTopics(MigrationPropagator):
+    """New topics are left out of the requests to ZooKeeper-mode brokers."""
 
     def must_tell(self, topic_id: str) -> bool:
-        """Not of new ones."""
         return topic_id in self._context.topics.values()
 
 
 class KeepsReassignedReplicas(MigrationPropagator):
-    """Whoever is no replica any more is told to stop, and no more than that."""
+    """A broker that is no longer a replica is asked to stop, but not to delete its log."""
 
     def must_delete_reassigned(self) -> bool:
-        """Never."""
         return False
 
 
 class KeepsStrays(HybridControlRequests):
-    """A full LeaderAndIsr says nothing of what it does not name."""
+    """A broker keeps the replicas that a full LeaderAndIsr does not list."""
 
     def must_delete_stray(self) -> bool:
-        """Never."""
         return False
 
 
 class KnowsTopicsByName(HybridControlRequests):
-    """A replica is of the topic that has its name."""
+    """Topics are compared by name instead of by id."""
 
     def identity(self, topic: str, topic_id: str) -> str:
-        """The name."""
         return topic
 
 
@@ -112,13 +100,13 @@ BUGS: tuple[KnownBug, ...] = (
         "A new controller skips changes that never reached ZooKeeper. Its predecessor died after the quorum committed "
         "them. They are lost after a rollback to ZooKeeper.",
         "commit d27ba5bfba4",
-        ("WrittenUpToOffset", "WrittenBehind"), (GoesOnWithWhatComesNext,),
+        ("WrittenUpToOffset", "WrittenBehind"), (SkipsSyncToZooKeeper,),
     ),
     KnownBug(
         "KAFKA-16171", "migration",
         "A new controller caches a stale version of /migration. All of its writes to ZooKeeper then fail.",
         "commits 16ed7357b18 and 8aee314a466 (KAFKA-16667)",
-        ("DualWriteBoundedTime", "MigrationEventuallyCompletes"), (TrustsItsRead,),
+        ("DualWriteBoundedTime", "MigrationEventuallyCompletes"), (UsesStaleMigrationVersion,),
     ),
     KnownBug(
         "MIG-FENCE", "migration",
@@ -165,7 +153,7 @@ BUGS: tuple[KnownBug, ...] = (
         "ZooKeeper-mode brokers never learn of topics created during the migration. The partitions of these topics get "
         "no working leader.",
         "commit 1223b79973c",
-        ("LeaderBoundedTime", "IsrBoundedTime"), (TellsOfKnownTopicsOnly,),
+        ("LeaderBoundedTime", "IsrBoundedTime"), (SkipsNewTopics,),
     ),
     KnownBug(
         "KAFKA-17506", "migration",

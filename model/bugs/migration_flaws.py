@@ -1,4 +1,4 @@
-"""Flaws of 3.9's migration that were found here (docs/explanation/flaws-found-in-kafka.md), each over its guard."""
+"""Flaws of the migration in Kafka 3.9 that Fencepost found (docs/explanation/flaws-found-in-kafka.md)."""
 
 from typing import Any
 
@@ -21,27 +21,24 @@ from fencepost.model.zk_controller.znode_update import ZnodeUpdate
 
 
 class FailsWithoutQuotas(MigrationDriver):
-    """The quotas of a client that has none left are looked up, and the exception ends the whole write."""
+    """Removing a client's last quota throws an exception, which aborts the whole write to ZooKeeper."""
 
     def can_write(self, changes: dict[tuple[str, Any], None]) -> bool:
-        """Not if a client's last quota is removed."""
         left = [key[:2] for key in self._image.configs]
         return all(key[:2] in left for table, key in changes if table == "configs" and key[0] == "client")
 
 
-class HandsOutLate(GuardedProducerIds):
-    """A controller on ZooKeeper that was replaced may still hand out a block."""
+class AllocatesIdsWhenDeposed(GuardedProducerIds):
+    """A deposed ZooKeeper-mode controller can still allocate a block of producer ids."""
 
     def write_block(self, write: zk.SetDataOp, block: znodes.ProducerIdBlockZnode, reply: Reply) -> None:
-        """Whoever is in office."""
         IsrEvents.write_block(self, write, block, reply)
 
 
-class AddsOne(MigrationZk):
-    """Each claim raises /controller_epoch by one, however far the quorum's epoch is."""
+class IncrementsControllerEpoch(MigrationZk):
+    """Each claim raises /controller_epoch by one, even if the quorum's epoch is much higher."""
 
     def next_controller_epoch(self, stored: int, epoch: int) -> int:
-        """One more."""
         return stored + 1
 
 
@@ -49,7 +46,6 @@ class SkipsEpochCheck(QuorumRemoval):
     """The operator follows the manual as it was before KAFKA-20488."""
 
     def must_compare_epochs(self) -> bool:
-        """Never."""
         return False
 
 
@@ -57,71 +53,62 @@ class WritesStatesOnce(MigrationDriver):
     """Several changes of a partition are written as one."""
 
     def times_to_write(self, changes: int) -> int:
-        """Once at most."""
         return min(1, changes)
 
 
 class EndsAllControllers(QuorumRemoval):
-    """The controllers end in any order."""
+    """The operator stops the controllers without waiting for their writes to ZooKeeper."""
 
     def must_wait_for_writes(self) -> bool:
-        """Never."""
         return False
 
 
 class ObeysUnregistered(HybridControlRequests):
-    """A process without a broker epoch finds none stale."""
+    """A broker that has no KRaft broker epoch yet accepts requests with any broker epoch."""
 
     def is_stale_broker_epoch(self, broker_epoch: int) -> bool:
-        """As on ZooKeeper."""
         return ControlRequests.is_stale_broker_epoch(self, broker_epoch)
 
 
 class KeepsRestartedMembers(MigratingController):
-    """Who is in an ISR in ZooKeeper is in sync."""
+    """The ISRs are copied from ZooKeeper with members that have restarted since."""
 
     def is_restarted(self, registration: BrokerRegistration, in_sync: dict[int, str]) -> bool:
-        """Nobody looks."""
         return False
 
 
 class KeepsGoneLeaders(MigratingController):
-    """Who leads in ZooKeeper goes on to lead."""
+    """The leaders are copied from ZooKeeper even if they are fenced."""
 
     def is_gone(self, registration: BrokerRegistration | None) -> bool:
-        """Nobody looks."""
         return False
 
 
-class KeepsItsVersion(MigrationDriver):
-    """The version of /migration is that of the last answer."""
+class NeverRefreshesVersion(MigrationDriver):
+    """The cached version of /migration is not refreshed after a failed write."""
 
     def must_learn_version_again(self) -> bool:
-        """Never."""
         return False
 
 
 class WritesAclsUnguarded(GuardedAdminManager):
-    """ACLs are written whoever has claimed /controller."""
+    """Writes of ACLs are not fenced by the controller epoch; only writes of settings are."""
 
     def update(self, client: KafkaZkClient, path: str, *how: Any) -> ZnodeUpdate:
-        """Only settings are guarded."""
         return (ZnodeUpdate if path.startswith(znodes.ACLS) else GuardedUpdate)(client, path, *how)
 
 
-class NamesOnlyWhatIs(MigrationPropagator):
-    """A broker that is back hears of its replicas, and not that these are all."""
+class SendsNoFullLeaderAndIsr(MigrationPropagator):
+    """A restarted broker gets an incremental LeaderAndIsr instead of a full one."""
 
     def must_name_all_on_return(self) -> bool:
-        """Never."""
         return False
 
 
 class KeepsDeletedTopics(RolledBackRequests):
-    """A log stays until a controller says otherwise."""
+    """After a rollback, a log with another topic id is never replaced."""
 
     def may_replace_other_topic(self) -> bool:
-        """Never."""
         return False
 
 
@@ -131,7 +118,7 @@ BUGS: tuple[KnownBug, ...] = (
         "A deposed ZooKeeper-mode controller still allocates producer ids. The KRaft controller gives the same ids to "
         "other producers.",
         "KafkaController.processAllocateProducerIds and ZkProducerIdManager in 3.9; no JIRA found",
-        ("WrittenBehind",), (HandsOutLate,),
+        ("WrittenBehind",), (AllocatesIdsWhenDeposed,),
     ),
     KnownBug(
         "MIG-QUOTA-REMOVAL", "migration",
@@ -145,7 +132,7 @@ BUGS: tuple[KnownBug, ...] = (
         "After a rollback, partitions have a higher controller epoch than the controller. The ZooKeeper-mode "
         "controller refuses to change them, so they never get a new leader.",
         "ZkTopicMigrationClient and PartitionStateMachine.doElectLeaderForPartitions in 3.9; KAFKA-20488",
-        ("LeaderBoundedTime", "EventuallyLeaderElected"), (AddsOne, SkipsEpochCheck),
+        ("LeaderBoundedTime", "EventuallyLeaderElected"), (IncrementsControllerEpoch, SkipsEpochCheck),
     ),
     KnownBug(
         "ROLL-BACK-PARTITION-EPOCH", "migration",
@@ -171,7 +158,7 @@ BUGS: tuple[KnownBug, ...] = (
         "A broker that misses a topic deletion gets no full LeaderAndIsr. This ZooKeeper-mode broker keeps the log "
         "until the next controller failover, and refuses a new topic with that name.",
         "MigrationPropagator.sendRPCsToBrokersFromMetadataDelta in 3.9",
-        ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"), (NamesOnlyWhatIs,),
+        ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"), (SendsNoFullLeaderAndIsr,),
     ),
     KnownBug(
         "MIG-EARLY-OBEDIENCE", "migration",
@@ -199,7 +186,7 @@ BUGS: tuple[KnownBug, ...] = (
         "One lost response from ZooKeeper stops all dual writes. The controller mistakes its own write to /migration "
         "for another controller's, and never writes to ZooKeeper again.",
         "KafkaZkClient.retryMigrationRequestsUntilConnected in 3.9",
-        ("DualWriteBoundedTime", "MigrationEventuallyCompletes"), (KeepsItsVersion,),
+        ("DualWriteBoundedTime", "MigrationEventuallyCompletes"), (NeverRefreshesVersion,),
     ),
     KnownBug(
         "MIG-LATE-ACL", "migration",

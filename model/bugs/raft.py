@@ -1,4 +1,4 @@
-"""Known bugs of the Raft quorum, each over the guard that mends it in `fencepost.model.raft`."""
+"""Known bugs of the Raft quorum (`fencepost.model.raft`)."""
 
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.raft.core import LEADER, ElectionState, Role
@@ -6,18 +6,16 @@ from fencepost.model.raft.replica import RaftReplica
 
 
 class ForgetsItsLeadership(RaftReplica):
-    """A restarted leader does not know any more that it led its epoch."""
+    """A restarted leader forgets that it led its epoch, and starts as Unattached without a vote."""
 
     def is_former_leader(self, election: ElectionState) -> bool:
-        """Never, so that it starts as Unattached without a vote."""
         return False
 
 
 class ResumesItsLeadership(RaftReplica):
-    """A restarted leader goes on in its epoch, whatever its log has lost."""
+    """A restarted leader keeps leading if the quorum-state file names it, even if its log has lost records."""
 
     def initial_role(self) -> Role:
-        """Leader again, if that is what the quorum-state file says."""
         election: ElectionState = self._election_file.value
         if election.leader_id == self.node_id and election.leader_epoch >= self.log.last_epoch:
             return Role(LEADER, election.leader_epoch, self.node_id, None)
@@ -25,42 +23,37 @@ class ResumesItsLeadership(RaftReplica):
 
 
 class FetchesPastItsSyncedEnd(RaftReplica):
-    """A voter acknowledges, by its next fetch, what it has not synced."""
+    """A voter sends its next fetch, which acknowledges records, without syncing them."""
 
     def must_sync_before_next_fetch(self) -> bool:
-        """Never: the page cache writes it back some time."""
         return False
 
 
 class VotesWithoutSync(RaftReplica):
-    """A vote is answered before it is durable."""
+    """A vote is never synced. With a delayed sync, the window would be too short for a fault to hit."""
 
     def must_sync_vote(self) -> bool:
-        """Never: "some time later" would leave a window too short to be met."""
         return False
 
 
 class CommitsAtEpochStart(RaftReplica):
-    """The high watermark may stop short of the leader's own first record."""
+    """Off by one: records are committed when a majority has everything before the leader's first record."""
 
     def is_committed_by_own_epoch(self, end_offset: int, epoch_start_offset: int) -> bool:
-        """Off by one: a majority that holds everything before the epoch commits it."""
         return end_offset >= epoch_start_offset
 
 
 class NeverChecksQuorum(RaftReplica):
-    """A leader from which nobody fetches stays the leader."""
+    """A leader does not resign when the voters stop fetching."""
 
     def must_resign_without_quorum(self) -> bool:
-        """Never."""
         return False
 
 
 class NeverAsksForPreVotes(RaftReplica):
-    """A voter that hears nothing raises its epoch again and again, and deposes the leader when it comes back."""
+    """An isolated voter keeps raising its epoch, and deposes the leader when it reconnects, as before 4.0."""
 
     def must_ask_for_pre_votes(self) -> bool:
-        """Never (as before 4.0)."""
         return False
 
 

@@ -1,22 +1,22 @@
-"""What a known bug is, and the list of all of them."""
+"""The record that describes a known bug."""
 
 from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
 class KnownBug:
-    """A bug that Kafka had, or a guard whose removal Kafka's design says would be one.
+    """A bug that Kafka had, or the removal of a check that Kafka's design requires.
 
-    bug_id: without spaces; the JIRA's or KIP's where there is one.
+    bug_id: no spaces; the id of the JIRA ticket or KIP if there is one.
     mode: "kraft", "zk", "migration" or "any".
-    what_went_wrong: one or two sentences.
-    source: the commit, KIP or file that shows it.
-    rules: names of the rules of which one must catch it; a campaign that hunts it goes on until one does.
+    what_went_wrong: a few sentences. The first is short and stands alone in docs/reference/bugs.md.
+    source: the commit, KIP or file that shows the bug.
+    rules: one of these rules must catch it. A hunt continues until one does.
     patches: subclasses of the components that it breaks (see `fencepost.model.kernel.composition`).
-    also: names of other rules that it is known to break on its way.
-    consumer_config: (property, value) of the setting that has the flaw, where it was one; then nothing is patched.
-    kafka_config: the same for brokers and controllers; or, beside patches, what the bug needs to be seen.
-    faults: kinds that it needs, of those that strike only where they are named.
+    also: other rules that it is known to violate.
+    consumer_config: (property, value) pairs of the old consumer, if the bug is a setting. It then has no patches.
+    kafka_config: (property, value) pairs of brokers and controllers: the bug itself, or what its patches need.
+    faults: kinds of fault that it needs and that campaigns do not use by default.
     """
 
     bug_id: str

@@ -1,4 +1,4 @@
-"""Known bugs of replication: what Kafka's data plane did, or would do without one of its guards."""
+"""Known bugs of partition replication: real ones, and checks that are removed on purpose."""
 
 from fencepost.model.broker.fetcher import ReplicaFetcher
 from fencepost.model.broker.legacy_fetcher import LegacyFetcher
@@ -12,23 +12,20 @@ class NoFetchEpochFencing(Partition):
     """Requests of any leader epoch are served."""
 
     def epoch_error(self, current_leader_epoch: int) -> str | None:
-        """Never."""
         return None
 
 
 class TruncateToHighWatermark(Partition):
-    """A new follower cuts its log to its own high watermark, which may trail."""
+    """A new follower truncates its log to its own high watermark, which may be stale."""
 
     def truncation_before_fetch(self) -> int | None:
-        """Its high watermark."""
         return self.high_watermark
 
 
 class NoLastFetchedEpoch(ReplicaFetcher):
-    """Fetches do not say the last epoch (before 2.7), so that a divergence is not found at fetch time."""
+    """Fetches do not carry the last epoch (as before 2.7), so they cannot detect a divergence."""
 
     def last_fetched_epoch(self, partition: Partition) -> int:
-        """Unknown."""
         return -1
 
 
@@ -36,23 +33,20 @@ class CountDivergingFetch(Partition):
     """A fetch counts for the high watermark though its log diverges."""
 
     def may_count_fetch(self, diverging: tuple[int, int] | None) -> bool:
-        """Always."""
         return True
 
 
 class EqualEpochClearsPending(Partition):
-    """Metadata of the partition epoch that the leader already has wipes out a pending change."""
+    """Metadata with the partition epoch that the leader already has clears a pending ISR change."""
 
     def metadata_replaces_isr(self, partition_epoch: int) -> bool:
-        """An equal epoch does too."""
         return partition_epoch >= self.partition_epoch
 
 
 class ForgetsLeavingReplicas(Partition):
-    """Who is no replica any more counts no longer, be it in the ISR or not."""
+    """The leader stops tracking an ISR member that is no longer a replica, as in 3.9."""
 
     def tracked_followers(self) -> tuple[int, ...]:
-        """The other replicas only, as in 3.9."""
         return tuple(replica for replica in self.replicas if replica != self._node.node_id)
 
 
@@ -60,83 +54,78 @@ class JoinAtHighWatermark(Partition):
     """A follower joins the ISR as soon as it has reached the leader's, possibly stale, high watermark."""
 
     def is_in_sync(self, follower: FollowerState) -> bool:
-        """Without the beginning of the epoch."""
         return follower.end_offset >= self.high_watermark
 
 
 class CommittedIsrOnly(Partition):
-    """The high watermark waits for the committed ISR only, not for what a pending change may make of it."""
+    """The high watermark waits only for the committed ISR, and ignores a pending change."""
 
     def counts_for_high_watermark(self, replica: int) -> bool:
-        """Members of the committed ISR."""
         return replica in self.isr
 
 
-class WaitsForWhoHasLeft(Partition):
-    """The answer to an ISR change does not move the high watermark."""
+class WaitsForRemovedMember(Partition):
+    """A confirmed ISR change does not advance the high watermark; only the next fetch or append does."""
 
     def on_isr_committed(self) -> None:
-        """Nothing: the next fetch or append will see to it."""
+        pass
 
 
-class WaitsForWhoShutsDown(Partition):
-    """The high watermark waits for a follower that was caught up lately, be it on its way out."""
+class WaitsForStoppingFollower(Partition):
+    """The high watermark waits for a follower that was caught up recently, even if that is shutting down."""
 
     def may_join_soon(self, replica: int) -> bool:
-        """Whether or not it may join."""
         return self.was_caught_up_recently(replica)
 
 
-class LooksWithTheNextWrite(Partition):
-    """The high watermark goes on waiting for a follower that was about to join the ISR and is gone."""
+class NeverRechecksHighWatermark(Partition):
+    """The high watermark is not rechecked periodically, so it can keep waiting for a follower that has stopped."""
 
     def recheck_high_watermark(self) -> None:
-        """Nobody does."""
+        pass
 
 
-class BelievesThatThereIsNoTopic(Partition):
-    """A leader asks no more for its ISR change once a controller has answered that it does not know the topic."""
+class GivesUpOnUnknownTopic(Partition):
+    """A leader does not retry an ISR change after a controller has answered that the topic is unknown."""
 
     def waits_for_metadata(self, error: str | None) -> bool:
-        """For those errors, too."""
         unknown = (errors.UNKNOWN_TOPIC_ID, errors.UNKNOWN_TOPIC_OR_PARTITION)
         return error in unknown or super().waits_for_metadata(error)
 
 
-class JudgesAnOlderFetch(Partition):
-    """Whether a replica has caught up is read from one fetch, and its broker epoch from a later one. In Kafka another
-    thread had to take that later fetch in between; here it may come at any time in the leader's epoch."""
+class UsesOlderFetchOffset(Partition):
+    """The in-sync check uses the highest offset of an earlier fetch, but the broker epoch of the latest one.
 
-    _judged: tuple[int, dict[int, int]] = (-1, {})
+    In Kafka, another thread had to handle the later fetch in between. Here it can come at any time in the leader epoch.
+    """
+
+    _highest_offsets: tuple[int, dict[int, int]] = (-1, {})
 
     def maybe_expand_isr(self, replica: int) -> None:
-        """By the furthest offset at which the replica was judged before."""
-        if self._judged[0] != self.leader_epoch:
-            self._judged = (self.leader_epoch, {})
-        judged, follower = self._judged[1], self.followers[replica]
+        if self._highest_offsets[0] != self.leader_epoch:
+            self._highest_offsets = (self.leader_epoch, {})
+        highest, follower = self._highest_offsets[1], self.followers[replica]
         end_offset = follower.end_offset
-        follower.end_offset = judged[replica] = max(end_offset, judged.get(replica, -1))
+        follower.end_offset = highest[replica] = max(end_offset, highest.get(replica, -1))
         super().maybe_expand_isr(replica)
         follower.end_offset = end_offset
 
 
 class AsksOnce(LegacyFetcher):
-    """A follower that does not know the epoch of the leader's answer takes its end all the same."""
+    """A follower ignores the epoch in the leader's response, and truncates to its offset (KIP-101 without KIP-279)."""
 
     def truncation_offset(self, partition: Partition, epoch: int, end_offset: int) -> tuple[int, bool]:
-        """Where the leader says, as if an answer had no epoch (KIP-101)."""
         return min(end_offset, partition.log.end_offset), True
 
 
-class CutsForAnotherLeaderOnly(LegacyFetcher):
-    """A follower whose leader is the one from before goes on fetching where it was."""
+class TruncatesForNewLeaderOnly(LegacyFetcher):
+    """A follower does not truncate if the new epoch has the same leader."""
 
     def must_truncate_first(self, last_leader_id: int) -> bool:
-        """Not in every new epoch."""
         return last_leader_id != self._leader_id
 
 
-_ASKING = (("fencepost.replica.truncation.on.fetch", "false"),)
+_LEGACY_FETCHER = (("fencepost.replica.truncation.on.fetch", "false"),)
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
@@ -181,50 +170,51 @@ BUGS: tuple[KnownBug, ...] = (
         "The high watermark does not advance after an ISR shrink. Records that waited for the removed replica stay "
         "uncommitted until the next fetch or write.",
         "commit 26ee78f3923",
-        ("CommitBoundedTime",), (WaitsForWhoHasLeft, LooksWithTheNextWrite),
+        ("CommitBoundedTime",), (WaitsForRemovedMember, NeverRechecksHighWatermark),
     ),
     KnownBug(
         "KAFKA-15021", "any",
         "The high watermark waits for a follower that has shut down. The follower has left the ISR and no longer "
         "fetches, but commits stall for replica.lag.time.max.ms.",
         "commit 8ad0ed3e618",
-        ("CommitBoundedTime",), (WaitsForWhoShutsDown, LooksWithTheNextWrite),
+        ("CommitBoundedTime",), (WaitsForStoppingFollower, NeverRechecksHighWatermark),
     ),
     KnownBug(
         "SLEPT-THROUGH-CREATION", "kraft",
         "A deposed controller's unknown-topic error blocks an ISR change. It was paused while the topic was created. "
         "The leader waits for metadata that never comes, and does not retry.",
         "Partition.handleAlterPartitionError of 4.0, from reading the source",
-        ("IsrBoundedTime", "IsrEventuallyConverges"), (BelievesThatThereIsNoTopic,),
+        ("IsrBoundedTime", "IsrEventuallyConverges"), (GivesUpOnUnknownTopic,),
     ),
     KnownBug(
         "GONE-BEFORE-JOINING", "any",
         "A follower that disappears before joining the ISR blocks commits. The high watermark waits for it beyond "
         "replica.lag.time.max.ms, until the next write.",
         "Partition.updateFollowerFetchState and maybeIncrementLeaderHW of 4.0, from reading the source",
-        ("CommitBoundedTime",), (LooksWithTheNextWrite,),
+        ("CommitBoundedTime",), (NeverRechecksHighWatermark,),
     ),
     KnownBug(
         "KAFKA-6361", "any",
         "Logs diverge after two quick leader changes. A follower asks for the end of an epoch that the new leader "
         "never had, truncates too little, and keeps a record that differs from the leader's.",
         "KIP-279; commit 9679c44d2b5",
-        ("LogMatching", "WeakIsr"), (AsksOnce,), kafka_config=_ASKING,
+        ("LogMatching", "WeakIsr"), (AsksOnce,), kafka_config=_LEGACY_FETCHER,
     ),
     KnownBug(
         "KAFKA-7164", "any",
         "A follower that missed an epoch skips truncation under the same leader. It keeps records that another leader "
         "has replaced in between.",
         "commit 69283b4038a",
-        ("LogMatching", "WeakIsr", "StrongIsr", "LeaderCandidateCompleteness"), (CutsForAnotherLeaderOnly,),
-        kafka_config=(*_ASKING, ("fencepost.raft.max.fetch.records", "1000")),
+        ("LogMatching", "WeakIsr", "StrongIsr", "LeaderCandidateCompleteness"), (TruncatesForNewLeaderOnly,),
+        # With large metadata fetches, a broker that was cut off receives several leader changes at once.
+        kafka_config=(*_LEGACY_FETCHER, ("fencepost.raft.max.fetch.records", "1000")),
     ),
     KnownBug(
         "KAFKA-15221", "kraft",
         "A leader combines an old fetch offset with a newer broker epoch. It proposes the follower for the ISR "
         "although that has lost the end of its log in between, and the controller cannot detect this.",
         "commit d46781d4db3",
-        ("UncleanReplicaExcluded", "LeaderCandidateCompleteness"), (JudgesAnOlderFetch,),
+        ("UncleanReplicaExcluded", "LeaderCandidateCompleteness"), (UsesOlderFetchOffset,),
     ),
     KnownBug(
         "KIP-497", "any",

@@ -1,7 +1,7 @@
-"""Known bugs of ZooKeeper mode's brokers, each over a guard of what a controller tells them.
+"""Known bugs of ZooKeeper-mode brokers: missing checks of controller requests.
 
-A controller that has been replaced has often closed its connections too, and Kafka obeys what arrives over these: so do
-the brokers with a bug that is about such controllers.
+A deposed controller has often closed its connections, and Kafka still obeys the requests that arrive on them. So the
+ZOMBIE-CTRL bugs also remove the model's check for abandoned requests.
 """
 
 from fencepost.model.broker.partition import Partition
@@ -11,72 +11,63 @@ from fencepost.model.metadata.image import PartitionRegistration
 from fencepost.model.zk_broker.control_requests import ControlRequests
 
 
-class ObeysWhatWasGivenUp(ControlRequests):
-    """Requests are obeyed whenever they arrive."""
+class ObeysAbandonedRequests(ControlRequests):
+    """Requests are obeyed even if the controller has abandoned them, as in 3.9."""
 
     def is_abandoned(self, reply: Reply) -> bool:
-        """Never looked at, as in 3.9."""
         return False
 
 
-class ObeysZombieLeaderAndIsr(ObeysWhatWasGivenUp):
+class ObeysZombieLeaderAndIsr(ObeysAbandonedRequests):
     """LeaderAndIsr of any controller is obeyed."""
 
     def is_stale_leader_and_isr(self, controller_epoch: int) -> bool:
-        """Never."""
         return False
 
 
-class ObeysZombieUpdateMetadata(ObeysWhatWasGivenUp):
+class ObeysZombieUpdateMetadata(ObeysAbandonedRequests):
     """UpdateMetadata of any controller is obeyed."""
 
     def is_stale_update_metadata(self, controller_epoch: int) -> bool:
-        """Never."""
         return False
 
 
-class ObeysZombieStopReplica(ObeysWhatWasGivenUp):
+class ObeysZombieStopReplica(ObeysAbandonedRequests):
     """StopReplica of any controller is obeyed."""
 
     def is_stale_stop_replica(self, controller_epoch: int) -> bool:
-        """Never."""
         return False
 
 
-class ObeysWhatWasMeantForPredecessor(ControlRequests):
-    """Requests are obeyed whichever incarnation of the broker they were meant for."""
+class IgnoresBrokerEpoch(ControlRequests):
+    """Requests are obeyed even if they were meant for a previous incarnation of the broker."""
 
     def is_stale_broker_epoch(self, broker_epoch: int) -> bool:
-        """Never."""
         return False
 
 
 class KnowsNoControllerAtFirst(ControlRequests):
-    """A process that has just started obeys whoever comes first."""
+    """A freshly started broker knows no controller epoch, and obeys the first controller that reaches it."""
 
     def first_controller_epoch(self, written: int) -> int:
-        """None."""
         return 0
 
 
 class TakesAnyLeaderEpoch(ControlRequests):
-    """A role is taken whatever its leader epoch; the controller epoch is all that counts."""
+    """LeaderAndIsr is applied with any leader epoch; only the controller epoch is checked."""
 
     def is_stale_leader_epoch(self, leader_epoch: int, local_epoch: int) -> bool:
-        """Never."""
         return False
 
 
 class GoesBackInEpochs(Partition):
-    """A partition takes the epochs that it is told."""
+    """A partition accepts epochs that are not newer than its own."""
 
     def become_leader(self, state: PartitionRegistration) -> None:
-        """Whatever the own epochs are."""
         self._forget_epochs(state)
         super().become_leader(state)
 
     def become_follower(self, state: PartitionRegistration) -> bool:
-        """Whatever the own epochs are."""
         self._forget_epochs(state)
         return super().become_follower(state)
 
@@ -118,7 +109,7 @@ BUGS: tuple[KnownBug, ...] = (
         "A broker does not check the broker epoch of controller requests. It obeys a request for its previous "
         "incarnation, and leads a replica that has lost the end of its log.",
         "KAFKA-7235; commit 2155c6d54b0; KafkaApis.isBrokerEpochStale",
-        ("EpochFencing",), (ObeysWhatWasMeantForPredecessor,),
+        ("EpochFencing",), (IgnoresBrokerEpoch,),
     ),
     KnownBug(
         "LATE-CONTROL-REQUEST", "zk",
@@ -126,7 +117,7 @@ BUGS: tuple[KnownBug, ...] = (
         "of a deleted topic, or deletes its replica of a re-created topic.",
         "RequestSendThread, KafkaApis.handleUpdateMetadataRequest and handleStopReplicaRequest of 3.9, from reading "
         "the source",
-        ("EventuallyMetadataConverges", "LeaderEpochMonotone", "NoAckedRecordLost"), (ObeysWhatWasGivenUp,),
+        ("EventuallyMetadataConverges", "LeaderEpochMonotone", "NoAckedRecordLost"), (ObeysAbandonedRequests,),
     ),
     KnownBug(
         "ZK-STARTED-BROKER", "zk",

@@ -1,4 +1,4 @@
-"""Known flaws of consumers before 0.9. Each was a setting, and switching the bug on is giving that setting."""
+"""Known flaws of the consumer before Kafka 0.9. Each is a setting, so `--bug` only sets it."""
 
 from fencepost.model.bugs.registry import KnownBug
 

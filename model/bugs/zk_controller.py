@@ -1,4 +1,4 @@
-"""Known bugs of ZooKeeper mode's controller, each over the guard that mends it in `fencepost.model.zk_controller`."""
+"""Known bugs of the ZooKeeper-mode controller (`fencepost.model.zk_controller`)."""
 
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.protocol import zookeeper as zk
@@ -16,10 +16,9 @@ from fencepost.model.zk_controller.request_batch import ControllerBrokerRequestB
 
 
 class AdoptsWatchedEpoch(ZkController):
-    """The controller epoch in memory follows /controller_epoch instead of being that of the own election."""
+    """The controller watches /controller_epoch and adopts its value, instead of keeping the epoch that it won."""
 
     def register_handlers(self) -> None:
-        """Watch /controller_epoch as well."""
         super().register_handlers()
         self._client.change_handlers[znodes.CONTROLLER_EPOCH] = self._on_epoch_changed
         self._client.request_all([zk.GetDataOp(znodes.CONTROLLER_EPOCH)], self._adopt)
@@ -33,34 +32,30 @@ class AdoptsWatchedEpoch(ZkController):
 
 
 class WritesWithoutEpochCheck(ControllerZk):
-    """Writes go out bare."""
+    """Writes do not check the controller epoch, as before 2.1."""
 
     def must_check_controller_epoch(self) -> bool:
-        """Never, as before 2.1."""
         return False
 
 
 class SendsNoBrokerEpoch(ControllerBrokerRequestBatch):
-    """Requests do not say for which incarnation of the broker they are meant."""
+    """Requests carry the unknown broker epoch, which every broker accepts."""
 
     def broker_epoch(self, broker_id: int) -> int:
-        """Unknown, which every broker accepts."""
         return -1
 
 
 class ComparesBrokerIdsOnly(BrokerEvents):
-    """A broker that is back before its death was seen has never been away."""
+    """The controller misses the restart of a broker that is back before its absence was noticed."""
 
     def has_bounced(self, broker_epoch: int, known_epoch: int) -> bool:
-        """Never."""
         return False
 
 
 class AdoptsForeignRegistration(BrokerRegistrar):
-    """A broker takes the znode of any session for its own."""
+    """A broker adopts an existing registration znode, whichever session owns it."""
 
     def judge_existing(self, owner: int) -> str:
-        """Whoever owns it."""
         return ADOPT
 
 
@@ -68,42 +63,37 @@ class ChangesIsrSilently(ReplicaStateMachine):
     """A replica is taken out of the ISR without a new leader epoch."""
 
     def must_raise_leader_epoch(self) -> bool:
-        """Never."""
         return False
 
 
 class WatchesOnlyOnce(ZkController):
-    """Handlers are registered at the first fail-over of the process only."""
+    """Watch handlers are registered only at the first election of the process."""
 
     def must_register_handlers(self) -> bool:
-        """Not again after a resignation."""
         return self.fail_overs <= 1
 
 
 class MistakesOwnUpdate(ControllerZk):
-    """A BADVERSION is always somebody else's doing."""
+    """BADVERSION is always treated as another writer's update, as in 3.9."""
 
     def must_recognise_own_update(self) -> bool:
-        """Never, as in 3.9."""
         return False
 
 
 class MistakesOwnCreation(ControllerZk):
-    """A NODEEXISTS is always somebody else's doing."""
+    """NODEEXISTS is always treated as another writer's znode, as in 3.9."""
 
     def must_recognise_own_creation(self) -> bool:
-        """Never, as in 3.9."""
         return False
 
 
-class LeavesTheLeadershipOpen(PartitionReassignment):
-    """A partition whose leader is stopped by a changed reassignment waits until that is complete."""
+class LeavesPartitionLeaderless(PartitionReassignment):
+    """A changed reassignment stops the leader without electing another, even if it has the last copy."""
 
     def replace_stopped_leader(self, partition: TopicPartition) -> None:
-        """Nobody."""
+        pass
 
     def leaves_no_copy(self, partition: TopicPartition, wanted: ReplicaAssignment) -> bool:
-        """Nobody asks."""
         return False
 
 
@@ -177,6 +167,6 @@ BUGS: tuple[KnownBug, ...] = (
         "the old reassignment added. It elects the next one when the new replicas are in the ISR, which needs a "
         "leader. If the stopped replica was the only ISR member, it is deleted with its acknowledged records.",
         "KafkaController.updateCurrentReassignment and onPartitionReassignment of 3.9, from reading the source",
-        ("LeaderBoundedTime", "IsrEventuallyConverges"), (LeavesTheLeadershipOpen,),
+        ("LeaderBoundedTime", "IsrEventuallyConverges"), (LeavesPartitionLeaderless,),
     ),
 )

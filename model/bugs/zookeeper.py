@@ -1,14 +1,13 @@
-"""Known bugs of ZooKeeper's ensemble, each over the guard that mends it in `fencepost.model.zookeeper`."""
+"""Known bugs of the ZooKeeper ensemble (`fencepost.model.zookeeper`)."""
 
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.zookeeper.learner import Learner
 
 
 class AcknowledgesBeforePersisting(Learner):
-    """A learner acknowledges its leader first and logs the leader's history once it is told to serve."""
+    """A learner acknowledges NEWLEADER first, and logs the leader's history only when it starts to serve."""
 
     def must_persist_before_acknowledging_new_leader(self) -> bool:
-        """Never: what was received is in memory."""
         return False
 
 

@@ -1,4 +1,4 @@
-"""The story of each known bug: its schedule shows it, and nothing breaks without the bug."""
+"""The reproduction of each known bug: it violates one of the bug's rules, and no rule without the bug."""
 
 import json
 from pathlib import Path
@@ -20,27 +20,31 @@ def broken(result: RunResult) -> set[str]:
     return {violation.rule for one in result.results for violation in one.violations}
 
 
-def test_every_bug_has_its_story() -> None:
+def is_patch(class_: type) -> bool:
+    return class_.__module__.startswith("fencepost.model.bugs.")
+
+
+def test_every_bug_has_a_reproduction() -> None:
     assert sorted(path.stem for path in FOLDER.glob("*.json")) == sorted(all_bugs())
 
 
 @pytest.mark.parametrize("bug_id", [
     pytest.param(bug_id, marks=[pytest.mark.soak] if bug_id in _LONG else []) for bug_id in all_bugs()])
 def test_the_rule_breaks_with_the_bug_and_nothing_without(bug_id: str) -> None:
-    story = bug_reproduction(bug_id)
-    assert all((story.trigger, story.versions, story.fix))
-    assert broken(run(story.run)) & set(all_bugs()[bug_id].rules)
-    sound = run(story.run_without_bug)
-    assert broken(sound) == set()
+    reproduction = bug_reproduction(bug_id)
+    assert all((reproduction.trigger, reproduction.versions, reproduction.fix))
+    assert broken(run(reproduction.run)) & set(all_bugs()[bug_id].rules)
+    without_bug = run(reproduction.run_without_bug)
+    assert broken(without_bug) == set()
     if bug_id == "DUAL-COMMIT":
         # Its only fault waits for a failpoint between two commits, and a consumer without the bug commits once.
-        assert ["never triggered" in reason for reason in sound.evidence.reasons] == [True]
+        assert ["never triggered" in reason for reason in without_bug.evidence.reasons] == [True]
     else:
-        assert sound.verdict == "valid"
+        assert without_bug.verdict == "valid"
 
 
 @pytest.mark.parametrize("bug_id", all_bugs())
-def test_the_guard_is_where_the_story_says(bug_id: str) -> None:
+def test_each_guard_is_in_the_file_that_bugs_show_names(bug_id: str) -> None:
     bug = all_bugs()[bug_id]
     assert guards_of(bug) or bug.consumer_config or bug.kafka_config
     for guard in guards_of(bug):
@@ -48,12 +52,22 @@ def test_the_guard_is_where_the_story_says(bug_id: str) -> None:
         assert guard.decides.endswith(".")
 
 
+def test_every_public_method_of_a_patch_overrides_a_method_of_the_model() -> None:
+    """After a method of the model is renamed, its old override would silently switch nothing on."""
+    patches = {base for bug in all_bugs().values() for patch in bug.patches for base in patch.__mro__ if is_patch(base)}
+    stale = [
+        f"{patch.__name__}.{name}" for patch in patches for name in vars(patch)
+        if not name.startswith("_") and not any(name in vars(base) for base in patch.__mro__ if not is_patch(base))]
+    assert patches
+    assert stale == []
+
+
 @pytest.fixture
 def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Command:
     return in_process(monkeypatch, capsys)
 
 
-def test_a_story_is_told_in_words_and_as_data(fencepost: Command) -> None:
+def test_bugs_show_prints_text_and_json(fencepost: Command) -> None:
     code, out, _ = fencepost("bugs", "show", "kafka-7128")
     assert code == 0
     for words in ("KAFKA-7128", "2.1.0", "PartitionIsr.is_in_sync in model/broker/partition_isr.py",

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 from controller_node import CONFIG, ControllerWorld
 
-from fencepost.model.bugs.controller import AcceptsFencedMembers, FencesWhoIsAhead, IgnoresBrokerEpochsInIsr
+from fencepost.model.bugs.controller import AcceptsFencedMembers, FencesNewerLeader, IgnoresBrokerEpochsInIsr
 from fencepost.model.metadata.records import NO_LEADER
 from fencepost.model.protocol import errors
 
@@ -138,7 +138,7 @@ def test_known_bug_903_another_incarnation_is_taken_in() -> None:
 
 
 def test_known_bug_14154_a_zombie_fences_who_is_ahead() -> None:
-    world = world_with_topic(FencesWhoIsAhead)
+    world = world_with_topic(FencesNewerLeader)
     assert world.alter_partition(1, 2, leader_epoch=5).error == errors.FENCED_LEADER_EPOCH
     assert world.alter_partition(1, 2, partition_epoch=5).error == errors.INVALID_UPDATE_VERSION
     assert world.alter_partition(1, 2).error is None
