@@ -1,2 +1,1 @@
-"""The simulation kernel: virtual time, named random streams, the network, disks and nodes. It knows nothing of
-Kafka."""
+"""The simulation kernel: virtual time, random streams, network, disks and nodes. Nothing here depends on Kafka."""

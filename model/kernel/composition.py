@@ -1,7 +1,7 @@
-"""Composition of components with known bugs.
+"""Mixes known bugs into the model's components.
 
-A known bug is a subclass of a component that overrides the fewest of its guard methods. Components are never
-instantiated by name but through the run's composer, which mixes in the patches that apply:
+A known bug is a subclass of a component that overrides as few of its methods as possible. The model never instantiates
+a component directly. It calls the run's composer, which adds the bugs that are switched on:
 `composer(RaftReplica)(...)`.
 """
 
@@ -12,11 +12,11 @@ T = TypeVar("T")
 
 
 class Composer:
-    """Gives, for each component class, the class to instantiate in this run.
+    """Maps each component class to the class to instantiate in this run.
 
-    patches: the bugs' classes, each a subclass of the component that it breaks.
-    variants: component -> the subclass that a mode has in its place; patches of either apply.
-    Raises ValueError when two patches override the same method of one component.
+    patches: the bugs' classes. Each is a subclass of the component that it breaks.
+    variants: component -> the subclass that replaces it in some mode. Patches of both classes apply.
+    Raises ValueError if two patches override the same method of one component.
     """
 
     def __init__(self, patches: Sequence[type] = (), variants: Mapping[type, type] | None = None) -> None:
@@ -25,14 +25,14 @@ class Composer:
         self._composed: dict[type, type] = {}
 
     def __call__(self, base: type[T]) -> type[T]:
-        """`base` itself, or a class that mixes in every patch of it."""
+        """Return `base` or its variant, with all of its patches mixed in."""
         composed = self._composed.get(base)
         if composed is None:
             composed = self._composed[base] = self._compose(base)
         return composed
 
     def with_variants(self, variants: Mapping[type, type]) -> "Composer":
-        """The same patches, for processes that have these variants."""
+        """Return a composer with the same patches and these variants."""
         return Composer(self._patches, variants)
 
     def _compose(self, base: type) -> type:
@@ -53,5 +53,5 @@ class Composer:
 
 
 def _component(patch: type) -> type:
-    """What a patch breaks: the first class above it that is not a patch itself."""
+    """Return the component that a patch breaks: its first base class that is not a patch."""
     return next(one for one in patch.__mro__[1:] if not one.__module__.startswith("fencepost.model.bugs."))

@@ -1,12 +1,13 @@
-"""The two ends of a connection: requests and their answers, streams, and the sockets that they are read from.
+"""The two ends of a connection: requests, responses, message streams and sockets.
 
-What was sent outlives the sender's end of the connection, whether that was closed or its process died: it arrives, and
-the end behind it. What has reached a socket waits there: a paused process finds it when it resumes, a slow one in its
-turn, and so does a stuck thread of a process that runs (`Network.hold`), which may by then have handled what the sender
-sent again. A process that has died finds nothing. Senders that resend do so over a new connection. A host that loses
-power just falls silent.
+Data that was sent still arrives after the sender has closed the connection or its process has died. The close arrives
+after the data. A host that loses power sends no close.
 
-Left out: TLS.
+Data waits in the receiver's socket until it is read. A paused process reads it when it resumes, and a slow process
+reads it in order. A stuck thread (`Network.hold`) reads it when it is released. By then the process may already have
+handled the sender's retry, because retries use a new connection. A process that dies loses its sockets.
+
+Not modelled: TLS.
 """
 
 from collections.abc import Callable
@@ -20,13 +21,12 @@ from fencepost.model.kernel.transport import TO_CLIENT, TO_SERVER, Item, Transpo
 if TYPE_CHECKING:
     from fencepost.model.kernel.node import Node
 
-#: In place of a correlation: a message that answers nothing, the end of the connection by the server, and of a stream
-#: by the client.
+#: Special correlation ids: a message that is not a response, the server's close, and the client's close of a stream.
 MESSAGE, END, _CLOSED = -1, -2, -3
 
 
 class Reply:
-    """Where the answer to one request goes; at most one answer is sent."""
+    """The server's handle for responding to one request. The server sends at most one response."""
 
     __slots__ = ("connection", "correlation")
 
@@ -41,31 +41,31 @@ class Reply:
 
     @property
     def is_abandoned(self) -> bool:
-        """Whether the requester has closed the connection: that came with the request, or behind it."""
+        """Whether the requester has closed the connection since it sent the request."""
         return not self.connection.alive
 
     def send(self, response: Any) -> None:
-        """Answer; the response must not be changed afterwards."""
+        """Send the response. The caller must not change it afterwards."""
         connection = self.connection
         if connection.alive and self.correlation >= 0:
             connection.transmit(TO_CLIENT, (self.correlation, response))
 
     def go_idle(self, wait_us: int, on_wake: OnWake, *context: Any) -> IdlePoll | None:
-        """Let the request wait for news at no cost, if every round of the poll would be like this one.
+        """Turn the request into an idle long poll (see `long_poll`). Return None if that is not possible now.
 
-        wait_us: for how long the server lets a request wait. on_stirred: called with the time at which the last request
-        arrived, how long that may still wait, and the context, when somebody else than the server ends the rest.
+        wait_us: how long the server lets a request wait for data.
+        on_wake: called as `on_wake(arrived_us, left_us, *context)` if something other than the server wakes the poll.
         """
         return self.connection.go_idle(self.correlation, wait_us, on_wake, context)
 
     def push(self, message: Any) -> None:
-        """Send a message of the server's own over the stream that the request came by, in order with all others."""
+        """Send a message to the client over the stream that carried the request. Messages stay in order."""
         connection = self.connection
         if connection.alive:
             connection.transmit(TO_CLIENT, (MESSAGE, message))
 
     def hang_up(self) -> None:
-        """End the stream behind what was pushed; the client is told when it has read that."""
+        """Close the stream. The client first receives all messages that were pushed before."""
         connection = self.connection
         if connection.alive:
             connection.transmit(TO_CLIENT, (END, None))
@@ -74,7 +74,7 @@ class Reply:
 class Connection(Transport):
     """One connection from a client node to a server node.
 
-    It carries requests and their answers, or, once opened by `Network.open`, a stream of messages both ways.
+    It carries either requests and responses or, if `Network.open` created it, a stream of messages in both directions.
     """
 
     __slots__ = ("correlation", "idle_poll", "on_idle_end", "pending", "stream", "stuck")
@@ -82,21 +82,21 @@ class Connection(Transport):
     def __init__(self, links: Links, client: "Node", server: "Node") -> None:
         super().__init__(links, client, server)
         self.correlation = 0
-        #: correlation -> (callback, context, time-out timer)
+        #: correlation id -> (callback, context, timeout timer)
         self.pending: dict[int, tuple[Callable[..., None], tuple[Any, ...], Timer]] = {}
-        #: Of a client that answers no news with the same request: told when its poll has rested.
+        #: Set if the client repeats its request after an empty response. Called when the poll stops being idle.
         self.on_idle_end: OnIdleEnd | None = None
         self.idle_poll: IdlePoll | None = None
-        #: (told of each message, told once of the end) of a stream that the client has not closed
+        #: The client's (on_message, on_end) callbacks of an open stream.
         self.stream: tuple[Callable[[Any], None], Callable[[], None]] | None = None
-        #: What waits in the receiver's socket because nobody reads it, by direction; None where it is read.
+        #: For each direction: the unread items of a socket whose reader is stuck, or None if the socket is read.
         self.stuck: list[list[Item] | None] = [None, None]
         self.connect()
 
     # --- the sockets ----------------------------------------------------------------------------------------------
 
     def deliver(self, direction: int, item: Item) -> None:
-        """Put an item into the receiver's socket, and hand it over if that is read."""
+        """Put an item into the receiver's socket. The receiver handles it unless its reader is stuck."""
         if self.links.scheduler.tracer is not None:
             self.links.scheduler.tracer.arrived(self, direction, item)
         stuck = self.stuck[direction]
@@ -108,7 +108,7 @@ class Connection(Transport):
             self._arrive_at_server(self.server, item)
         elif client.incarnation == self.client_incarnation:
             if client.waiting is not None:
-                client.take_in(self.deliver_response, *item)
+                client.enqueue_message(self.deliver_response, *item)
             elif client.paused:
                 client.schedule(0, self.deliver_response, *item)
             else:
@@ -124,7 +124,7 @@ class Connection(Transport):
             return
         reply = Reply(self, item[0])
         if server.waiting is not None:
-            server.take_in(server.deliver, item[1], reply)
+            server.enqueue_message(server.deliver, item[1], reply)
         elif server.paused:
             server.schedule(0, server.deliver, item[1], reply)
         else:
@@ -133,12 +133,13 @@ class Connection(Transport):
     def go_idle(
         self, correlation: int, wait_us: int, on_wake: OnWake, context: tuple[Any, ...]
     ) -> IdlePoll | None:
-        """See `Reply.go_idle`."""
+        """Make the pending request an idle poll, unless a fault affects the connection or one of its nodes."""
         client, server = self.client, self.server
         if (
             self.on_idle_end is None or correlation != self.correlation or correlation not in self.pending
             or not self.alive or client.paused or client.waiting is not None or server.waiting is not None
-            or self.stuck != [None, None] or any(self._held) or not self.links.are_calm(client.node_id, server.node_id)
+            or self.stuck != [None, None] or any(self._held)
+            or not self.links.are_healthy(client.node_id, server.node_id)
         ):
             return None
         self.idle_poll = IdlePoll(self, correlation, self.on_idle_end, wait_us, on_wake, context)
@@ -146,13 +147,11 @@ class Connection(Transport):
         return self.idle_poll
 
     def leave(self) -> None:
-        """See `Transport`."""
         if self.idle_poll is not None:
             self.idle_poll.wake()
         super().leave()
 
     def sever(self) -> None:
-        """See `Transport`."""
         if self.idle_poll is not None:
             self.idle_poll.wake()
         super().sever()
@@ -160,12 +159,12 @@ class Connection(Transport):
     # --- the client's end -----------------------------------------------------------------------------------------
 
     def send(self, message: Any) -> None:
-        """Send a message of the client's over the stream."""
+        """Send a message from the client over the stream."""
         if self.alive:
             self.transmit(TO_SERVER, (MESSAGE, message))
 
     def close(self) -> None:
-        """The client closes its end, and is told nothing any more; of a stream the server hears that it is over."""
+        """Close the client's end. The client gets no more stream callbacks, and the server sees the stream end."""
         if self.alive:
             if self.stream is not None:
                 self.transmit(TO_SERVER, (_CLOSED, None))
@@ -173,7 +172,7 @@ class Connection(Transport):
         self.stream = None
 
     def deliver_response(self, correlation: int, response: Any) -> None:
-        """Runs at the client, once the response is in its socket."""
+        """Handle a response or a stream message on the client."""
         if correlation < 0:
             self._deliver_message(correlation, response)
             return
@@ -191,13 +190,13 @@ class Connection(Transport):
             self.stream[0](message)
 
     def time_out(self, correlation: int) -> None:
-        """Runs at the client: a request had no answer in time, so the client closes the connection."""
+        """Close the connection from the client's side if this request is still pending."""
         if correlation in self.pending:
             self.leave()
             self.fail_pending()
 
     def fail_pending(self) -> None:
-        """Runs at the client: the connection is gone, and with it every answer."""
+        """Fail all pending requests and end the stream on the client, because the connection is gone."""
         pending, self.pending = self.pending, {}
         for callback, context, timer in pending.values():
             cancel(timer)
@@ -206,22 +205,20 @@ class Connection(Transport):
         if stream is not None:
             stream[1]()
 
-    # --- how it ends ----------------------------------------------------------------------------------------------
+    # --- closing --------------------------------------------------------------------------------------------------
 
-    def break_off(self) -> None:
-        """Both ends give the connection up: what is on its way is gone."""
+    def abort(self) -> None:
         if not self.lost:
             if self.stream is not None:
                 self.deliver(TO_SERVER, (_CLOSED, None))
             self.sever()
-            self._tell_client(0)
+            self._notify_client(0)
 
     def refuse(self, delay_us: int | None = None) -> None:
-        """The server's host resets the connection; the client hears of it then, unless the way back is cut."""
         self.sever()
         if self.routes[TO_CLIENT] not in self.links.cuts:
-            self._tell_client(self.links.latency_us if delay_us is None else delay_us)
+            self._notify_client(self.links.latency_us if delay_us is None else delay_us)
 
-    def _tell_client(self, delay_us: int) -> None:
+    def _notify_client(self, delay_us: int) -> None:
         if self.client.incarnation == self.client_incarnation:
             self.client.schedule(delay_us, self.fail_pending)

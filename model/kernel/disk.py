@@ -1,17 +1,17 @@
-"""Disks: what a write costs, and what is left of it.
+"""Simulated disks: the cost of an fsync, and the data that survives a failure.
 
-A write goes to the page cache at once. An fsync takes time and makes durable what had been written when it was called.
-When only the process dies the page cache survives; when the power fails, each file falls back to what was durable plus
-a random part of its unsynced tail, for the operating system may have written some of it back. What is older than
-`dirty_expire_us` counts as written back (Linux's vm.dirty_expire_centisecs), found without a timer from marks.
+A write goes to the page cache at once. An fsync takes time. It makes durable what was written before it was called. The
+page cache survives the death of the process. After a power loss, each file keeps its durable part and a random part of
+its unsynced tail, because the operating system may have written some of it back. Data older than `dirty_expire_us`
+counts as written back (Linux's vm.dirty_expire_centisecs). Timestamped marks find that data, so no timer is needed.
 
-A disk may be slow, hold its fsyncs back, or fail: then whoever writes learns of it and its process ends (see
-`fencepost.model.kernel.node`). A damaged entry stays where it is until the process has ended. The next one finds by
-its checksum that it is not what was written, and cuts the log from there on; nobody reads the disk in between, so the
-cut is made, and told, at the end of the process.
+A disk can be slow, stall its fsyncs, or fail. A write to a failed disk ends the process (see
+`fencepost.model.kernel.node`). A damaged entry stays in its log until the process ends. The next process would find the
+wrong checksum and truncate the log there. No process reads the disk in between, so the model truncates the log, and
+records the loss, when the old process ends.
 
-Left out: a truncation is durable at once (the file's new size could in truth reappear after a power cut; Kafka's
-recovery treats the resurrected tail as any other uncommitted suffix), and files do not share one journal.
+Simplifications: files do not share a journal, and a truncation is durable at once. On a real disk the truncated tail
+could reappear after a power loss. Kafka's recovery treats it like any other uncommitted suffix.
 """
 
 from collections.abc import Callable, Iterable
@@ -24,29 +24,28 @@ V = TypeVar("V")
 
 
 class DurableFile(Protocol):
-    """What a disk holds: a log or a cell."""
+    """A file on a disk: a `LogFile` or a `Cell`."""
 
     @property
     def is_synced(self) -> bool:
-        """Whether all that was written is known to be durable."""
+        """Whether all writes are known to be durable."""
 
     def written(self) -> Any:
-        """A token for what has been written so far, to be given to `synced`."""
+        """Return a token that stands for all writes so far. Pass it to `synced` when the fsync completes."""
 
     def synced(self, token: Any) -> None:
-        """What the token stands for is durable."""
+        """Mark the writes that the token stands for as durable."""
 
     def lose_unsynced(self, now_us: int, stream: Stream) -> dict[str, Any] | None:
-        """Fall back to what survives a power cut; says what was lost, or None when nothing was."""
+        """Apply a power loss. Return a description of the lost data, or None if nothing was lost."""
 
 
 class LogFile(Generic[V]):
-    """An append-only log of entries addressed by offset; ends are exclusive.
+    """An append-only log of entries, addressed by offset. End offsets are exclusive.
 
-    entries: what the page cache holds, the entry at `start_offset` first.
-    start_offset: the first offset held.
-    synced_end_offset: everything below is durable.
-    damaged_from: the first entry whose checksum does not fit, or None.
+    entries: the content as seen through the page cache. The first entry is at `start_offset`.
+    synced_end_offset: all entries below it are durable.
+    damaged_from: the offset of the first entry with a wrong checksum, or None.
     """
 
     __slots__ = (
@@ -62,7 +61,7 @@ class LogFile(Generic[V]):
         self._marks: list[tuple[int, int]] = []
         self._truncations = 0
         self.damaged_from: int | None = None
-        #: The last write, which is all that was appended in one instant: when, and where it begins.
+        #: The time and first offset of the last write. All appends of one instant count as one write.
         self._write_us = self._write_offset = -1
 
     @property
@@ -72,11 +71,10 @@ class LogFile(Generic[V]):
 
     @property
     def is_synced(self) -> bool:
-        """See `DurableFile`."""
         return self.synced_end_offset >= self.end_offset
 
     def append(self, now_us: int, entry: V) -> int:
-        """Write one entry; returns its offset."""
+        """Append one entry and return its offset."""
         offset = self.start_offset + len(self.entries)
         marks = self._marks
         if not marks or now_us - marks[-1][0] > self._dirty_expire_us >> 3:
@@ -108,7 +106,7 @@ class LogFile(Generic[V]):
             self.damaged_from = None
 
     def reset(self, start_offset: int) -> None:
-        """Drop everything and go on at `start_offset`, as after a snapshot was installed."""
+        """Drop all entries and continue at `start_offset`, for example after a snapshot was installed."""
         self.entries.clear()
         self.start_offset = self.synced_end_offset = start_offset
         self._marks.clear()
@@ -116,17 +114,17 @@ class LogFile(Generic[V]):
         self.damaged_from = None
 
     def written(self) -> tuple[int, int]:
-        """The token of `DurableFile`: the end now, and how often the log was truncated."""
+        """Return the end offset and the number of truncations so far."""
         return self.end_offset, self._truncations
 
     def synced(self, token: tuple[int, int]) -> None:
-        """Everything below the token's end is durable; a token from before a truncation counts for nothing."""
+        """Mark all entries below the token's end offset as durable. Ignore a token from before a truncation."""
         end_offset, truncations = token
         if truncations == self._truncations:
             self.synced_end_offset = max(self.synced_end_offset, end_offset)
 
     def lose_unsynced(self, now_us: int, stream: Stream) -> dict[str, Any] | None:
-        """Lose a random part of the unsynced tail; says `from_offset` and `end_offset` of what was lost."""
+        """Lose a random part of the unsynced tail. Return `from_offset` and `end_offset` of the loss, or None."""
         self._age(now_us)
         end_offset = self.end_offset
         survives = stream.between(self.synced_end_offset, end_offset) if stream.chance(1, 3) else self.synced_end_offset
@@ -138,8 +136,10 @@ class LogFile(Generic[V]):
         return {"from_offset": survives, "end_offset": end_offset}
 
     def tear(self, now_us: int) -> dict[str, Any] | None:
-        """Lose the last write only, if it is not durable: half of it had reached the disk. What had been written before
-        it survives, and no part of it, for its checksum does not fit."""
+        """Apply a torn write: lose the whole last write, unless it is durable, and keep all earlier writes.
+
+        Half of the last write reached the disk, but its checksum is wrong, so recovery drops it.
+        """
         self._age(now_us)
         end_offset = self.end_offset
         survives = max(self.synced_end_offset, self._write_offset)
@@ -150,11 +150,11 @@ class LogFile(Generic[V]):
         return {"from_offset": survives, "end_offset": end_offset, "torn": True}
 
     def damage(self, offset: int) -> None:
-        """A bit flips in the entry at `offset`, which the log holds."""
+        """Corrupt the entry at `offset`, which must be in the log."""
         self.damaged_from = offset if self.damaged_from is None else min(offset, self.damaged_from)
 
-    def cut_damage(self) -> dict[str, Any] | None:
-        """What recovery does: cut the log from the first damaged entry on; says what was lost, or None."""
+    def truncate_damaged(self) -> dict[str, Any] | None:
+        """Truncate the log at the first damaged entry, as recovery does. Return the loss, or None."""
         from_offset, end_offset = self.damaged_from, self.end_offset
         if from_offset is None:
             return None
@@ -165,14 +165,14 @@ class LogFile(Generic[V]):
         return lost
 
     def _age(self, now_us: int) -> None:
-        """Count what has lain in the page cache for long enough as written back."""
+        """Mark entries that are older than `dirty_expire_us` as written back."""
         if self._marks and now_us - self._write_us >= self._dirty_expire_us:
             self.synced_end_offset = self.end_offset
             self._marks.clear()
             return
         old = [mark for mark in self._marks if now_us - mark[0] >= self._dirty_expire_us]
         if old:
-            # A mark's end is the end before the write that made it: everything below is older than the mark.
+            # A mark holds the end offset before the write that created it, so all entries below are older.
             self.synced_end_offset = max(self.synced_end_offset, min(old[-1][1], self.end_offset))
             self._marks = self._marks[len(old):]
 
@@ -189,25 +189,23 @@ class Cell(Generic[V]):
 
     @property
     def is_synced(self) -> bool:
-        """See `DurableFile`."""
         return self.value == self._synced
 
     def write(self, value: V) -> None:
-        """Replace the content in the page cache; durable only once synced."""
+        """Replace the content in the page cache. It becomes durable with the next fsync."""
         self.value = value
         self._version += 1
 
     def written(self) -> tuple[int, V]:
-        """The token of `DurableFile`."""
         return self._version, self.value
 
     def synced(self, token: tuple[int, V]) -> None:
-        """The token's content is durable, unless a later one already is."""
+        """Mark the token's content as durable, unless a newer version is durable already."""
         if token[0] >= self._synced_version:
             self._synced_version, self._synced = token
 
     def reopen(self) -> None:
-        """Be what a new process finds: content that was not synced yet still lies in the temporary file."""
+        """Revert to the synced content, as a new process sees it: an unsynced write is still in the temporary file."""
         self.value = self._synced
 
     def lose_unsynced(self, now_us: int, stream: Stream) -> dict[str, Any] | None:
@@ -219,18 +217,18 @@ class Cell(Generic[V]):
         return {"lost": str(lost), "kept": str(self.value)}
 
 
-#: Why a disk fails (`Disk.failure`): ENOSPC and EIO.
+#: The values of `Disk.failure`: ENOSPC and EIO.
 FULL, BROKEN = "full", "broken"
 
 
 class Disk:
     """One node's disk: named files that outlive the process.
 
-    fsync_latency_us: the least time an fsync takes; with `jitter`, up to as much again is drawn on top.
-    slowdown_us: so much longer does every fsync take.
-    failure: FULL or BROKEN as long as no write succeeds, else None.
-    failed_directories: index of a log directory that has failed -> whether its files are still to be wiped.
-    on_failure: told the file whose write has just failed.
+    fsync_latency_us: the minimum time of an fsync. With `jitter`, a random time of up to the same length is added.
+    slowdown_us: extra time for every fsync.
+    failure: FULL or BROKEN while all writes fail, otherwise None.
+    failed_directories: index of a failed log directory -> whether its files still have to be wiped.
+    on_failure: called with the name of the file when a write fails.
     """
 
     __slots__ = (
@@ -252,11 +250,11 @@ class Disk:
         self.on_failure: Callable[[str], None] | None = None
         self.files: dict[str, DurableFile] = {}
         self._stalls = 0
-        #: The fsyncs that a stall holds back: when each would be done, and its parts.
+        #: The stalled fsyncs: (completion time without the stall, schedule function, arguments).
         self._held: list[tuple[int, Callable[..., Timer], tuple[Any, ...]]] = []
 
     def log(self, name: str) -> LogFile[Any]:
-        """The log of that name, empty if it was never written."""
+        """Return the log with this name. Create an empty one if it does not exist."""
         file = self.files.get(name)
         if file is None:
             file = self.files[name] = LogFile[Any](self.dirty_expire_us)
@@ -264,7 +262,7 @@ class Disk:
         return file
 
     def cell(self, name: str, default: Any) -> Cell[Any]:
-        """The cell of that name, holding `default` if it was never written."""
+        """Return the cell with this name. Create it with the durable value `default` if it does not exist."""
         file = self.files.get(name)
         if file is None:
             file = self.files[name] = Cell[Any](default)
@@ -272,15 +270,15 @@ class Disk:
         return file
 
     def delete(self, name: str) -> None:
-        """Remove a file; harmless if it does not exist."""
+        """Remove a file if it exists."""
         self.files.pop(name, None)
 
     def fsync(
         self, file: DurableFile, schedule: Callable[..., Timer], callback: Callable[..., None], *args: Any
     ) -> None:
-        """Make durable what `file` holds now, then run `callback(*args)` by `schedule` (a node's own).
+        """Make the current content of `file` durable, then run `callback(*args)` through the node's `schedule`.
 
-        On a disk that fails the callback is never run.
+        If the disk has failed, the callback never runs.
         """
         latency_us = self.fsync_latency_us
         if self._jitter:
@@ -302,38 +300,40 @@ class Disk:
     # --- faults -------------------------------------------------------------------------------------------------------
 
     def stall(self) -> None:
-        """No fsync called from now on is done before the stall has ended; stalls add up."""
+        """Stall all new fsyncs until `end_stall`. Stalls can overlap."""
         self._stalls += 1
 
     def end_stall(self) -> None:
-        """Take one stall back; after the last one the fsyncs held back are done, as soon as they would have been."""
+        """End one stall. After the last one, each stalled fsync completes, but not before its normal time."""
         self._stalls -= 1
         if self._stalls == 0:
             held, self._held = self._held, []
             for due_us, schedule, parts in held:
                 schedule(max(0, due_us - self._scheduler.now_us), self._finish_fsync, *parts)
 
-    def forget_callers(self) -> None:
-        """The process has ended, and nobody waits for its fsyncs."""
+    def drop_stalled_fsyncs(self) -> None:
+        """Drop the stalled fsyncs, because the process that called them has ended."""
         self._held.clear()
 
     def write_fails(self, name: str) -> bool:
-        """Whether a write to the file fails now, which `on_failure` is told."""
+        """Return whether a write to the file fails now. If so, also call `on_failure`."""
         if self.failure is not None and self.on_failure is not None:
             self.on_failure(name)
         return self.failure is not None
 
     def lose_failed(self, name: str, failure: str) -> list[tuple[str, dict[str, Any]]]:
-        """What a process loses that has ended because a write to the file failed: on a full disk what the file could
-        not take, on a broken one whatever was still to be written back."""
+        """Lose the unsynced data of a process that ended after a failed write to `name`. Return the losses by file.
+
+        A full disk loses unsynced data of that file only. A broken disk loses unsynced data of all files.
+        """
         names = sorted(self.files) if failure == BROKEN else [name] if name in self.files else []
         losses = [(each, self.files[each].lose_unsynced(self._scheduler.now_us, self._stream)) for each in names]
         return [(each, {**lost, "failure": failure}) for each, lost in losses if lost is not None]
 
     def power_loss(self, torn: bool = False) -> list[tuple[str, dict[str, Any]]]:
-        """The power fails: what was lost, by file, in the order of the names.
+        """Apply a power loss. Return (file name, loss) pairs, sorted by name.
 
-        torn: everything had been written back but the last write to each log, of which half had.
+        torn: each log loses only its last write, which was half written.
         """
         losses = []
         for name in sorted(self.files):
@@ -347,17 +347,17 @@ class Disk:
         return losses
 
     def recover(self) -> list[tuple[str, dict[str, Any]]]:
-        """Cut every log at its first damaged entry: what was lost, by file, in the order of the names."""
+        """Truncate every log at its first damaged entry. Return (file name, loss) pairs, sorted by name."""
         losses = []
         for name in sorted(self.files):
             file = self.files[name]
-            lost = file.cut_damage() if isinstance(file, LogFile) else None
+            lost = file.truncate_damaged() if isinstance(file, LogFile) else None
             if lost is not None:
                 losses.append((name, lost))
         return losses
 
     def wipe(self, names: Iterable[str] | None = None) -> list[tuple[str, dict[str, Any]]]:
-        """These files are gone, or all of them: what was lost, by file, in the order of the names."""
+        """Delete the named files, or all files. Return (file name, loss) pairs, sorted by name."""
         losses: list[tuple[str, dict[str, Any]]] = []
         for name in sorted(self.files if names is None else names):
             file = self.files.pop(name)

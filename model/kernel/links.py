@@ -1,12 +1,11 @@
-"""The directed links between nodes: whether a message gets through, and when it arrives.
+"""The directed links between nodes. They decide whether and when a message arrives.
 
-A cut link lets nothing pass. A message that is lost is late: its packet is sent again after the retransmission
-time-out, which is doubled each time, and may be lost again while the loss lasts. Cuts, losses and slow-downs of one
-link add up, and each is taken back on its own. Each link draws from a random stream of its own, so what happens on one
-changes nothing on the others.
+A cut link passes nothing. Packet loss only delays a message: the packet is retransmitted after a timeout that doubles
+each time, and it can be lost again. Cuts, losses and delays on one link add up, and each is undone separately. Each
+link has its own random stream, so a fault on one link does not change the random choices of the others.
 
-A cut strikes what would arrive while it lasts: one that is shorter than a message's latency and does not cover its
-arrival leaves it alone.
+A cut affects the messages that would arrive while it lasts. A cut that ends before a message arrives does not affect
+it.
 """
 
 from collections.abc import Sequence
@@ -23,18 +22,18 @@ if TYPE_CHECKING:
 #: (source, destination), by node ids.
 Link = tuple[int, int]
 
-#: So often a packet is sent again before the sender's host gives the connection up (tcp_retries2).
+#: The sender's host aborts the connection after this many retransmissions (tcp_retries2).
 RETRIES = 15
-#: The longest pause between two retransmissions is so many times the first (TCP_RTO_MAX by TCP_RTO_MIN).
-_LONGEST = 600
+#: The longest retransmission timeout, as a multiple of the first (TCP_RTO_MAX / TCP_RTO_MIN).
+_MAX_TIMEOUT_FACTOR = 600
 
 
 class Links:
-    """All links of one network. `cut` and `uncut` are the only partition primitives.
+    """All links of one network. Every network partition is built from `cut` and `uncut`.
 
-    cuts: how many there are of each link that is cut.
-    loss: the chance in 1,000 that a packet is lost.
-    extra_latency_us: what a slow link adds.
+    cuts: link -> the number of active cuts.
+    loss: link -> the probability that a packet is lost, per mille.
+    extra_latency_us: link -> the latency that faults add.
     """
 
     __slots__ = (
@@ -47,38 +46,38 @@ class Links:
         self.scheduler = simulation.scheduler
         self.physics = simulation.physics
         self.latency_us = simulation.physics.link_latency_us
-        #: When a packet is sent again, counted from its first sending; at the last of these times the host gives up.
+        #: The times of a packet's retransmissions, counted from its first transmission.
         self._retransmissions_us = list(accumulate(
-            self.physics.retransmission_us * min(1 << again, _LONGEST) for again in range(RETRIES + 1)))
+            self.physics.retransmission_us * min(1 << retry, _MAX_TIMEOUT_FACTOR) for retry in range(RETRIES + 1)))
         self._jitter_bits = max(1, self.latency_us.bit_length() - 1) if simulation.physics.jitter else 0
         self.cuts: dict[Link, int] = {}
         self.loss: dict[Link, int] = {}
         self.extra_latency_us: dict[Link, int] = {}
         self._streams: dict[Link, Stream] = {}
-        #: What waits for a cut to end, and in which of its directions, in the order in which it began to.
+        #: link -> the connections, each with a direction, that wait for its cut to end. Oldest first.
         self._waiting: dict[Link, dict[Transport, int]] = {}
-        #: The long polls that rest, in the order in which they began to.
+        #: The idle long polls, oldest first.
         self.idle_polls: dict[IdlePoll, None] = {}
 
     def wake(self) -> None:
-        """Have every long poll go on as usual, for something is about to change."""
+        """Wake all idle long polls. Call this before a fault changes a link or a process."""
         for poll in list(self.idle_polls):
             if poll in self.idle_polls:
                 poll.wake()
 
-    def are_calm(self, one: int, other: int) -> bool:
-        """Whether nothing is wrong with the links between two nodes."""
-        ways = (one, other), (other, one)
-        return not any(way in faults for faults in (self.cuts, self.loss, self.extra_latency_us) for way in ways)
+    def are_healthy(self, one: int, other: int) -> bool:
+        """Return whether both links between two nodes are free of faults."""
+        links = (one, other), (other, one)
+        return not any(link in faults for faults in (self.cuts, self.loss, self.extra_latency_us) for link in links)
 
     def cut(self, source: int, destination: int) -> None:
-        """Let nothing pass from source to destination."""
+        """Block all traffic from source to destination."""
         self.wake()
         link = (source, destination)
         self.cuts[link] = self.cuts.get(link, 0) + 1
 
     def uncut(self, source: int, destination: int) -> None:
-        """Take back one cut; after the last, what connections held back arrives late, in order."""
+        """Undo one cut. After the last one, connections retransmit their blocked data in order."""
         link = (source, destination)
         count = self.cuts.get(link, 0)
         if count > 1:
@@ -89,19 +88,18 @@ class Links:
                 connection.resend(direction)
 
     def is_cut(self, source: int, destination: int) -> bool:
-        """Whether the directed link is cut."""
         return (source, destination) in self.cuts
 
     def wait(self, link: Link, connection: "Transport", direction: int) -> None:
-        """Have the connection send again what it holds back in that direction, once the link is cut no more."""
+        """Make the connection retransmit its blocked data in this direction when the link is no longer cut."""
         self._waiting.setdefault(link, {})[connection] = direction
 
     def waiting(self, *links: Link) -> list["Transport"]:
-        """The connections that wait for one of the links to be cut no more."""
+        """Return the connections that wait for a cut of one of these links to end."""
         return [connection for link in links for connection in self._waiting.get(link, ())]
 
     def slow_down(self, source: int, destination: int, latency_us: int) -> None:
-        """Add to what a directed link takes; a negative number takes that back."""
+        """Add latency to a directed link. A negative value removes it again."""
         self.wake()
         link = (source, destination)
         extra_us = self.extra_latency_us.pop(link, 0) + latency_us
@@ -109,7 +107,7 @@ class Links:
             self.extra_latency_us[link] = extra_us
 
     def lose(self, source: int, destination: int, per_mille: int) -> None:
-        """Let so many more in 1,000 packets of a directed link be lost; a negative number takes that back."""
+        """Raise the packet loss of a directed link by `per_mille`. A negative value lowers it again."""
         self.wake()
         link = (source, destination)
         loss = self.loss.pop(link, 0) + per_mille
@@ -117,7 +115,7 @@ class Links:
             self.loss[link] = loss
 
     def heal(self, isolated: Sequence[int] = ()) -> None:
-        """Take back every loss, delay and cut, but for the cuts around isolated nodes."""
+        """Undo all packet loss, delays and cuts, except the cuts around the `isolated` nodes."""
         self.loss.clear()
         self.extra_latency_us.clear()
         for link in sorted(self.cuts):
@@ -126,31 +124,30 @@ class Links:
                 self.uncut(*link)
 
     def arrival_us(self, link: Link, after_us: int) -> int:
-        """Draw when a message sent now arrives: not before `after_us`, when the one sent before it does."""
+        """Return a random arrival time for a message sent now. `after_us`, the previous arrival, is the minimum."""
         stream = self._streams.get(link) or self.stream(link)
         latency_us = self.latency_us + stream.bits(self._jitter_bits)
         if self.extra_latency_us:
             latency_us += self.extra_latency_us.get(link, 0)
         arrival_us = self.scheduler.now_us + latency_us
-        return arrival_us if arrival_us > after_us else after_us  # every message comes here, and max() is slow
+        return arrival_us if arrival_us > after_us else after_us  # hot path, and max() is slow
 
     def loses(self, link: Link) -> bool:
-        """Draw whether a packet that arrives now is lost."""
+        """Decide randomly whether a packet that arrives now is lost."""
         chance = self.loss.get(link, 0)
         return chance > 0 and (self._streams.get(link) or self.stream(link)).below(1000) < chance
 
     def next_retransmission_us(self, sent_us: int, retries: int) -> int | None:
-        """When a packet that has not arrived since `sent_us` is sent again next; None if it never is."""
+        """Return the time of the next retransmission of a packet first sent at `sent_us`, or None if none is left."""
         for after_us in self._retransmissions_us[:retries]:
             if sent_us + after_us >= self.scheduler.now_us:
                 return sent_us + after_us
         return None
 
-    def given_up_us(self, sent_us: int, retries: int) -> int:
-        """When the sender's host gives up a packet that never arrives."""
+    def give_up_time_us(self, sent_us: int, retries: int) -> int:
+        """Return the time at which the sender's host gives up on a packet that never arrives."""
         return sent_us + self._retransmissions_us[retries]
 
     def stream(self, link: Link) -> Stream:
-        """The random stream of the link."""
         stream = self._streams[link] = self._simulation.streams(f"link {link[0]}>{link[1]}")
         return stream

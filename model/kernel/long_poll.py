@@ -1,10 +1,12 @@
-"""Long polls that find nothing, and cost no event.
+"""Idle long polls: an optimization that skips the events of fetches without data.
 
-A follower fetches in a loop: its request waits at the leader until there is something to tell or its time is over, and
-the next one follows the answer. While nothing happens, each round is like the last. Such a poll *rests*: its rounds are
-counted, not simulated. Whatever could make the next round different ends the rest first: news at the server, a client
-that would now ask for something else (`Network.wake`), and every fault at a link or a process (`Links.wake`). The poll
-then is where its rounds would have brought it. Latencies are not drawn meanwhile: each counts as the least one.
+A follower fetches in a loop. Its request waits at the leader until there is data or the wait times out, and then the
+follower sends the next request. While there is no data, all rounds are the same. Such a poll is *idle*: the kernel
+counts its rounds and does not simulate them. It assumes the minimum latency for these rounds.
+
+Anything that could change the next round first *wakes* the poll: new data at the server, a client that would now send a
+different request (`Network.wake`), or any fault on a link or a process (`Links.wake`). The poll then continues in the
+state that the skipped rounds would have produced.
 """
 
 from collections.abc import Callable
@@ -15,17 +17,14 @@ from fencepost.model.kernel.scheduler import TIME_US, cancel
 if TYPE_CHECKING:
     from fencepost.model.kernel.connection import Connection
 
-#: Told to a client whose poll has rested: when it last had an answer.
+#: The client's callback for the end of an idle period. Its argument is the time of the last skipped response.
 OnIdleEnd = Callable[[int], None]
-#: Told to a server whose poll is stirred: when its last request arrived, and how long that may still wait.
+#: The server's callback for a woken poll: (arrival time of the last request, its remaining wait, *context).
 OnWake = Callable[..., None]
 
 
 class IdlePoll:
-    """A request that waits at the server, and stands for all the rounds that follow.
-
-    Everything that `on_wake` and `on_idle_end` are told is in virtual microseconds.
-    """
+    """A request that waits at the server and stands for all following rounds. Times are virtual microseconds."""
 
     __slots__ = (
         "_began_us", "_client_wait_us", "_connection", "_context", "_correlation", "_on_idle_end", "_on_wake",
@@ -51,12 +50,12 @@ class IdlePoll:
 
     @property
     def arrived_us(self) -> int:
-        """When the last request arrived."""
-        rested_us = self._connection.links.scheduler.now_us - self._began_us
-        return self._began_us + rested_us - rested_us % self._round_us
+        """The time at which the request of the current round arrived at the server."""
+        idle_us = self._connection.links.scheduler.now_us - self._began_us
+        return self._began_us + idle_us - idle_us % self._round_us
 
     def end(self) -> int:
-        """Simulate the rounds again; returns when the last request arrived."""
+        """End the idle period and restart the client's timeout. Return `arrived_us`."""
         connection, arrived_us = self._connection, self.arrived_us
         connection.idle_poll = None
         del connection.links.idle_polls[self]
@@ -70,7 +69,7 @@ class IdlePoll:
         return arrived_us
 
     def wake(self) -> None:
-        """End the rest for a reason that the server does not know."""
+        """End the idle period and notify the server. The server itself calls `end` instead."""
         arrived_us = self.end()
         left_us = max(0, arrived_us + self._wait_us - self._connection.links.scheduler.now_us)
         self._on_wake(arrived_us, left_us, *self._context)

@@ -1,9 +1,9 @@
-"""The network: the nodes, the links between them, and which connections there are.
+"""The network: all nodes, their links and their connections.
 
-A client has one connection to each (destination, channel), made when it is first used and made anew when it is lost.
-What becomes of a message is told where it happens: `links` has cuts, losses and latencies, `transport` what TCP makes
-of them, `connection` requests, streams and the sockets at both ends. Here is what strikes nodes' connections as a
-whole: sockets that nobody reads, resets, the end of a process, and the heal.
+A client has one connection for each (destination, channel). It is opened on first use and reopened after it is lost.
+`links` models cuts, packet loss and latency, `transport` models TCP, and `connection` models requests, streams and
+sockets. This module has the faults that affect all connections of a node or a link: stuck readers, resets and the end
+of a process.
 """
 
 from collections.abc import Callable, Sequence
@@ -25,9 +25,9 @@ class Network:
     def __init__(self, simulation: "Simulation") -> None:
         self.nodes: dict[int, Node] = {}
         self.links = Links(simulation)
-        #: (client's node id, destination, channel) -> the newest such connection
+        #: (client's node id, destination, channel) -> the latest connection
         self._connections: dict[tuple[int, int, str], Connection] = {}
-        #: By directed link: how many holds there are, and the connections whose sockets nobody reads.
+        #: For each directed link: the number of active holds, and the connections whose readers are stuck.
         self._holds: dict[Link, int] = {}
         self._stuck: dict[Link, list[tuple[Connection, int]]] = {}
 
@@ -41,7 +41,7 @@ class Network:
         self, client: "Node", destination: int, channel: str, request: Any, timeout_us: int,
         callback: Callable[..., None] | None, context: tuple[Any, ...], on_idle_end: OnIdleEnd | None,
     ) -> None:
-        """Send a request over the client's connection to `destination` for `channel`, made when there is none."""
+        """Send a request over the client's connection for (destination, channel). Connect first if necessary."""
         key = (client.node_id, destination, channel)
         connection = self._connections.get(key)
         if connection is None or not connection.alive or connection.client_incarnation != client.incarnation:
@@ -59,10 +59,10 @@ class Network:
         self, client: "Node", destination: int, channel: str, on_message: Callable[[Any], None],
         on_end: Callable[[], None],
     ) -> Connection:
-        """Open a stream: the server's handlers get what is sent, and answer with `Reply.push`.
+        """Open a stream. The server's handlers receive the client's messages and respond with `Reply.push`.
 
-        `on_end` is called once when the connection is lost or the server has hung up. A stream that the client had
-        open for the same channel is closed.
+        `on_end` is called once, when the connection is lost or the server closes it. The client's previous stream on
+        the same channel is closed.
         """
         key = (client.node_id, destination, channel)
         former = self._connections.get(key)
@@ -73,29 +73,29 @@ class Network:
         return connection
 
     def wake(self, client: "Node", destination: int, channel: str) -> None:
-        """The client would ask for something else now: its long poll rests no more."""
+        """Wake the client's idle long poll, if any, because the client would now send a different request."""
         connection = self._connections.get((client.node_id, destination, channel))
         if connection is not None and connection.idle_poll is not None:
             connection.idle_poll.wake()
 
     def is_idle(self, client: "Node", destination: int, channel: str) -> bool:
-        """Whether the client has a long poll there that rests: it had an answer within the last round."""
+        """Return whether the client has an idle long poll. If so, it got a response within the last round."""
         connection = self._connections.get((client.node_id, destination, channel))
         return connection is not None and connection.idle_poll is not None
 
     def disconnect(self, client: "Node", destination: int, channel: str) -> None:
-        """The client closes its connection for `channel`; callbacks of open requests get None at once."""
+        """Close the client's connection for `channel`. The callbacks of pending requests get None at once."""
         connection = self._connections.get((client.node_id, destination, channel))
         if connection is not None and connection.alive:
             connection.leave()
             connection.fail_pending()
 
-    # --- what strikes connections ---------------------------------------------------------------------------------
+    # --- faults ---------------------------------------------------------------------------------------------------
 
     def hold(self, source: int, destination: int) -> None:
-        """Let what arrives from source over the connections that are open now lie in the destination's sockets.
+        """Make the destination stop reading its open connections from source. Their data waits in the sockets.
 
-        New connections are read. Holds of one link add up.
+        The destination still reads new connections. Holds on one link can overlap.
         """
         self.links.wake()
         link = (source, destination)
@@ -108,8 +108,7 @@ class Network:
                     stuck.append((connection, direction))
 
     def release(self, source: int, destination: int) -> None:
-        """Take back one hold; after the last, all that lies there is handled at once, also what the sender has given
-        up meanwhile."""
+        """End one hold. After the last one, deliver all waiting data, including requests that have timed out."""
         link = (source, destination)
         self._holds[link] -= 1
         if self._holds[link]:
@@ -121,34 +120,36 @@ class Network:
                 connection.deliver(direction, item)
 
     def reset(self, one: int, other: int) -> None:
-        """Break every connection between two nodes: what is on its way is gone."""
+        """Reset all connections between two nodes. Data in flight is lost."""
         links = ((one, other), (other, one))
         for connection in [*self._connections.values(), *self.links.waiting(*links)]:
             if connection.routes[TO_SERVER] in links:
-                connection.break_off()
+                connection.abort()
 
     def node_replaced(self, former: "Node", node: "Node") -> None:
-        """Other software runs on a host: who still has a connection there is reset by it, once it has power."""
+        """Point connections to the node that replaces `former` on its host, so that the new node resets them."""
         for connection in self._connections.values():
             if connection.server is former:
                 connection.server = node
 
-    def node_stopped(self, node: "Node", told: bool) -> None:
-        """A process ended. What it had sent is on its way, and the end of each connection behind it; if its host has
-        lost power, nobody is `told`."""
+    def node_stopped(self, node: "Node", closes_sockets: bool) -> None:
+        """Close the connections of a process that has ended. Data that it sent before still arrives.
+
+        closes_sockets: False after a power loss. Then the peers are not notified.
+        """
         for connection in list(self._connections.values()):
             if connection.client is node:
-                if told:
+                if closes_sockets:
                     connection.close()
                 else:
                     connection.sever()
                 connection.pending.clear()
                 connection.stream = None
-            elif connection.server is node and connection.alive and told:
+            elif connection.server is node and connection.alive and closes_sockets:
                 connection.transmit(TO_CLIENT, (END, None))
 
     def heal(self, isolated: Sequence[int] = ()) -> None:
-        """Take back every cut, loss, delay and hold, but for the cuts around isolated nodes."""
+        """Undo all cuts, packet loss, delays and holds, except the cuts around the `isolated` nodes."""
         for link in sorted(self._holds):
             self._holds[link] = 1
             self.release(*link)

@@ -1,20 +1,23 @@
-"""A node: one process on one host, with a disk that outlives it.
+"""A node: one process on one host, with a disk that outlives the process.
 
-A node is stopped in one of three ways: `shutdown` (the process ends on its own), `kill` (the process dies, the host and
-its page cache live on, and peers are told that the connections are over) and `power_off` (the host dies: unsynced data
-is lost, peers hear nothing). A paused node (a GC pause, SIGSTOP) handles nothing while the world goes on; what falls
-due or arrives meanwhile waits in its backlog. On resume either its own overdue timers run first, so that it acts on its
-old beliefs before it learns better, or the messages that wait in its sockets: which, is drawn. So is the order in which
-it reads its sockets; each is read in the order in which it was written to.
+A node stops in one of three ways:
 
-A slow node takes a while for each message: they wait for it in order. Its timers are not slowed.
+- `shut_down`: the process exits by itself.
+- `kill`: the process dies. The host and its page cache survive, and peers see their connections close.
+- `power_off`: the host dies. Unsynced data is lost, and peers are not notified.
 
-A process whose disk fails ends at its first write, as Kafka's and ZooKeeper's do: a broker whose only log directory
-is gone halts (LogManager.handleLogDirFailure), a Raft replica that cannot write meets its fatal fault handler, and a
-ZooKeeper server that cannot log takes that for unrecoverable. Nobody restarts it before the disk is mended: in truth a
-supervisor does, in vain.
+A paused node (GC pause, SIGSTOP) handles nothing. Its due timers and incoming messages wait in a backlog. When it
+resumes, a random choice decides whether timers or messages run first. If timers run first, the node acts on stale
+state. It reads its sockets in random order, but keeps the order within each socket.
 
-Each node has two clocks: the monotonic one is the simulation's, the wall clock is `wall_offset_us` away from it.
+A slow node needs extra time for each message, so messages queue up. Its timers are not slowed.
+
+If the disk fails, the process ends at its next write, as Kafka and ZooKeeper do. A broker halts when its only log
+directory fails (LogManager.handleLogDirFailure), a Raft replica calls its fatal fault handler, and a ZooKeeper server
+treats a failed log write as unrecoverable. The model does not restart the process until the disk is repaired. A real
+supervisor would restart it, and it would fail again.
+
+The monotonic clock of a node is the simulation's clock. Its wall clock differs from that by `wall_offset_us`.
 """
 
 from collections import deque
@@ -29,17 +32,17 @@ from fencepost.model.kernel.scheduler import ARGS, CALLBACK, Timer
 from fencepost.model.kernel.simulation import Simulation
 from fencepost.model.kernel.stalls import Stalls
 
-#: Within this time a process ends whose disk has failed; answers may still leave the host before.
+#: A process ends within this time after its disk fails. It may still send responses until then.
 HALT_US = 4_000
 
 
 class Node:
-    """A process with an id. Subclasses build their volatile components in `on_start` and drop them in `on_stop`.
+    """A process with an id. Subclasses build their in-memory state in `on_start` and drop it in `on_stop`.
 
-    incarnation: counts the starts and stops; timers and connections of an earlier one are dead.
-    running, paused, powered: the process lives; it is stopped by the scheduler; the host has power.
-    power_losses: how often the host has lost it.
-    address: where others look for the process if they were told of it; it changes when that moves to another host.
+    incarnation: grows with every start and stop. Timers and connections of an earlier incarnation are dead.
+    running: the process is alive, even if `paused`. powered: the host has power.
+    power_losses: how often the host has lost power.
+    address: the address that the process advertises. It changes when the process moves to another host.
     """
 
     def __init__(self, node_id: int, name: str, simulation: Simulation, network: Network) -> None:
@@ -56,7 +59,7 @@ class Node:
         self.power_losses = 0
         self.address = ""
         self.wall_offset_us = 0
-        #: How long each message takes, and those that wait; None while the node is quick and none does.
+        #: On a slow node: the time for each message, and the queue. The queue is None if the node is not slow.
         self.message_us = 0
         self.waiting: deque[tuple[Callable[..., None], tuple[Any, ...]]] | None = None
         self.stalls: Stalls | None = None
@@ -67,8 +70,7 @@ class Node:
         network.add(self)
 
     def take_over_host(self, former: "Node") -> None:
-        """Be what runs on the host of `former`, which has ended, from now on: other software on the same disk, under
-        the same clock and the same faults."""
+        """Replace the stopped node `former` on its host. The disk, the clock and the active faults carry over."""
         assert self.node_id == former.node_id
         assert not former.running
         self.incarnation, self.powered, self.power_losses = former.incarnation, former.powered, former.power_losses
@@ -79,7 +81,7 @@ class Node:
     # --- time -----------------------------------------------------------------------------------------------------
 
     def schedule(self, delay_us: int, callback: Callable[..., None], *args: Any) -> Timer:
-        """Run `callback(*args)` in `delay_us`, unless this incarnation has ended by then; cancel with `cancel`."""
+        """Run `callback(*args)` after `delay_us`, unless this incarnation has ended. `cancel` takes the result."""
         if self.stalls is not None:
             delay_us = self.stalls.delayed_us(delay_us)
         return self.scheduler.schedule_for(self, delay_us, callback, args)
@@ -94,10 +96,10 @@ class Node:
         """Wall-clock time, which may be skewed and may jump."""
         return self.scheduler.now_us + self.wall_offset_us
 
-    # --- life -----------------------------------------------------------------------------------------------------
+    # --- lifecycle ------------------------------------------------------------------------------------------------
 
     def start(self) -> None:
-        """Start the process (and the host, if it was off). Harmless when it already runs."""
+        """Start the process, and the host if it was off. Do nothing if the process is running."""
         if self.running:
             return
         self.incarnation += 1
@@ -108,26 +110,27 @@ class Node:
         self.on_start()
 
     def kill(self) -> None:
-        """The process dies (SIGKILL); the page cache survives and peers are told."""
+        """Kill the process (SIGKILL). The page cache survives, and peers see their connections close."""
         self._stop("kill")
 
     def shut_down(self) -> None:
-        """The process ends on its own; for peers this looks like `kill`."""
+        """Exit the process. For peers this looks like `kill`."""
         self._stop("shutdown")
 
     def restart_in(self, delay_us: int) -> None:
-        """The process has just ended by itself, and its supervisor starts it again; harmless if somebody else starts it
-        or takes its power first."""
-        self.scheduler.schedule(delay_us, self._start_again, self.incarnation)
+        """Restart the process after `delay_us`, as a supervisor does, unless it is started or powered off earlier."""
+        self.scheduler.schedule(delay_us, self._restart, self.incarnation)
 
-    def _start_again(self, incarnation: int) -> None:
-        node = self.network.nodes[self.node_id]  # its host may have been set up anew
+    def _restart(self, incarnation: int) -> None:
+        node = self.network.nodes[self.node_id]  # another node may have taken over the host
         if node.incarnation == incarnation and node.powered:
             node.start()
 
     def power_off(self, torn: bool = False) -> None:
-        """The power fails: peers are told nothing, and what was not synced is lost; `torn`: in the middle of a write,
-        and what had been written before it is not lost."""
+        """Cut the host's power. Unsynced data is lost, and peers are not notified.
+
+        torn: the power fails in the middle of a write, so each log loses only its last write.
+        """
         if self.running:
             self._stop("power-loss")
         elif not self.powered:
@@ -137,28 +140,27 @@ class Node:
         self._observe_lost(self.disk.power_loss(torn))
 
     def lose_disk(self) -> None:
-        """The host fails for good; another one with an empty disk takes its place, and is off."""
+        """Replace the host with one that has an empty disk. The new host is powered off."""
         self.power_off()
         self._observe_lost(self.disk.wipe())
 
     def lose_files(self, names: list[str]) -> None:
-        """One of the host's disks fails for good, with these files on it."""
+        """Lose these files permanently, because one of the host's disks has failed."""
         self._observe_lost(self.disk.wipe(names))
 
     def lose_log_directory(self) -> None:
-        """The log directory is gone from under the process, and with it what was still to be written back: the process
-        ends."""
+        """Fail the log directory. The process ends, and unsynced data is lost."""
         self._end_by_disk("log directory", BROKEN)
 
     def pause(self) -> None:
-        """Stop handling anything; harmless when paused or not running."""
+        """Stop handling timers and messages. Do nothing if the process is paused or not running."""
         if self.running and not self.paused:
             self.network.links.wake()
             self.paused = True
             self.observe("node-paused")
 
     def resume(self) -> None:
-        """Go on after a pause with what has piled up."""
+        """End a pause and handle the backlog."""
         if not self.paused:
             return
         self.paused = False
@@ -166,15 +168,15 @@ class Node:
         backlog, self.backlog = self.backlog, []
         timers = [entry for entry in backlog if entry[CALLBACK] is not None and not _is_message(entry)]
         messages = [entry for entry in backlog if entry[CALLBACK] is not None and _is_message(entry)]
-        draws = self.simulation.streams(f"node {self.node_id}")
-        connections = draws.shuffled(list(dict.fromkeys(map(_connection_of, messages))))
+        stream = self.simulation.streams(f"node {self.node_id}")
+        connections = stream.shuffled(list(dict.fromkeys(map(_connection_of, messages))))
         places = {connection: place for place, connection in enumerate(connections)}
         messages.sort(key=lambda entry: places[_connection_of(entry)])
-        for entry in timers + messages if draws.bits(1) else messages + timers:
+        for entry in timers + messages if stream.bits(1) else messages + timers:
             self.scheduler.reschedule(entry)
 
     def slow_down(self, delay_us: int) -> None:
-        """Take so much longer for each message; a negative number takes that back."""
+        """Add `delay_us` to the time that each message takes. A negative value removes it again."""
         self.network.links.wake()
         self.message_us = max(0, self.message_us + delay_us)
         if self.message_us and self.waiting is None:
@@ -182,8 +184,8 @@ class Node:
         elif not self.message_us and not self.waiting:
             self.waiting = None
 
-    def take_in(self, callback: Callable[..., None], *args: Any) -> None:
-        """A message of a slow node waits for its turn."""
+    def enqueue_message(self, callback: Callable[..., None], *args: Any) -> None:
+        """Queue a message on a slow node."""
         assert self.waiting is not None
         self.waiting.append((callback, args))
         if len(self.waiting) == 1:
@@ -199,7 +201,7 @@ class Node:
         callback(*args)
 
     def move_clock(self, by_us: int) -> None:
-        """Put the wall clock forward or (a negative number) back."""
+        """Move the wall clock forward, or backward if `by_us` is negative."""
         self.network.links.wake()
         self.wall_offset_us += by_us
 
@@ -215,8 +217,8 @@ class Node:
         self.waiting = deque() if self.message_us else None
         self.handlers.clear()
         self.observe("node-stopped", value={"how": how})
-        self.network.node_stopped(self, told=how != "power-loss")
-        self.disk.forget_callers()
+        self.network.node_stopped(self, closes_sockets=how != "power-loss")
+        self.disk.drop_stalled_fsyncs()
         self._observe_lost(self.disk.recover())
 
     def _on_disk_failure(self, file: str) -> None:
@@ -226,24 +228,24 @@ class Node:
             self.schedule(soon_us, self._end_by_disk, file, self.disk.failure)
 
     def _end_by_disk(self, file: str, failure: str) -> None:
-        """The process ends, for a write to the file has failed. Harmless when it does not run."""
+        """End the process, if it is running, because a write to the file has failed."""
         if self.running:
             self.observe("disk-failed", key=file, value={"failure": failure})
             self.kill()
             self._observe_lost(self.disk.lose_failed(file, failure))
             if self.disk.failure is None:
-                self.restart_in(HALT_US)  # the disk was mended while the process was about to end
+                self.restart_in(HALT_US)  # the disk was repaired before the process ended
 
     def _observe_lost(self, losses: list[tuple[str, dict[str, Any]]]) -> None:
         for file, lost in losses:
             self.observe("disk-lost", key=file, value=lost)
 
     def on_start(self) -> None:
-        """Build the volatile components from what is on disk."""
+        """Build the in-memory state from the disk."""
         raise NotImplementedError
 
     def on_stop(self, how: str) -> None:
-        """The process is about to end; `how` is `kill`, `shutdown` or `power-loss`. Nothing can be sent any more."""
+        """Called just before the process ends. It must not send messages. `how`: kill, shutdown or power-loss."""
 
     # --- messages -------------------------------------------------------------------------------------------------
 
@@ -251,12 +253,12 @@ class Node:
         self, destination: int, channel: str, request: Any, timeout_us: int, callback: Callable[..., None],
         *context: Any, on_idle_end: OnIdleEnd | None = None,
     ) -> None:
-        """Send a request; `callback(response, *context)` follows once: with None on a disconnect or time-out.
+        """Send a request and call `callback(response, *context)` once. After a disconnect or timeout, response is None.
 
-        on_rested: given by a client that would answer an answer without news with the same request. Then the poll may
-        rest (see `long_poll`), and this is called with the time of the last answer when it has.
+        on_idle_end: pass this if the client repeats the same request after an empty response. The poll may then become
+        idle (see `long_poll`). When the idle period ends, this is called with the time of the last response.
 
-        Requests of one (destination, channel) share an ordered connection, as each of Kafka's network clients has one.
+        Requests for one (destination, channel) share an ordered connection, like those of one NetworkClient in Kafka.
         """
         self.network.request(self, destination, channel, request, timeout_us, callback, context, on_idle_end)
 
@@ -265,18 +267,18 @@ class Node:
         self.network.request(self, destination, channel, request, 0, None, (), None)
 
     def end_stream(self, connection: Connection) -> None:
-        """A stream to this process is over: `on_stream_end`, behind the messages that wait."""
+        """Call `on_stream_end` after the messages that are already queued."""
         if self.waiting is not None:
-            self.take_in(self.on_stream_end, connection)
+            self.enqueue_message(self.on_stream_end, connection)
         else:
             self.on_stream_end(connection)
 
     def on_stream_end(self, connection: Connection) -> None:
-        """The client of a stream (`Network.open`) to this process has closed it or died."""
+        """Called when the client of a stream (`Network.open`) has closed it or has died."""
 
     def deliver(self, request: Any, reply: Reply) -> None:
-        """A request reached this process; one without a handler is refused, as by a listener that is not open yet."""
-        if self.stalls is not None and self.stalls.keeps_waiting(self, request, reply):
+        """Pass a request to its handler. Without a handler, refuse the connection like a port that is not open yet."""
+        if self.stalls is not None and self.stalls.enqueue_if_blocked(self, request, reply):
             return
         handler = self.handlers.get(type(request))
         if handler is not None:
@@ -284,20 +286,20 @@ class Node:
         else:
             reply.connection.refuse()
 
-    # --- evidence -------------------------------------------------------------------------------------------------
+    # --- recording the history ------------------------------------------------------------------------------------
 
     def observe(
         self, f: str, key: str | None = None, value: Any = None, error: str | None = None, **epochs: int
     ) -> None:
-        """Record a fact; the names and their fields are in `fencepost.histories.vocabulary`."""
+        """Record an observation in the history. `fencepost.histories.vocabulary` lists the names and fields."""
         self.simulation.recorder.observe(
             self.scheduler.now_us, f, self.node_id, key, value, error, epochs if epochs else None
         )
 
     def at_point(self, name: str) -> None:
-        """A named moment of the protocol is passed here; the nemesis may have a fault waiting for it.
+        """Report that the node has hit a failpoint. The nemesis may have a fault waiting for it.
 
-        The fault strikes between this event and the next, so a crash at a point never tears a handler in two.
+        The fault is injected after the current event, so a crash never interrupts a handler.
         """
         failpoint_hook = self.simulation.failpoint_hook
         if failpoint_hook is not None:
@@ -305,12 +307,12 @@ class Node:
 
 
 def _is_message(entry: Timer) -> bool:
-    """Whether a backlog entry is something that arrived by the network."""
+    """Return whether a backlog entry arrived over the network."""
     return entry[CALLBACK].__name__ in ("deliver", "deliver_response", "end_stream")
 
 
 def _connection_of(message: Timer) -> Connection:
-    """The connection by which a message of the backlog has arrived."""
+    """Return the connection over which a message in the backlog arrived."""
     callback, arguments = message[CALLBACK], message[ARGS]
     if callback.__name__ == "deliver_response":
         return callback.__self__  # type: ignore[no-any-return]

@@ -1,7 +1,8 @@
 """Named random streams.
 
-Each stream decides one thing (a link's latency, a disk's, a client's choices), so that taking one fault out of a run
-leaves every other draw as it was. Streams use only `getrandbits` and integer arithmetic: every Python draws alike.
+Each stream decides one thing, such as a link's latency or a client's operations. Removing a fault from a run therefore
+does not shift the other streams. Streams use only `getrandbits` and integer arithmetic, so all Python versions produce
+the same values.
 """
 
 import hashlib
@@ -13,52 +14,52 @@ T = TypeVar("T")
 
 
 class Stream:
-    """A stream of random draws, a pure function of (seed, name)."""
+    """A stream of random numbers that depends only on (seed, name)."""
 
     __slots__ = ("bits",)
 
     def __init__(self, seed: int, name: str) -> None:
         material = hashlib.sha256(f"{seed}/{name}".encode()).digest()
-        #: `bits(k)` gives a uniform integer of k bits; the one primitive of all draws.
+        #: `bits(k)` returns a uniform integer of k bits. All other methods are built on it.
         self.bits = random.Random(int.from_bytes(material, "big")).getrandbits
 
     def below(self, bound: int) -> int:
-        """A uniform integer in [0, bound). Raises ValueError unless bound is positive."""
+        """Return a uniform integer in [0, bound). Raises ValueError unless `bound` is positive."""
         if bound <= 0:
             raise ValueError(f"below({bound}): the bound must be positive")
         width = bound.bit_length()
-        draw = self.bits(width)
-        while draw >= bound:
-            draw = self.bits(width)
-        return draw
+        value = self.bits(width)
+        while value >= bound:
+            value = self.bits(width)
+        return value
 
     def between(self, low: int, high: int) -> int:
-        """A uniform integer in [low, high], both ends included."""
+        """Return a uniform integer in [low, high], including both ends."""
         return low + self.below(high - low + 1)
 
     def chance(self, numerator: int, denominator: int) -> bool:
-        """True with probability numerator/denominator."""
+        """Return True with probability numerator / denominator."""
         return self.below(denominator) < numerator
 
     def choice(self, items: Sequence[T]) -> T:
-        """One item, uniformly."""
+        """Return one item, chosen uniformly."""
         return items[self.below(len(items))]
 
     def weighted(self, items: Sequence[tuple[T, int]]) -> T:
-        """One item by integer weights; items are (item, weight)."""
-        draw = self.below(sum(weight for _, weight in items))
+        """Return one item of the (item, weight) pairs, with a probability proportional to its weight."""
+        value = self.below(sum(weight for _, weight in items))
         for item, weight in items:
-            draw -= weight
-            if draw < 0:
+            value -= weight
+            if value < 0:
                 return item
-        raise AssertionError("unreachable: the draw is below the sum of the weights")
+        raise AssertionError("unreachable: the value is below the sum of the weights")
 
     def sample(self, items: Sequence[T], count: int) -> list[T]:
-        """`count` different items, in random order."""
+        """Return `count` different items in random order."""
         return self.shuffled(items)[:count]
 
     def shuffled(self, items: Sequence[T]) -> list[T]:
-        """A shuffled copy (Fisher-Yates)."""
+        """Return a shuffled copy (Fisher-Yates)."""
         copy = list(items)
         for last in range(len(copy) - 1, 0, -1):
             other = self.below(last + 1)
@@ -67,7 +68,7 @@ class Stream:
 
 
 class Streams:
-    """The family of one run's streams: `streams("link 1>2")` is the same stream whenever it is asked for."""
+    """All random streams of one run. `streams("link 1>2")` always returns the same stream."""
 
     __slots__ = ("_streams", "seed")
 
@@ -76,7 +77,6 @@ class Streams:
         self._streams: dict[str, Stream] = {}
 
     def __call__(self, name: str) -> Stream:
-        """The stream of that name, made at the first call."""
         stream = self._streams.get(name)
         if stream is None:
             stream = self._streams[name] = Stream(self.seed, name)

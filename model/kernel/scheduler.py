@@ -1,10 +1,12 @@
-"""Virtual time: a heap of callbacks.
+"""Virtual time: a heap of scheduled callbacks.
 
-An entry is a list `[time_us, sequence, callback, args, node, incarnation]`, and behind that the sequences that it had
-before each pause that it waited out. The sequence makes every entry's place unique, so callbacks are never compared.
-Callbacks are bound methods with plain arguments, never closures, so that a whole run can be copied. Entries of a node
-are dropped when the node's incarnation has passed, and kept in its backlog while it is paused: the run loop looks at
-this itself, which saves a call an event.
+An entry is a list `[time_us, sequence, callback, args, node, incarnation]`. Each time an entry is rescheduled after a
+pause, its old sequence number is appended. Sequence numbers are unique, so the heap never compares callbacks.
+
+Callbacks are bound methods with plain arguments and never closures, so that a whole run can be copied.
+
+An entry is dropped if its node's incarnation has ended, and moves to the node's backlog if the node is paused. The run
+loop checks both inline, which saves one function call per event.
 """
 
 from collections.abc import Callable
@@ -15,26 +17,26 @@ if TYPE_CHECKING:
     from fencepost.model.kernel.node import Node
     from fencepost.model.kernel.tracer import Tracer
 
-#: A scheduled entry, to be given to `cancel` and to nothing else.
+#: A scheduled entry. Outside the kernel, treat it as a handle for `cancel`.
 Timer = list[Any]
 
 TIME_US, SEQUENCE, CALLBACK, ARGS, NODE, INCARNATION = range(6)
 
 
 def cancel(timer: Timer | None) -> None:
-    """Take back a scheduled entry; harmless when it is None, has run, or was cancelled before."""
+    """Cancel a scheduled entry. Do nothing if it is None, has already run or is already cancelled."""
     if timer is not None:
         timer[CALLBACK] = None
 
 
 class Scheduler:
-    """Runs callbacks in the order of (time, order of scheduling).
+    """Runs callbacks in order of time. Callbacks with equal times run in the order in which they were scheduled.
 
     now_us: virtual microseconds since the start of the run.
-    events: callbacks run so far.
-    sequence: entries scheduled so far.
-    stopped: set to True to end `run_until` after the current callback.
-    tracer: told of every callback before it runs, and of every message; None: nobody.
+    events: the number of callbacks run so far.
+    sequence: the number of entries scheduled so far.
+    stopped: set this to end `run_until` after the current callback.
+    tracer: if set, it is notified of every callback and every message.
     """
 
     __slots__ = ("_heap", "events", "now_us", "sequence", "stopped", "tracer")
@@ -55,14 +57,14 @@ class Scheduler:
         return entry
 
     def schedule_for(self, node: "Node", delay_us: int, callback: Callable[..., None], args: tuple[Any, ...]) -> Timer:
-        """As `schedule`, on behalf of a node: nothing runs while it is paused or after its incarnation has ended."""
+        """Schedule a callback of a node. It waits while the node is paused, and is dropped if the node stops."""
         self.sequence += 1
         entry: Timer = [self.now_us + delay_us, self.sequence, callback, args, node, node.incarnation]
         heappush(self._heap, entry)
         return entry
 
     def reschedule(self, entry: Timer) -> None:
-        """Put an entry from a backlog back, due now."""
+        """Schedule an entry from a node's backlog to run now."""
         self.sequence += 1
         entry.append(entry[SEQUENCE])
         entry[TIME_US] = self.now_us
@@ -70,7 +72,7 @@ class Scheduler:
         heappush(self._heap, entry)
 
     def run_until(self, end_us: int) -> None:
-        """Run everything due up to and including `end_us`; afterwards it is `end_us`, unless the run was stopped."""
+        """Run all callbacks up to and including `end_us`. Then set the clock to `end_us`, unless `stopped` is set."""
         heap = self._heap
         while heap and heap[0][0] <= end_us:
             entry = heappop(heap)

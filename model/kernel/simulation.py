@@ -1,4 +1,4 @@
-"""What all nodes of one run share: the scheduler, the streams, the recorder, the physical constants and the points."""
+"""The state that all nodes of one run share: scheduler, random streams, recorder, latencies and disks."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -14,15 +14,14 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True)
 class Physics:
-    """The constants of the simulated world, all in microseconds.
+    """The latencies of the simulated world, in microseconds.
 
-    link_latency_us: one way, at least; a jitter of up to as much again is drawn for each message.
-    retransmission_us: after this time a packet that is lost is sent again, and then after twice the time each time
-        (TCP_RTO_MIN); the other times of TCP's follow from it.
-    fsync_latency_us: at least; up to as much again is drawn.
-    dirty_expire_us: the page cache is written back after this long.
-    queue_latency_us: from one thread of a process to another, at least; up to as much again is drawn.
-    jitter: whether anything is drawn on top of the least latencies.
+    link_latency_us: the minimum one-way latency of a message.
+    retransmission_us: the first retransmission timeout (TCP_RTO_MIN). The other TCP timeouts are derived from it.
+    fsync_latency_us: the minimum time of an fsync.
+    dirty_expire_us: the page cache is written back after this time.
+    queue_latency_us: the minimum time to pass work from one thread of a process to another.
+    jitter: whether a random time, at most the minimum itself, is added to each minimum.
     """
 
     link_latency_us: int = 250
@@ -33,12 +32,12 @@ class Physics:
     jitter: bool = True
 
     def sample_us(self, latency_us: int, stream: Stream) -> int:
-        """One latency of at least that much."""
+        """Return `latency_us` plus its random jitter."""
         return latency_us + stream.below(latency_us + 1) if self.jitter else latency_us
 
 
 class Simulation:
-    """The state that all nodes of one run share."""
+    """One run. The nemesis sets `failpoint_hook(name, node id)` if a fault waits for a failpoint."""
 
     __slots__ = ("_disks", "_shared", "failpoint_hook", "physics", "recorder", "scheduler", "streams")
 
@@ -62,7 +61,7 @@ class Simulation:
         return instance
 
     def disk(self, node_id: int) -> Disk:
-        """The disk of a node; it outlives the node's processes."""
+        """Return the disk of a node. It outlives the node's processes."""
         disk = self._disks.get(node_id)
         if disk is None:
             stream = self.streams(f"disk {node_id}")

@@ -1,4 +1,4 @@
-"""Who is told of every step of a run and of every message, to explain them afterwards. It changes nothing."""
+"""The interface through which the debugger sees every callback and message. A tracer must not change the run."""
 
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -11,10 +11,10 @@ class Tracer(Protocol):
     """Set as `Scheduler.tracer`."""
 
     def ran(self, entry: "Timer") -> Any:
-        """A callback is about to run."""
+        """Called before a callback runs."""
 
     def sent(self, connection: "Transport", direction: int, item: "Item") -> Any:
-        """An item was put on its way."""
+        """Called when an item is sent."""
 
     def arrived(self, connection: "Transport", direction: int, item: "Item") -> Any:
-        """An item has reached the receiver's socket."""
+        """Called when an item reaches the receiver's socket."""

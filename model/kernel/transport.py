@@ -1,14 +1,16 @@
-"""What lies between the two ends of a connection: TCP as Linux does it, as it connects, orders, delays and gives up.
+"""TCP as Linux implements it: handshake, ordering, retransmission and timeouts.
 
-Connecting takes a round trip, so each host must hear the other: until then the client's host asks again and again, and
-nothing is sent. Each direction is ordered. What a cut or a loss catches waits for the next retransmission that gets
-through; those are further and further apart, so old data may arrive long after a heal, and behind what a newer
-connection brings. A connection that has been closed, or whose process has died, still delivers what was sent before,
-but is given up sooner. A host without power sends nothing again.
+The handshake takes one round trip and needs both directions. Until it succeeds, the client's host repeats the SYN and
+sends no data. Each direction is ordered. Data that a cut or packet loss blocks waits for the next retransmission that
+gets through. The retransmission timeout doubles, so old data can arrive long after the network has healed, and after
+data on a newer connection.
 
-Left out: that a closed end answers data with a reset, which costs what it had still to send.
+A connection still delivers its data after it was closed or its process died, but with fewer retransmissions. A host
+without power does not retransmit.
 
-What an item is, and what happens where it arrives, is the business of `connection`.
+Not modelled: a closed socket responds to incoming data with a reset, which discards its own unsent data.
+
+The subclass in `connection` defines the items and what the receiver does with them.
 """
 
 from typing import TYPE_CHECKING, Any
@@ -20,23 +22,23 @@ if TYPE_CHECKING:
 
 TO_SERVER, TO_CLIENT = 0, 1
 
-#: (correlation or kind, message)
+#: (correlation id, message)
 Item = tuple[int, Any]
 
-#: Stands before what waits for the handshake.
+#: The first held item while the handshake is incomplete.
 _SYN: Item = (-9, None)
-#: The first SYN is sent again after so many times the least retransmission time-out (TCP_TIMEOUT_INIT), and so often.
+#: The first SYN timeout, as a multiple of TCP_RTO_MIN (TCP_TIMEOUT_INIT), and the number of SYN retries.
 _SYN_TIMEOUT, _SYN_RETRIES = 5, 6
-#: So often data is sent again once its process has closed the connection or died (tcp_orphan_retries).
+#: The number of retransmissions after the process has closed the connection or died (tcp_orphan_retries).
 _ORPHAN_RETRIES = 8
 
 
 class Transport:
     """One TCP connection between two incarnations of nodes.
 
-    alive: whether it can be used; nothing is sent over one that is closed.
-    lost: whether nothing can arrive any more.
-    routes: the directed links that it goes over, by direction.
+    alive: the connection is open, so data can be sent.
+    lost: no more data can arrive.
+    routes: the directed link for each direction.
     """
 
     __slots__ = (
@@ -56,57 +58,57 @@ class Transport:
         self._last_arrival_us = [0, 0]
         self._held: tuple[list[Item], list[Item]] = ([], [])
         self._held_since_us = [0, 0]
-        #: Of the sender's host, by direction.
+        #: For each direction: `power_losses` of the sender's host when the connection was opened.
         self._power_losses = client.power_losses, server.power_losses
 
     def deliver(self, direction: int, item: Item) -> None:
-        """An item has arrived: from here on no cut can stop it."""
+        """Hand an item to the receiver. A cut can no longer stop it."""
         raise NotImplementedError
 
     def refuse(self, delay_us: int | None = None) -> None:
-        """The server's host resets the connection; the client hears of it then, unless the way back is cut."""
+        """Reset the connection from the server's host. The client notices after `delay_us` if its link is not cut."""
         raise NotImplementedError
 
-    def break_off(self) -> None:
-        """Both ends give the connection up: what is on its way is gone."""
+    def abort(self) -> None:
+        """Abort the connection at both ends. Data in flight is lost."""
         raise NotImplementedError
 
     # --- the handshake --------------------------------------------------------------------------------------------
 
     def connect(self, retries: int = 0) -> None:
-        """Connect if both hosts hear each other now; otherwise ask again later. Costs an event only if that fails."""
+        """Connect if both hosts can reach each other, and retry later if not. Only a retry costs an event."""
         links, server, held = self.links, self.server, self._held[TO_SERVER]
         if retries and not self.alive:
             return
-        forth, back = self.routes
-        is_cut = links.cuts and (forth in links.cuts or back in links.cuts)
-        if not server.powered or is_cut or (links.loss and (links.loses(forth) or links.loses(back))):
+        outbound, inbound = self.routes
+        is_cut = links.cuts and (outbound in links.cuts or inbound in links.cuts)
+        if not server.powered or is_cut or (links.loss and (links.loses(outbound) or links.loses(inbound))):
             if not retries:
                 held.append(_SYN)
             if retries > _SYN_RETRIES:
-                self.break_off()
+                self.abort()
             else:
                 timeout_us = _SYN_TIMEOUT * links.physics.retransmission_us << retries
                 links.scheduler.schedule(timeout_us, self.connect, retries + 1)
             return
         now_us = links.scheduler.now_us
-        there_us = links.arrival_us(forth, now_us) - now_us
-        round_trip_us = links.arrival_us(back, now_us) - now_us + there_us
+        one_way_us = links.arrival_us(outbound, now_us) - now_us
+        round_trip_us = links.arrival_us(inbound, now_us) - now_us + one_way_us
         if not server.running:
             self.refuse(round_trip_us)
             return
         self.server_incarnation = server.incarnation
-        self._last_arrival_us[TO_SERVER] = now_us + round_trip_us + there_us
+        self._last_arrival_us[TO_SERVER] = now_us + round_trip_us + one_way_us
         if retries:
             held.pop(0)
             self._held_since_us[TO_SERVER] = now_us
             if held:
-                links.scheduler.schedule(round_trip_us + there_us, self._arrive_late, TO_SERVER)
+                links.scheduler.schedule(round_trip_us + one_way_us, self._arrive_late, TO_SERVER)
 
     # --- data -----------------------------------------------------------------------------------------------------
 
     def transmit(self, direction: int, item: Item) -> None:
-        """Put an item on its way."""
+        """Send an item."""
         links, last_us = self.links, self._last_arrival_us
         if links.scheduler.tracer is not None:
             links.scheduler.tracer.sent(self, direction, item)
@@ -118,14 +120,14 @@ class Transport:
             return
         held, links = self._held[direction], self.links
         if held:
-            held.append(item)  # behind what waits
-        elif (links.cuts or links.loss) and self._is_stopped(direction):
+            held.append(item)  # keep the order
+        elif (links.cuts or links.loss) and self._is_blocked(direction):
             held.append(item)
         else:
             self.deliver(direction, item)
 
-    def _is_stopped(self, direction: int) -> bool:
-        """Whether what arrives now does not get through; then it is sent again later."""
+    def _is_blocked(self, direction: int) -> bool:
+        """Return whether a cut or packet loss blocks data that arrives now. If so, arrange its retransmission."""
         links, route = self.links, self.routes[direction]
         if not self._held[direction]:
             self._held_since_us[direction] = links.scheduler.now_us
@@ -138,13 +140,13 @@ class Transport:
         return True
 
     def resend(self, direction: int) -> None:
-        """What was held back arrives with the next retransmission, before all that was sent later."""
+        """Schedule the next retransmission of the blocked data. It arrives before all data that was sent later."""
         links, since_us = self.links, self._held_since_us[direction]
         retries = RETRIES if self.alive else _ORPHAN_RETRIES
         due_us = links.next_retransmission_us(since_us, retries)
         if due_us is None:
-            wait_us = links.given_up_us(since_us, retries) - links.scheduler.now_us
-            links.scheduler.schedule(max(0, wait_us), self.break_off)
+            wait_us = links.give_up_time_us(since_us, retries) - links.scheduler.now_us
+            links.scheduler.schedule(max(0, wait_us), self.abort)
         elif not self.lost:
             arrival_us = links.arrival_us(self.routes[direction], 0) - links.scheduler.now_us + due_us
             self._last_arrival_us[direction] = max(self._last_arrival_us[direction], arrival_us)
@@ -153,8 +155,8 @@ class Transport:
     def _arrive_late(self, direction: int) -> None:
         sender = self.client if direction == TO_SERVER else self.server
         if self.lost or sender.power_losses != self._power_losses[direction]:
-            return  # and what came behind the gap never gets through
-        if self._is_stopped(direction):
+            return  # the gap is never filled, so later data is never delivered either
+        if self._is_blocked(direction):
             return
         held = self._held[direction]
         items = list(held)
@@ -163,16 +165,16 @@ class Transport:
             if not self.lost:
                 self.deliver(direction, item)
 
-    # --- how it ends ----------------------------------------------------------------------------------------------
+    # --- closing --------------------------------------------------------------------------------------------------
 
     def leave(self) -> None:
-        """The client's end is closed: what it has sent before still arrives."""
+        """Close the client's end. Data that it has already sent still arrives."""
         self.alive = False
         if self._held[TO_SERVER][:1] == [_SYN]:
             self.sever()
 
     def sever(self) -> None:
-        """Nothing arrives over the connection any more."""
+        """Close the connection and drop all data in flight."""
         self.alive = False
         self.lost = True
         self._held[0].clear()

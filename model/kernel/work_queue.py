@@ -1,4 +1,4 @@
-"""Work that takes time: one thread of a process does one thing after the other."""
+"""A thread that does timed work, one item after the other."""
 
 from collections.abc import Callable
 from typing import Any
@@ -7,7 +7,7 @@ from fencepost.model.kernel.node import Node
 
 
 class WorkQueue:
-    """A thread's work, in the order in which it was given. What takes no time is done at once if nothing waits."""
+    """One thread's queue of work. Work that takes no time runs at once if the queue is empty."""
 
     __slots__ = ("_busy_until_us", "_node")
 
@@ -16,7 +16,7 @@ class WorkQueue:
         self._busy_until_us = -1
 
     def spend(self, work_us: int, callback: Callable[..., None], *args: Any) -> None:
-        """`callback(*args)` once everything given before is done and `work_us` more have passed."""
+        """Run `callback(*args)` when all earlier work is done and another `work_us` has passed."""
         now_us = self._node.now_us
         if work_us == 0 and self._busy_until_us < now_us:
             callback(*args)

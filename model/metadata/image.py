@@ -1,8 +1,10 @@
-"""The metadata image: what the records up to an offset add up to.
+"""The metadata image: the state that results from applying the metadata records up to an offset.
 
-It is a handful of flat tables of immutable values, changed in place through one method. Each change updates the digest
-(a sum of the entries' hashes, so that order does not matter and a change costs O(1)), is noted in `changes` for whoever
-publishes the delta, and, on request, in an undo list by which the active controller reverts what was not committed.
+The image is a few flat tables of immutable values. All changes go through `_set`, which does three things:
+
+- It updates the digest. The digest is a sum of entry hashes, so it is independent of order and costs O(1) per change.
+- It notes the key for `drain_changes`, so that a broker can publish the delta.
+- It adds to an optional undo list, with which the active controller reverts uncommitted changes.
 """
 
 import hashlib
@@ -30,7 +32,7 @@ from fencepost.model.metadata.records import (
     ZkMigrationStateRecord,
 )
 
-#: The scalar that holds how far the migration from ZooKeeper is.
+#: The key in `scalars` for the state of the migration from ZooKeeper.
 MIGRATION_STATE = "zk migration state"
 
 
@@ -50,7 +52,7 @@ class BrokerRegistration(NamedTuple):
 
     @property
     def active(self) -> bool:
-        """May join an ISR and be elected."""
+        """Whether the broker may join an ISR and become a leader."""
         return not self.fenced and not self.in_controlled_shutdown
 
 
@@ -69,7 +71,7 @@ class PartitionRegistration(NamedTuple):
     last_known_elr: tuple[int, ...]
 
     def merge(self, change: PartitionChangeRecord) -> "PartitionRegistration":
-        """The state after a change record (PartitionRegistration.merge)."""
+        """Return the state after applying a change record (PartitionRegistration.merge)."""
         leader_changes = change.leader != NO_LEADER_CHANGE
         return PartitionRegistration(
             self.replicas if change.replicas is None else change.replicas,
@@ -86,24 +88,24 @@ class PartitionRegistration(NamedTuple):
         )
 
 
-#: (table, key, value before or None)
+#: (table, key, previous value or None)
 Undo = tuple[str, Any, Any]
 
 
 class ImageEntries(tuple[tuple[str, Any, Any], ...]):
-    """An image's whole content as (table, key, value) entries, and their digest: what a snapshot holds."""
+    """The content of a snapshot: all (table, key, value) entries of an image, and their digest."""
 
     digest: int
 
 
 class MetadataImage:
-    """The tables and their digest.
+    """The metadata tables and their digest.
 
-    configs: of topics and brokers; of users and clients, their quotas and credentials.
+    configs: the configs of topics and brokers, and the quotas and credentials of users and clients.
     offline_replicas: broker -> (topic id, partition) of its replicas in failed log directories.
-    next_offset: the offset after the last record applied (exclusive end).
-    epoch: the leader epoch of the last batch applied.
-    changes: (table, key) of every change since `drain_changes`; only kept if `track_changes`.
+    next_offset: the offset after the last applied record.
+    epoch: the leader epoch of the last applied batch.
+    track_changes: whether to collect changes for `drain_changes`.
     """
 
     TABLES = (
@@ -129,36 +131,38 @@ class MetadataImage:
         self._changes: list[tuple[str, Any]] = []
 
     def is_stale_incarnation(self, broker_id: int, broker_epoch: int) -> bool:
-        """Whether a later incarnation of the broker has registered since the one of this epoch, and is unfenced; -1
-        does not say (KIP-903, KRaftMetadataCache.getAliveBrokerEpoch)."""
+        """Return whether the broker is unfenced and has registered again since `broker_epoch`.
+
+        An epoch of -1 is unknown and never stale (KIP-903, KRaftMetadataCache.getAliveBrokerEpoch).
+        """
         broker = self.brokers.get(broker_id)
         return broker is not None and not broker.fenced and -1 != broker_epoch < broker.broker_epoch
 
     @property
     def digest(self) -> str:
-        """A digest of the content, independent of the order in which it came about; 16 hexadecimal digits."""
+        """A hash of the content as 16 hexadecimal digits. It does not depend on the order of the changes."""
         return f"{self._digest & 0xFFFFFFFFFFFFFFFF:016x}"
 
     def drain_changes(self) -> list[tuple[str, Any]]:
-        """The (table, key) pairs changed since the last call, in order, each once."""
+        """Return the (table, key) pairs that changed since the last call, in order and without duplicates."""
         changes, self._changes = self._changes, []
         return list(dict.fromkeys(changes))
 
     def apply(self, record: Any, offset: int, undo: list[Undo] | None = None) -> None:
-        """Apply the record at `offset`. Unknown records (control records, NoOpRecord) change nothing but the offset."""
+        """Apply the record at `offset`. Control records and NoOpRecord only advance `next_offset`."""
         self.next_offset = offset + 1
         handler = _HANDLERS.get(type(record))
         if handler is not None:
             handler(self, record, offset, undo)
 
     def revert(self, undo: list[Undo], next_offset: int) -> None:
-        """Take changes back, the last first."""
+        """Undo changes in reverse order."""
         for table, key, before in reversed(undo):
             self._set(table, key, before, None)
         self.next_offset = next_offset
 
     def entries(self) -> ImageEntries:
-        """Everything as (table, key, value) in a stable order: the content of a snapshot."""
+        """Return all (table, key, value) entries in a stable order, for a snapshot."""
         entries = ImageEntries(
             (table, key, rows[key]) for table in self.TABLES for rows in (getattr(self, table),) for key in sorted(rows)
         )
@@ -166,7 +170,7 @@ class MetadataImage:
         return entries
 
     def load(self, entries: tuple[tuple[str, Any, Any], ...], next_offset: int, epoch: int) -> None:
-        """Become what a snapshot holds; what is not in it goes, and all differences count as changes."""
+        """Replace the content with a snapshot's entries. Every difference counts as a change."""
         if isinstance(entries, ImageEntries) and not any(getattr(self, table) for table in self.TABLES):
             self._load_into_empty(entries)
         else:
@@ -192,22 +196,22 @@ class MetadataImage:
                 self._set(table, key, value, None)
 
     def config(self, resource_type: str, resource_name: str, name: str) -> str | None:
-        """A dynamic configuration's value, or None where there is none."""
+        """Return the value of a dynamic config, or None if it is not set."""
         return self.configs.get((resource_type, resource_name, name))
 
     def topic_partitions(self, topic_id: str) -> list[PartitionRegistration]:
-        """A topic's partitions by index."""
+        """Return a topic's partitions, ordered by index."""
         return [self.partitions[(topic_id, index)] for index in range(self.partition_counts.get(topic_id, 0))]
 
     def is_on_zookeeper(self, broker_id: int) -> bool:
-        """Whether the registered broker has yet to be restarted in KRaft mode."""
+        """Return whether the registered broker still runs in ZooKeeper mode."""
         return f"zk broker {broker_id}" in self.scalars
 
     def acls_offset(self, resource_type: str, resource_name: str) -> int:
-        """The offset after the last record that may have changed the resource's ACLs."""
+        """Return the offset after the last record that may have changed the resource's ACLs."""
         return self.next_offset
 
-    # --- the one way to change a table ----------------------------------------------------------------------------
+    # --- changing the tables --------------------------------------------------------------------------------------
 
     def _set(self, table: str, key: Any, value: Any, undo: list[Undo] | None) -> None:
         rows = getattr(self, table)
@@ -230,7 +234,7 @@ class MetadataImage:
             record.in_controlled_shutdown
         )
         if record.broker_id in self.offline_replicas and record.fenced:
-            # Its first heartbeat names them again, before it can be unfenced.
+            # The broker's first heartbeat reports its offline replicas again, before it can be unfenced.
             self._set("offline_replicas", record.broker_id, None, undo)
         self._set("brokers", record.broker_id, registration, undo)
 
@@ -289,7 +293,7 @@ class MetadataImage:
     def _remove_acl(self, record: RemoveAccessControlEntryRecord, offset: int, undo: list[Undo] | None) -> None:
         self._set("acls", tuple(record), None, undo)
 
-    def _hand_out_producer_ids(self, record: ProducerIdsRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _allocate_producer_ids(self, record: ProducerIdsRecord, offset: int, undo: list[Undo] | None) -> None:
         self._set("scalars", "next_producer_id", record.next_producer_id, undo)
 
     def _set_feature(self, record: FeatureLevelRecord, offset: int, undo: list[Undo] | None) -> None:
@@ -303,7 +307,7 @@ class MetadataImage:
 
 
 def _entry_hash(table: str, key: Any, value: Any) -> int:
-    """A 64-bit hash that depends on nothing but the entry (every part is plain data, so its repr is stable)."""
+    """Return a stable 64-bit hash of the entry. Its parts are plain data, so their repr is stable."""
     return int.from_bytes(hashlib.blake2b(f"{table}{key!r}{value!r}".encode(), digest_size=8).digest(), "big")
 
 
@@ -322,7 +326,7 @@ _HANDLERS: dict[type, Any] = {
     RemoveUserScramCredentialRecord: MetadataImage._remove_credential,
     AccessControlEntryRecord: MetadataImage._add_acl,
     RemoveAccessControlEntryRecord: MetadataImage._remove_acl,
-    ProducerIdsRecord: MetadataImage._hand_out_producer_ids,
+    ProducerIdsRecord: MetadataImage._allocate_producer_ids,
     FeatureLevelRecord: MetadataImage._set_feature,
     ZkBrokerRecord: MetadataImage._note_zk_broker,
     ZkMigrationStateRecord: MetadataImage._set_migration_state,

@@ -1,11 +1,12 @@
-"""Which brokers get the replicas of a new partition in a cluster with racks (KIP-36), or with a pinned assignment.
+"""Replica placement for new partitions: rack-aware (KIP-36) or pinned by the user.
 
-Both of Kafka's algorithms give a partition's replicas different racks until every rack has one. They differ in what
-they balance: KRaft's StripedReplicaPlacer gives each rack the same number of leaders, ZooKeeper mode's AdminUtils each
-broker. KRaft counts all brokers without a rack as one more rack. ZooKeeper mode creates no topic while only some
-brokers have a rack, so such a spec is refused.
+Both of Kafka's algorithms put a partition's replicas on different racks until every rack has one. KRaft's
+StripedReplicaPlacer balances leaders across racks, and ZooKeeper mode's AdminUtils balances them across brokers. KRaft
+treats all brokers without a rack as one more rack. ZooKeeper mode cannot create topics if only some brokers have a
+rack, so Fencepost rejects such a spec.
 
-Left out: a registration does not carry its broker's rack. Racks never change in a run, so controllers read them here.
+Simplification: a broker's registration does not include its rack. Racks never change during a run, so controllers read
+them from `simulation.shared(Placement)`.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -21,21 +22,21 @@ T = TypeVar("T")
 
 @dataclass(slots=True)
 class Placement:
-    """What decides where replicas go, besides which brokers are up.
+    """The racks and pinned assignments of a run.
 
     racks: node id -> rack, for the nodes that have one.
-    pinned: topic -> the replicas of its partitions, the preferred leader first.
+    pinned: topic -> the replicas of each partition, with the preferred leader first.
     """
 
     racks: dict[int, str] = field(default_factory=dict)
     pinned: Mapping[str, Sequence[Sequence[int]]] = field(default_factory=dict)
 
     def has_racks(self, brokers: Sequence[int]) -> bool:
-        """Whether one of these brokers has a rack."""
+        """Return whether any of these brokers has a rack."""
         return any(broker in self.racks for broker in brokers)
 
     def pinned_replicas(self, topic: str, partitions: int) -> Assignments | None:
-        """The pinned assignment of a topic, or None. It is repeated if the topic has more partitions."""
+        """Return a topic's pinned assignment, or None. The assignment repeats if the topic has more partitions."""
         rows = self.pinned.get(topic)
         return [tuple(rows[index % len(rows)]) for index in range(partitions)] if rows else None
 
@@ -50,10 +51,10 @@ def striped_over_racks(
     unfenced: Sequence[int], fenced: Sequence[int], racks: Mapping[int, str], partitions: int, factor: int,
     stream: Stream,
 ) -> Assignments:
-    """KRaft's placement (StripedReplicaPlacer). It needs one unfenced broker, and `factor` brokers in all.
+    """Assign replicas as KRaft does (StripedReplicaPlacer). Needs one unfenced broker and `factor` brokers in all.
 
-    Each partition starts one rack further, and one broker further within each rack. A rack offers its fenced brokers
-    last, and they never lead. The order is shuffled after as many partitions as there are unfenced brokers.
+    Each partition starts at the next rack, and at the next broker within each rack. Fenced brokers come last in their
+    rack and are never leaders. The order is shuffled after every `len(unfenced)` partitions.
     """
     names = sorted({racks.get(broker, "") for broker in (*unfenced, *fenced)})
     members = [[[broker for broker in group if racks.get(broker, "") == name] for group in (unfenced, fenced)]
@@ -74,11 +75,11 @@ def striped_over_racks(
 def alternated_over_racks(
     brokers: Sequence[int], racks: Mapping[int, str], partitions: int, factor: int, start: int, shift: int
 ) -> Assignments:
-    """ZooKeeper mode's placement (AdminUtils). It needs `factor` brokers, each with a rack.
+    """Assign replicas as ZooKeeper mode does (AdminUtils). Needs `factor` brokers, each with a rack.
 
-    Leaders go round a list of the brokers that alternates between racks, from place `start`. Followers come from the
-    same list, at a distance that begins with `shift` and grows with each round; a rack is skipped while it has a
-    replica and another rack has none.
+    The brokers form a ring that alternates between racks. Leaders are assigned round-robin from index `start`.
+    Followers come from the same ring, at a distance that starts at `shift` and grows with each round. A rack that
+    already has a replica is skipped until every rack has one.
     """
     names = sorted({racks[broker] for broker in brokers})
     ring = _alternated([sorted(broker for broker in brokers if racks[broker] == name) for name in names])
@@ -96,16 +97,16 @@ def alternated_over_racks(
 
 
 def _others(ring: Sequence[int], first: int, distance: int) -> Iterator[int]:
-    """All brokers but the one at `first`, round and round."""
+    """Cycle endlessly through all brokers except the one at index `first`."""
     return (ring[(first + 1 + step % (len(ring) - 1)) % len(ring)] for step in count(distance))
 
 
 def _alternated(groups: Sequence[Sequence[int]]) -> list[int]:
-    """The first of each group, then the second of each, and so on."""
+    """Interleave the groups: the first broker of each, then the second of each, and so on."""
     return [broker for row in zip_longest(*groups) for broker in row if broker is not None]
 
 
 def rotated(items: Sequence[T], by: int) -> list[T]:
-    """The same items in the same cyclic order, beginning at place `by`."""
+    """Return the items rotated to start at index `by`."""
     shift = by % len(items) if items else 0
     return [*items[shift:], *items[:shift]]

@@ -1,6 +1,7 @@
-"""The records of __cluster_metadata that matter here (metadata/src/main/resources/common/metadata of Kafka 3.9).
+"""The modelled records of __cluster_metadata (metadata/src/main/resources/common/metadata in Kafka 3.9).
 
-Every record is an immutable tuple of plain data, so that it can be digested, shown and shared between nodes.
+Every record is an immutable tuple of plain data, so it can be hashed, printed and shared between nodes. Class and field
+names are part of the digests in histories.
 """
 
 from typing import NamedTuple
@@ -11,7 +12,7 @@ NO_LEADER_CHANGE = -2
 
 
 class RegisterBrokerRecord(NamedTuple):
-    """A broker's incarnation registers; `fenced` until it has caught up."""
+    """Registers an incarnation of a broker. The broker stays fenced until it has caught up."""
 
     broker_id: int
     incarnation_id: str
@@ -30,15 +31,17 @@ class BrokerRegistrationChangeRecord(NamedTuple):
 
 
 class OfflineReplicasRecord(NamedTuple):
-    """All replicas, as (topic id, partition), that are in failed log directories of a broker's incarnation: what Kafka
-    has as BrokerRegistrationChangeRecord.LogDirs and PartitionRecord.Directories (KIP-858)."""
+    """The replicas, as (topic id, partition), in a broker's failed log directories.
+
+    It replaces Kafka's BrokerRegistrationChangeRecord.LogDirs and PartitionRecord.Directories (KIP-858).
+    """
 
     broker_id: int
     replicas: tuple[tuple[str, int], ...]
 
 
 class UnregisterBrokerRecord(NamedTuple):
-    """A broker id is forgotten."""
+    """Removes a broker's registration."""
 
     broker_id: int
     broker_epoch: int
@@ -58,7 +61,7 @@ class RemoveTopicRecord(NamedTuple):
 
 
 class PartitionRecord(NamedTuple):
-    """A partition as a whole; written at its creation and in snapshots."""
+    """The full state of a partition. It is written when the partition is created, and in snapshots."""
 
     topic_id: str
     partition: int
@@ -102,7 +105,7 @@ class ConfigRecord(NamedTuple):
 
 
 class ClientQuotaRecord(NamedTuple):
-    """A quota of a "user" or a "client" is set; value None removes it. The name "" stands for all others."""
+    """Sets a quota of a "user" or "client". The value None removes it. The entity name "" is the default entity."""
 
     entity_type: str
     entity_name: str
@@ -111,7 +114,7 @@ class ClientQuotaRecord(NamedTuple):
 
 
 class UserScramCredentialRecord(NamedTuple):
-    """A user's credential for one mechanism is set; the salt stands for the keys that were made with it."""
+    """Sets a user's credential for one mechanism. The salt stands for the keys that are derived with it."""
 
     name: str
     mechanism: str
@@ -126,13 +129,12 @@ class RemoveUserScramCredentialRecord(NamedTuple):
 
 
 SCRAM_MECHANISMS = ("SCRAM-SHA-256", "SCRAM-SHA-512")
-#: Who has quotas.
+#: The entity types that can have quotas.
 CLIENT_ENTITIES = ("user", "client")
 
 
 def setting_record(entity_type: str, entity_name: str, name: str, value: str | None) -> tuple[str | None, ...]:
-    """The record of what `kafka-configs` and ZooKeeper know as an entity's setting: a configuration, a quota or a
-    credential. value None removes it."""
+    """Return the record for a `kafka-configs` setting: a config, a quota or a credential. None removes it."""
     if entity_type not in CLIENT_ENTITIES:
         return ConfigRecord(entity_type, entity_name, name, value)
     if name not in SCRAM_MECHANISMS:
@@ -142,7 +144,7 @@ def setting_record(entity_type: str, entity_name: str, name: str, value: str | N
     return UserScramCredentialRecord(entity_name, name, value)
 
 
-#: The cluster's name as a resource of access control (Resource.CLUSTER_NAME).
+#: The resource name of the cluster in ACLs (Resource.CLUSTER_NAME).
 CLUSTER_NAME = "kafka-cluster"
 
 
@@ -168,7 +170,7 @@ class RemoveAccessControlEntryRecord(NamedTuple):
 
 
 class ProducerIdsRecord(NamedTuple):
-    """A block of producer ids was handed to a broker; the next block begins at `next_producer_id`."""
+    """Allocates a block of producer ids to a broker. The next block starts at `next_producer_id`."""
 
     broker_id: int
     broker_epoch: int
@@ -183,19 +185,21 @@ class FeatureLevelRecord(NamedTuple):
 
 
 class ZkBrokerRecord(NamedTuple):
-    """Whether a registered broker is still on ZooKeeper: what Kafka has as RegisterBrokerRecord.IsMigratingZkBroker,
-    written in the same batch."""
+    """Whether a registered broker still runs in ZooKeeper mode.
+
+    It replaces Kafka's RegisterBrokerRecord.IsMigratingZkBroker and is written in the same batch as the registration.
+    """
 
     broker_id: int
     is_migrating: bool
 
 
-#: ZkMigrationStateRecord: how far the migration from ZooKeeper is (ZkMigrationState); clusters without one have none.
+#: The states of a migration from ZooKeeper (ZkMigrationState). A cluster that never migrated has no state.
 MIGRATION, PRE_MIGRATION, POST_MIGRATION = 1, 2, 3
 
 
 class ZkMigrationStateRecord(NamedTuple):
-    """The migration from ZooKeeper has come to this state."""
+    """Sets the state of the migration from ZooKeeper."""
 
     zk_migration_state: int
 

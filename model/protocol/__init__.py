@@ -1,1 +1,1 @@
-"""The messages that nodes exchange, under Kafka's names. A message is not changed once it has been sent."""
+"""The messages that nodes exchange, with Kafka's names. A message must not be changed after it is sent."""

@@ -1,4 +1,4 @@
-"""Messages between brokers and the active controller, and the administration that brokers forward to it."""
+"""Messages between brokers and the active controller, including forwarded admin requests."""
 
 from dataclasses import dataclass, field
 from typing import Any
@@ -6,9 +6,10 @@ from typing import Any
 
 @dataclass(slots=True)
 class BrokerRegistrationRequest:
-    """BrokerRegistration (62). `incarnation_id` is drawn anew by each broker process.
+    """BrokerRegistration (62).
 
-    is_migrating_zk_broker: the broker is still on ZooKeeper.
+    incarnation_id: a random id that each broker process generates.
+    is_migrating_zk_broker: the broker still runs in ZooKeeper mode.
     """
 
     broker_id: int
@@ -29,8 +30,8 @@ class BrokerRegistrationResponse:
 class BrokerHeartbeatRequest:
     """BrokerHeartbeat (63).
 
-    offline_replicas: (topic id, partition) of the replicas in failed log directories. Kafka's names the directories,
-    and the controller knows their replicas from AssignReplicasToDirs (KIP-858).
+    offline_replicas: (topic id, partition) of the replicas in failed log directories. Kafka's request lists the
+    directories instead, and the controller knows their replicas from AssignReplicasToDirs (KIP-858).
     """
 
     broker_id: int
@@ -43,8 +44,6 @@ class BrokerHeartbeatRequest:
 
 @dataclass(slots=True)
 class BrokerHeartbeatResponse:
-    """What the controller made of it."""
-
     error: str | None
     is_caught_up: bool = False
     is_fenced: bool = True
@@ -67,7 +66,7 @@ class AlterPartitionRequest:
 
 @dataclass(slots=True)
 class AlterPartitionResponse:
-    """The partition as the controller has it after the change, or why there was none."""
+    """The partition's state after the change, or the reason why the controller rejected it."""
 
     error: str | None
     leader_id: int = -1
@@ -86,7 +85,7 @@ class AllocateProducerIdsRequest:
 
 @dataclass(slots=True)
 class AllocateProducerIdsResponse:
-    """`producer_id_start` and the number of ids that follow it."""
+    """A block of `producer_id_length` ids that starts at `producer_id_start`."""
 
     error: str | None
     producer_id_start: int = -1
@@ -95,16 +94,17 @@ class AllocateProducerIdsResponse:
 
 @dataclass(slots=True)
 class AdminRequest:
-    """An administration request. Clients send it to any broker, which authorises it and forwards it in an envelope to
-    the active controller (KIP-590), or to a controller directly.
+    """An admin request. A client sends it to a controller, or to any broker. The broker authorizes it and forwards it
+    in an envelope to the active controller (KIP-590).
 
-    operation and arguments (all keyword-like data):
-        create-topic       {name, partitions, replication_factor, configs: {name: value}, [assignments: [[id, ...],
-        ...]]}
+    The operations and their arguments:
+        create-topic       {name, partitions, replication_factor, configs: {name: value},
+                            optional assignments: [[id, ...], ...]}
         delete-topic       {name}
         create-partitions  {name, count}
         alter-config       {resource_type: "topic"|"broker", resource_name, key, value}   value None deletes
-        alter-client       the same of a "user" or "client": AlterClientQuotas (49), AlterUserScramCredentials (51)
+        alter-client       like alter-config, for "user"|"client": AlterClientQuotas (49),
+                           AlterUserScramCredentials (51)
         create-acl         {principal, operation, permission: "ALLOW"|"DENY",
                             resource_type: "topic"|"group"|"cluster", resource_name}
         delete-acl         {principal, operation, permission, resource_type, resource_name}
@@ -122,7 +122,7 @@ class AdminRequest:
 
 @dataclass(slots=True)
 class AdminResponse:
-    """`result` is data, for instance {"topic_id": ...}; `offset` is the metadata offset after the change, or -1."""
+    """`result` depends on the operation, e.g. {"topic_id": ...}. `offset` is the metadata offset after it, or -1."""
 
     error: str | None
     result: dict[str, Any] = field(default_factory=dict)
@@ -131,7 +131,7 @@ class AdminResponse:
 
 @dataclass(slots=True)
 class EnvelopeRequest:
-    """Envelope (58): a broker forwards an `AdminRequest` for a principal that it has authorised."""
+    """Envelope (58): a broker forwards an `AdminRequest` that it has authorized."""
 
     broker_id: int
     request: AdminRequest

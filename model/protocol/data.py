@@ -1,16 +1,18 @@
-"""Messages of the data plane: produce, fetch, offsets by epoch, metadata. One partition a message: batching several
-partitions into one request would change nothing that a checked property depends on."""
+"""Messages of the data plane: Produce, Fetch, offset lookups and Metadata.
+
+Each request is for one partition. Batching several partitions would not affect any property that Fencepost checks.
+"""
 
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 
 class Record(NamedTuple):
-    """A record of a partition's log, with its leader epoch.
+    """A record in a partition's log.
 
-    value: the record's unique id ("p3-118") for clients' records, or data for __consumer_offsets.
-    sequence: of the idempotent producer, for this record; -1 without one.
-    append_us: the leader's wall clock at the append.
+    value: the unique id of a client's record ("p3-118"), or the data of a record in __consumer_offsets.
+    sequence: the idempotent producer's sequence number, or -1.
+    append_us: the leader's wall-clock time at the append.
     """
 
     offset: int
@@ -25,10 +27,10 @@ class Record(NamedTuple):
 
 @dataclass(slots=True)
 class ProduceRequest:
-    """Produce (0): the values of one batch for one partition; carries no leader epoch (KIP-359 was never built).
+    """Produce (0): one batch for one partition. It has no leader epoch, because KIP-359 was never implemented.
 
     acks: 0, 1 or -1 (all).
-    base_sequence: of the first value, with `producer_id` >= 0.
+    base_sequence: the sequence number of the first value, if `producer_id` >= 0.
     """
 
     topic: str
@@ -45,7 +47,7 @@ class ProduceRequest:
 
 @dataclass(slots=True)
 class ProduceResponse:
-    """`base_offset` of the batch; `leader_epoch` under which it was appended, for explanation only."""
+    """Where the batch was appended. Kafka does not send `leader_epoch`; it only serves to explain a failure."""
 
     error: str | None
     base_offset: int = -1
@@ -56,10 +58,10 @@ class ProduceResponse:
 class FetchRequest:
     """Fetch (1) of one partition, by a follower (`replica_id` >= 0) or a consumer (-1).
 
-    replica_epoch: the follower's broker epoch, -1 if unknown.
-    current_leader_epoch: -1 for no check.
-    last_fetched_epoch: -1 when the log is empty or the sender does not say (before 2.7).
-    name: the topic-partition's.
+    replica_epoch: the follower's broker epoch, or -1 if unknown.
+    current_leader_epoch: -1 skips the epoch check.
+    last_fetched_epoch: -1 if the log is empty or the sender is older than Kafka 2.7.
+    name: the name of the partition, such as "orders-0".
     """
 
     topic: str
@@ -82,7 +84,7 @@ class FetchRequest:
 
 @dataclass(slots=True)
 class FetchResponse:
-    """Records, or a diverging (epoch, exclusive end offset), with the leader's high watermark and log start."""
+    """Records, or the diverging (epoch, exclusive end offset), plus the leader's high watermark and log start."""
 
     error: str | None
     high_watermark: int = -1
@@ -108,8 +110,7 @@ class FollowerFetchRequest:
 
 @dataclass(slots=True)
 class FollowerFetchResponse:
-    """One `FetchResponse` for each partition that has news (incremental fetch sessions, KIP-227): (request,
-    response)."""
+    """A (request, response) pair for each partition that has changed (incremental fetch sessions, KIP-227)."""
 
     partitions: tuple[tuple[FetchRequest, FetchResponse], ...]
 
@@ -127,7 +128,7 @@ class OffsetsForLeaderEpochRequest:
 
 @dataclass(slots=True)
 class OffsetsForLeaderEpochResponse:
-    """The largest epoch not above the requested one and its exclusive end; -1, -1 when undefined."""
+    """The largest epoch that is not above the requested one, and its exclusive end offset. Both are -1 if undefined."""
 
     error: str | None
     leader_epoch: int = -1
@@ -147,8 +148,6 @@ class ListOffsetsRequest:
 
 @dataclass(slots=True)
 class ListOffsetsResponse:
-    """The offset asked for."""
-
     error: str | None
     offset: int = -1
     leader_epoch: int = -1
@@ -163,7 +162,7 @@ class InitProducerIdRequest:
 
 @dataclass(slots=True)
 class InitProducerIdResponse:
-    """A producer id of its own and epoch 0."""
+    """A new producer id with epoch 0."""
 
     error: str | None
     producer_id: int = -1
@@ -172,13 +171,13 @@ class InitProducerIdResponse:
 
 @dataclass(slots=True)
 class MetadataRequest:
-    """Metadata (3); `topics` None for all."""
+    """Metadata (3). `topics` is None to request all topics."""
 
     topics: tuple[str, ...] | None = None
 
 
 class PartitionMetadata(NamedTuple):
-    """One partition as the answering broker's applied image has it; leader -1 for none."""
+    """One partition in the responding broker's metadata image. `leader` is -1 if there is none."""
 
     leader: int
     leader_epoch: int
@@ -187,11 +186,11 @@ class PartitionMetadata(NamedTuple):
 
 @dataclass(slots=True)
 class MetadataResponse:
-    """The cluster as one broker's applied image has it.
+    """The cluster according to the responding broker's metadata image.
 
-    brokers: unfenced broker ids.
+    brokers: the ids of the unfenced brokers.
     topics: name -> (topic id, partitions by index).
-    offset: the image's last applied metadata offset.
+    offset: the last metadata offset that the broker has applied.
     """
 
     error: str | None
@@ -203,10 +202,7 @@ class MetadataResponse:
 
 @dataclass(slots=True)
 class DescribeRequest:
-    """DescribeConfigs and DescribeAcls, answered from the broker's applied image.
-
-    what: "config" with arguments resource_type and resource_name, or "acls" with resource_type and resource_name.
-    """
+    """DescribeConfigs (`what` is "config") or DescribeAcls ("acls"), served from the broker's metadata image."""
 
     what: str
     resource_type: str
@@ -216,7 +212,7 @@ class DescribeRequest:
 
 @dataclass(slots=True)
 class DescribeResponse:
-    """`entries` are the explicit entries at metadata offset `offset` (last applied)."""
+    """The entries that are set explicitly, as of `offset`, the last metadata offset that the broker has applied."""
 
     error: str | None
     entries: tuple[tuple[str, str], ...] = ()

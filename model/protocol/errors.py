@@ -1,5 +1,7 @@
-"""Kafka's error codes, by their names (org.apache.kafka.common.protocol.Errors). A response's `error` is one of these,
-or None for NONE; the plain strings keep histories readable."""
+"""Kafka's error codes (org.apache.kafka.common.protocol.Errors).
+
+The `error` of a response is one of these, or None for success. They are strings so that histories are readable.
+"""
 
 NOT_CONTROLLER = "NOT_CONTROLLER"
 STALE_BROKER_EPOCH = "STALE_BROKER_EPOCH"
@@ -63,11 +65,11 @@ CLUSTER_AUTHORIZATION_FAILED = "CLUSTER_AUTHORIZATION_FAILED"
 SNAPSHOT_NOT_FOUND = "SNAPSHOT_NOT_FOUND"
 POSITION_OUT_OF_RANGE = "POSITION_OUT_OF_RANGE"
 UNSUPPORTED_VERSION = "UNSUPPORTED_VERSION"
-#: To ACLs, from a cluster without an authorizer.
+#: The response to an ACL request if the cluster has no authorizer.
 SECURITY_DISABLED = "SECURITY_DISABLED"
 
-#: What a client records when no answer came: the connection broke or the request timed out.
+#: Recorded by a client that got no response, because the connection broke or the request timed out.
 DISCONNECTED = "DISCONNECTED"
-#: What a client records when it gave an operation up after it had sent something, and when it had not.
+#: Recorded by a client that gave up on an operation: after it had sent a request, or before it had sent any.
 TIMED_OUT = "TIMED_OUT"
 NEVER_SENT = "NEVER_SENT"

@@ -6,7 +6,7 @@ TopicPartition = tuple[str, int]
 
 
 def partition_name(topic_partition: TopicPartition) -> str:
-    """`orders-0`, as histories name it."""
+    """Return the name that histories use, such as `orders-0`."""
     return f"{topic_partition[0]}-{topic_partition[1]}"
 
 
@@ -20,7 +20,7 @@ class FindCoordinatorRequest:
 
 @dataclass(slots=True)
 class FindCoordinatorResponse:
-    """The broker that leads the group's partition of __consumer_offsets, by the answering broker's image."""
+    """The leader of the group's partition of __consumer_offsets, according to the responding broker."""
 
     error: str | None
     coordinator_id: int = -1
@@ -28,7 +28,7 @@ class FindCoordinatorResponse:
 
 @dataclass(slots=True)
 class JoinGroupRequest:
-    """JoinGroup (11); `member_id` is "" at first."""
+    """JoinGroup (11). `member_id` is "" in a member's first request."""
 
     group: str
     member_id: str
@@ -41,7 +41,7 @@ class JoinGroupRequest:
 
 @dataclass(slots=True)
 class JoinGroupResponse:
-    """The leader gets every member's topics: ((member id, topics), ...)."""
+    """Only the group leader gets `members`: ((member id, subscribed topics), ...)."""
 
     error: str | None
     generation: int = -1
@@ -53,7 +53,7 @@ class JoinGroupResponse:
 
 @dataclass(slots=True)
 class SyncGroupRequest:
-    """SyncGroup (14); the leader sends the assignment: ((member id, partitions), ...)."""
+    """SyncGroup (14). Only the group leader sends `assignments`: ((member id, partitions), ...)."""
 
     group: str
     member_id: str
@@ -65,7 +65,7 @@ class SyncGroupRequest:
 
 @dataclass(slots=True)
 class SyncGroupResponse:
-    """The member's own partitions."""
+    """The partitions that are assigned to the member."""
 
     error: str | None
     assignment: tuple[TopicPartition, ...] = ()
@@ -94,16 +94,16 @@ class LeaveGroupRequest:
 
 @dataclass(slots=True)
 class GroupResponse:
-    """The answer to Heartbeat and LeaveGroup."""
+    """The response to Heartbeat and LeaveGroup."""
 
     error: str | None
 
 
 @dataclass(slots=True)
 class OffsetCommitRequest:
-    """OffsetCommit (8). generation -1 and member "" come from a consumer outside any group.
+    """OffsetCommit (8). A consumer that is not a group member sends generation -1 and member id "".
 
-    offsets: ((topic, partition), offset, leader epoch or -1).
+    offsets: entries of ((topic, partition), offset, leader epoch or -1).
     """
 
     group: str
@@ -116,10 +116,11 @@ class OffsetCommitRequest:
 
 @dataclass(slots=True)
 class OffsetCommitResponse:
-    """refused: topic -> why its offsets were not committed; those of other topics were, unless there is an `error`.
+    """If `error` is None, the offsets of all topics were committed, except those in `refused` (topic -> error).
 
-    coordinator_epoch, record_offset (of the last commit record) and partition (where that lies, "__consumer_offsets-k")
-    are for explanation and checking."""
+    The other fields exist only for checkers and reports. record_offset: the offset of the last commit record.
+    partition: the partition that holds it, such as "__consumer_offsets-0".
+    """
 
     error: str | None
     coordinator_epoch: int = -1
@@ -140,7 +141,7 @@ class OffsetFetchRequest:
 
 @dataclass(slots=True)
 class OffsetFetchResponse:
-    """offsets: ((topic, partition), offset or -1). leader_epochs: that each was read in, or -1, in the same order."""
+    """offsets: entries of ((topic, partition), offset or -1). leader_epochs: the epoch of each entry, or -1."""
 
     error: str | None
     offsets: tuple[tuple[TopicPartition, int], ...] = ()

@@ -1,8 +1,8 @@
 """Messages of the Raft quorum on __cluster_metadata (KIP-595, KIP-630, KIP-853, KIP-996).
 
-An `entry` of the metadata log is a `RaftBatch`: Kafka replicates batches and so does the model, and an offset is a
-record's. A `directory_id` is that of the sender's log directory, as long as the quorum can change (kraft.version 1);
-without one, the node id alone says who somebody is.
+Like Kafka, the model replicates batches, and offsets count records. In a dynamic quorum (kraft.version 1), a
+`directory_id` identifies a replica's log directory. In a static quorum it is None, and the node id alone identifies the
+replica.
 """
 
 from dataclasses import dataclass, field
@@ -10,12 +10,12 @@ from typing import Any, NamedTuple
 
 
 class RaftBatch(NamedTuple):
-    """Records that were appended together, in one epoch.
+    """Records that were appended together in one epoch.
 
-    base_offset: the first record's offset; records follow one another, so `end_offset` is exclusive.
-    epoch: the leader epoch that wrote it.
-    records: the metadata records, or control records.
-    digest: a stable digest of (epoch, records), by which logs are compared.
+    base_offset: the offset of the first record.
+    epoch: the epoch of the leader that wrote the batch.
+    records: metadata records or control records.
+    digest: a stable hash of (epoch, records). Checkers compare logs by it.
     """
 
     base_offset: int
@@ -38,10 +38,10 @@ class LeaderChange(NamedTuple):
 
 
 class Voter(NamedTuple):
-    """A voter: a node with a log directory. A node that comes back with another directory is another voter.
+    """A voter: a node and its log directory. A node that returns with a new directory is a different voter.
 
-    directory_id: None where the voters are configured and not recorded (kraft.version 0).
-    address: where the others look for it.
+    directory_id: None in a static quorum (kraft.version 0).
+    address: the endpoint at which the other voters contact it.
     """
 
     node_id: int
@@ -49,28 +49,28 @@ class Voter(NamedTuple):
     address: str = ""
 
 
-#: Ascending by their ids, each of which is there once.
+#: Sorted by node id, without duplicate ids.
 VoterSet = tuple[Voter, ...]
 
 
 class KRaftVersionRecord(NamedTuple):
-    """The control record that says by which kraft.version the quorum works."""
+    """The control record that sets the quorum's kraft.version."""
 
     version: int
 
 
 class VotersRecord(NamedTuple):
-    """The control record that says who the voters are from its own offset on; the last one of its batch."""
+    """The control record that sets the voters from its own offset on. It is the last record of its batch."""
 
     voters: VoterSet
 
 
-#: Records that the quorum writes for itself.
+#: The records that Raft itself writes.
 CONTROL_RECORDS = (LeaderChange, KRaftVersionRecord, VotersRecord)
 
 
 class SnapshotId(NamedTuple):
-    """A snapshot's name, `<offset>-<epoch>.checkpoint`; the offset is the exclusive end of what it holds."""
+    """The id of a snapshot, as in `<offset>-<epoch>.checkpoint`. The end offset is exclusive."""
 
     end_offset: int
     epoch: int
@@ -91,7 +91,7 @@ class VoteRequest:
 
 @dataclass(slots=True)
 class VoteResponse:
-    """The answer to Vote; `leader_id` and `leader_epoch` are what the voter knows."""
+    """`leader_id` and `leader_epoch` are the latest that the voter knows."""
 
     error: str | None
     leader_id: int | None
@@ -120,7 +120,7 @@ class EndQuorumEpochRequest:
 
 @dataclass(slots=True)
 class QuorumEpochResponse:
-    """The answer to Begin- and EndQuorumEpoch, and to UpdateRaftVoter."""
+    """The response to BeginQuorumEpoch, EndQuorumEpoch and UpdateRaftVoter."""
 
     error: str | None
     leader_id: int | None
@@ -141,10 +141,7 @@ class RaftFetchRequest:
 
 @dataclass(slots=True)
 class RaftFetchResponse:
-    """The answer to a fetch of the metadata log: records, or a diverging epoch, or a snapshot to load first.
-
-    diverging: (epoch, end offset), exclusive.
-    """
+    """Records, a diverging (epoch, exclusive end offset), or the id of a snapshot to download first."""
 
     error: str | None
     leader_id: int | None
@@ -169,7 +166,7 @@ class FetchSnapshotRequest:
 
 @dataclass(slots=True)
 class FetchSnapshotResponse:
-    """One chunk of a snapshot; `size` is the whole snapshot's number of entries, `voters` what it says of them."""
+    """One chunk of a snapshot. `size` is the number of entries in the whole snapshot, and `voters` its voter set."""
 
     error: str | None
     leader_id: int | None
@@ -183,19 +180,17 @@ class FetchSnapshotResponse:
 
 @dataclass(slots=True)
 class ApiVersionsRequest:
-    """ApiVersions (18): the leader asks whom it is to make a voter. Every replica supports every kraft.version here."""
+    """ApiVersions (18): the leader probes a replica before it adds it as a voter. All support every kraft.version."""
 
 
 @dataclass(slots=True)
 class ApiVersionsResponse:
-    """The answer: the replica is there."""
-
     error: str | None = None
 
 
 @dataclass(slots=True)
 class UpdateVoterRequest:
-    """UpdateRaftVoter (82): a voter says where it is to be found now."""
+    """UpdateRaftVoter (82): a voter reports its new address."""
 
     current_leader_epoch: int
     voter: Voter

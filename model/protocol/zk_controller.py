@@ -1,21 +1,22 @@
-"""Messages between the controller of ZooKeeper mode and the brokers (LeaderAndIsr 4, StopReplica 5, UpdateMetadata 6,
-ControlledShutdown 7). AlterPartition and AllocateProducerIds are those of `fencepost.model.protocol.controller`.
+"""Messages between the controller and the brokers in ZooKeeper mode.
 
-The three requests of the controller carry its id, the controller epoch that it won, and the broker epoch (the czxid of
-/brokers/ids/<id>) of the incarnation that they are meant for, so that the receiver can refuse what comes from a zombie
-controller and what was meant for its own predecessor (KIP-380). Requests are shared: nobody changes one.
+AlterPartition and AllocateProducerIds are in `fencepost.model.protocol.controller`.
 
-In a migration the controller may be one of a quorum: its requests say so, and carry the broker epoch that the broker
-has there. A full LeaderAndIsr names all that the receiver is to host.
+LeaderAndIsr, StopReplica and UpdateMetadata carry the controller's id, its controller epoch, and the receiver's broker
+epoch (the czxid of /brokers/ids/<id>). With these, a broker rejects requests from a zombie controller and requests for
+its own previous incarnation (KIP-380).
 
-Left out: brokers' endpoints and racks.
+During a migration, a KRaft controller sends these requests. It sets `is_kraft_controller` and uses the broker epoch
+from the KRaft registration. A LeaderAndIsr with `is_full` lists all partitions that the receiver must host.
+
+Not modelled: endpoints and racks of brokers.
 """
 
 from dataclasses import dataclass
 from typing import NamedTuple
 
-#: StopReplica's leader epoch for a partition whose topic is being deleted, and where no leader epoch is known: both
-#: bypass the receiver's check (LeaderAndIsr.EpochDuringDelete, NoEpoch).
+#: Special leader epochs in StopReplica: the topic is being deleted, or the epoch is unknown. Both skip the receiver's
+#: epoch check (LeaderAndIsr.EpochDuringDelete, NoEpoch).
 EPOCH_DURING_DELETE = -2
 NO_EPOCH = -1
 
@@ -24,12 +25,12 @@ TopicPartition = tuple[str, int]
 
 
 class PartitionState(NamedTuple):
-    """A partition as a controller tells of it.
+    """The state of a partition in a controller's request.
 
-    controller_epoch: of the controller that wrote the state (not the sender's, if another wrote it).
-    leader: -1 for none; in UpdateMetadata -2 while the topic is being deleted (LeaderDuringDelete).
+    controller_epoch: the epoch of the controller that wrote the state, which need not be the sender.
+    leader: -1 for none. In UpdateMetadata, -2 while the topic is being deleted (LeaderDuringDelete).
     partition_epoch: the version of the partition's state znode ("zkVersion").
-    is_new: the replica has never had the partition (LeaderAndIsr only).
+    is_new: the replica has never hosted the partition (LeaderAndIsr only).
     offline_replicas: replicas on brokers that are not alive (UpdateMetadata only).
     """
 
@@ -50,7 +51,7 @@ class PartitionState(NamedTuple):
 
 
 class StopReplicaState(NamedTuple):
-    """A replica to stop. There is no topic id: a deletion that comes late hits whoever bears the name by then."""
+    """A replica to stop. It has no topic id, so a late deletion can hit a new topic with the same name."""
 
     topic: str
     partition: int
@@ -60,7 +61,7 @@ class StopReplicaState(NamedTuple):
 
 @dataclass(slots=True)
 class LeaderAndIsrRequest:
-    """LeaderAndIsr (4), of every partition that changes at this broker."""
+    """LeaderAndIsr (4), with every partition that changes on this broker."""
 
     controller_id: int
     controller_epoch: int
@@ -73,7 +74,7 @@ class LeaderAndIsrRequest:
 
 @dataclass(slots=True)
 class LeaderAndIsrResponse:
-    """`error` of the request as a whole; of each partition where it is not None."""
+    """`error` applies to the whole request. `partition_errors` lists only the partitions that failed."""
 
     error: str | None
     partition_errors: tuple[tuple[TopicPartition, str], ...] = ()
@@ -81,7 +82,7 @@ class LeaderAndIsrResponse:
 
 @dataclass(slots=True)
 class UpdateMetadataRequest:
-    """UpdateMetadata (6): what brokers answer to clients; all live brokers, and the partitions that changed."""
+    """UpdateMetadata (6): all live brokers and the changed partitions. Brokers serve Metadata requests from it."""
 
     controller_id: int
     controller_epoch: int
@@ -93,8 +94,6 @@ class UpdateMetadataRequest:
 
 @dataclass(slots=True)
 class UpdateMetadataResponse:
-    """Whether the broker took it."""
-
     error: str | None
 
 
@@ -111,7 +110,7 @@ class StopReplicaRequest:
 
 @dataclass(slots=True)
 class StopReplicaResponse:
-    """`error` of the request as a whole; of each partition where it is not None."""
+    """`error` applies to the whole request. `partition_errors` lists only the partitions that failed."""
 
     error: str | None
     partition_errors: tuple[tuple[TopicPartition, str], ...] = ()
@@ -119,7 +118,7 @@ class StopReplicaResponse:
 
 @dataclass(slots=True)
 class ControlledShutdownRequest:
-    """ControlledShutdown (7): a broker asks the controller to move its leaderships away."""
+    """ControlledShutdown (7): a broker asks the controller to elect other leaders for its partitions."""
 
     broker_id: int
     broker_epoch: int
@@ -127,7 +126,7 @@ class ControlledShutdownRequest:
 
 @dataclass(slots=True)
 class ControlledShutdownResponse:
-    """`remaining` partitions are still led by the sender; it may end when there are none."""
+    """`remaining` lists the partitions that the broker still leads. It may shut down when there are none."""
 
     error: str | None
     remaining: tuple[TopicPartition, ...] = ()

@@ -1,10 +1,10 @@
-"""ZooKeeper's client protocol: operations, results, watch events, and the messages between a client and its server.
+"""ZooKeeper's client protocol: operations, results, watch events and messages.
 
-A client and its server share one ordered connection on which either side sends when it likes. Data is any hashable
-plain value that nobody changes (Kafka's znodes hold JSON; the model's hold tuples or strings).
+A client and its server share one ordered connection, and both can send at any time. A znode's data is any immutable,
+hashable value. Kafka stores JSON, and the model stores tuples or strings.
 
-Left out: passwords of sessions (nobody guesses a session's id), containers and TTLs, quotas, persistent watches,
-read-only servers, dynamic reconfiguration and observers: Kafka uses none of them.
+Not modelled: session passwords, because no client guesses a session id. Also missing, because Kafka does not use them:
+container and TTL znodes, quotas, persistent watches, read-only servers, dynamic reconfiguration and observers.
 """
 
 from dataclasses import dataclass
@@ -30,12 +30,12 @@ RUNTIMEINCONSISTENCY = "RUNTIMEINCONSISTENCY"
 READ, WRITE, CREATE, DELETE, ADMIN = 1, 2, 4, 8, 16
 ALL = 31
 
-#: What a client is known as: (scheme, id).
+#: An authenticated identity of a client: (scheme, id).
 Identity = tuple[str, str]
 
 
 class Acl(NamedTuple):
-    """One entry of a znode's access control list: whoever has this identity has these permissions."""
+    """One entry of a znode's ACL: it grants the permissions to clients with this identity."""
 
     permissions: int
     scheme: str
@@ -46,16 +46,16 @@ Acls = tuple[Acl, ...]
 
 OPEN_ACL: Acls = (Acl(ALL, "world", "anyone"),)
 READ_ACL: Acls = (Acl(READ, "world", "anyone"),)
-#: The creator, by whatever it is authenticated as (ZooDefs.Ids.CREATOR_ALL_ACL).
+#: Grants all permissions to the creator's authenticated identities (ZooDefs.Ids.CREATOR_ALL_ACL).
 CREATOR_ALL_ACL: Acls = (Acl(ALL, "auth", ""),)
 
 
 class Stat(NamedTuple):
-    """What a client sees of a znode besides its data.
+    """A znode's metadata, as clients see it.
 
-    czxid, mzxid, pzxid: the transaction that created it, last set its data, last changed its list of children.
-    version, cversion, aversion: how often its data, its children, its access control list were changed.
-    ephemeral_owner: the id of the session with which it goes, or 0.
+    czxid, mzxid, pzxid: the zxids of its creation, its last data change, and the last change to its children.
+    version, cversion, aversion: the number of changes to its data, its children and its ACL.
+    ephemeral_owner: the id of the session that owns an ephemeral znode, or 0.
     """
 
     czxid: int
@@ -70,7 +70,7 @@ class Stat(NamedTuple):
 
 
 class CreateOp(NamedTuple):
-    """Create a znode; the path of a sequential one is completed with its parent's counter."""
+    """Create a znode. If it is sequential, its parent's counter is appended to the path."""
 
     path: str
     data: Any
@@ -95,7 +95,7 @@ class SetDataOp(NamedTuple):
 
 
 class SetAclOp(NamedTuple):
-    """Replace a znode's access control list; the version is that of the list. Not allowed within a multi."""
+    """Replace a znode's ACL. `version` is the ACL's version. Not allowed in a multi."""
 
     path: str
     acl: Acls
@@ -110,37 +110,37 @@ class CheckOp(NamedTuple):
 
 
 class MultiOp(NamedTuple):
-    """All of these or none of them, as one transaction."""
+    """Apply all operations atomically, or none of them."""
 
     operations: tuple["CreateOp | DeleteOp | SetDataOp | CheckOp", ...]
 
 
 class CreateSessionOp(NamedTuple):
-    """Begin a session; what a server submits for a client that has none."""
+    """Create a session. A server submits this for a client that connects without one."""
 
     timeout_us: int
 
 
 class CloseSessionOp(NamedTuple):
-    """End a session: its ephemerals go."""
+    """Close a session and delete its ephemeral znodes."""
 
 
 class GetDataOp(NamedTuple):
-    """Read a znode's data and stat; with `watch`, be told once of a change or the deletion."""
+    """Read a znode's data and stat. A watch fires once, when the znode changes or is deleted."""
 
     path: str
     watch: bool = False
 
 
 class ExistsOp(NamedTuple):
-    """Read a znode's stat; with `watch`, be told once of its creation, a change or the deletion."""
+    """Read a znode's stat. A watch fires once, when the znode is created, changed or deleted."""
 
     path: str
     watch: bool = False
 
 
 class GetChildrenOp(NamedTuple):
-    """Read the sorted names of a znode's children; with `watch`, be told once when the list changes."""
+    """Read the sorted names of a znode's children. A watch fires once, when the list changes."""
 
     path: str
     watch: bool = False
@@ -153,14 +153,16 @@ class GetAclOp(NamedTuple):
 
 
 class SyncOp(NamedTuple):
-    """Let this server catch up with what its leader has committed. No quorum read: a leader that was deposed while it
-    was paused answers at once."""
+    """Make the server catch up with its leader.
+
+    This is not a quorum read: a leader that was deposed during a pause responds at once with stale state.
+    """
 
     path: str
 
 
 class SetWatchesOp(NamedTuple):
-    """Arm the watches again on a new connection; what changed since `relative_zxid` is told at once."""
+    """Restore the watches on a new connection. Watches on znodes that changed after `relative_zxid` fire at once."""
 
     relative_zxid: int
     data: tuple[str, ...]
@@ -173,7 +175,7 @@ ReadOp = GetDataOp | ExistsOp | GetChildrenOp | GetAclOp | SyncOp | SetWatchesOp
 Operation = WriteOp | ReadOp
 MultiPart = CreateOp | DeleteOp | SetDataOp | CheckOp
 
-# What happened to a znode, as a watch event's type.
+# The types of watch events.
 CREATED, DELETED, CHANGED, CHILD = "created", "deleted", "changed", "child"
 
 
@@ -185,13 +187,13 @@ class WatchEvent(NamedTuple):
 
 
 class ZkResult(NamedTuple):
-    """The answer to one operation.
+    """The result of one operation.
 
-    error: None, or one of the codes above. CONNECTIONLOSS: nobody knows whether it took effect.
-    value: the data, the tuple of the children's names, or the access control list.
-    path: of a created znode, with its sequence number.
-    results: of a multi, one for each operation. A failed multi has error None before the operation that failed and
-        RUNTIMEINCONSISTENCY after it, and its own error is that operation's.
+    error: None or an error code. After CONNECTIONLOSS it is unknown whether the operation took effect.
+    value: the data, the names of the children, or the ACL.
+    path: the path of a created znode, including its sequence number.
+    results: for a multi, one result per operation. If the multi fails, `error` is that of the failed operation. The
+    operations before it have None, and those after it RUNTIMEINCONSISTENCY.
     """
 
     error: str | None = None
@@ -206,7 +208,10 @@ class ZkResult(NamedTuple):
 
 @dataclass(slots=True)
 class ConnectRequest:
-    """The first message on a connection. session_id 0 asks for a new session; zxids seen make a laggard refuse."""
+    """The first message on a connection. `session_id` 0 requests a new session.
+
+    A server that is behind `last_zxid_seen` refuses the connection.
+    """
 
     session_id: int
     timeout_us: int
@@ -216,7 +221,7 @@ class ConnectRequest:
 
 @dataclass(slots=True)
 class ConnectResponse:
-    """session_id 0: the session is over. timeout_us is the negotiated one."""
+    """`session_id` is 0 if the session has expired. `timeout_us` is the negotiated session timeout."""
 
     session_id: int
     timeout_us: int
@@ -224,7 +229,7 @@ class ConnectResponse:
 
 @dataclass(slots=True)
 class ClientRequest:
-    """An operation; answers come in the order of the requests."""
+    """An operation. The server responds in the order of the requests."""
 
     xid: int
     operation: Operation
@@ -232,7 +237,7 @@ class ClientRequest:
 
 @dataclass(slots=True)
 class ClientReply:
-    """An answer; zxid is the server's last one, or the write's own."""
+    """A response. `zxid` is the write's zxid, or the server's last zxid for a read."""
 
     xid: int
     zxid: int
@@ -241,4 +246,4 @@ class ClientReply:
 
 @dataclass(slots=True)
 class ClientPing:
-    """A heartbeat, which the server answers with another."""
+    """A heartbeat. The server echoes it."""

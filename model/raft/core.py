@@ -1,11 +1,11 @@
-"""What every role of a Raft replica shares: its durable election state, the transitions between states, the listeners.
+"""The base class of a Raft replica: durable election state, state transitions, voter set and listeners.
 
-States and transitions are those of QuorumState as of 4.0. A durable transition writes and syncs the quorum-state file
-before it takes effect in memory; Prospective and Resigned live in memory only. Work goes on in continuations, because
-the Raft thread does nothing else while it syncs.
+States and transitions follow QuorumState in Kafka 4.0. A durable transition writes and syncs the quorum-state file
+before it takes effect in memory. Prospective and Resigned exist only in memory. The Raft thread does nothing else
+during an fsync, so methods take a continuation, `then`, that runs afterwards.
 
-Roles are classes over this one (`election`, `follower`, `leader`); `replica` puts them together. Each guard is a method
-that returns a decision.
+`election`, `follower` and `leader` add the roles as subclasses, and `replica` combines them. Each safety check is a
+small method that returns a decision, so that a known bug can override it.
 """
 
 from collections.abc import Callable
@@ -44,7 +44,7 @@ class ElectionState(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Role:
-    """A state to enter."""
+    """The target of a state transition."""
 
     state: str
     epoch: int
@@ -53,12 +53,13 @@ class Role:
 
 
 class ReplicaCore:
-    """State and transitions.
+    """The state that all roles share, and the transitions between states.
 
-    voter_set: the voters by which this replica counts: the last that its log has named, committed or not, or those that
-        it was configured or formatted with (see `voters`). voters: their ids, ascending.
-    state, epoch, leader_id, voted_id: as in memory. A resigned replica still names itself as the leader of its epoch.
-    high_watermark: everything below is committed, as far as this process knows; None after a start.
+    voter_set: the latest voter set in the log, committed or not. If the log has none, the voters from the configuration
+    or the formatted disk (see the module `voters`).
+    voters: the node ids of `voter_set`, ascending.
+    state, epoch, leader_id, voted_id: the in-memory values. A resigned replica is still `leader_id` of its epoch.
+    high_watermark: all records below it are known to be committed. None after a restart.
     """
 
     voter_set: VoterSet
@@ -76,9 +77,9 @@ class ReplicaCore:
         self.own = Voter(node.node_id) if membership is None or membership.own is None else membership.own
         self.thread = RaftThread(node, self._poll)
         self.log = MetadataLog(node.disk)
-        self._first_voters = (
+        self._initial_voters = (
             tuple(Voter(voter) for voter in sorted(voters)) if membership is None else membership.initial_voters)
-        self._take_voters()
+        self._load_voter_set()
         self._election_file = node.disk.cell("quorum-state", ElectionState())
         self.state = UNATTACHED
         self.leader_id: int | None = None
@@ -89,97 +90,98 @@ class ReplicaCore:
         self._random = node.simulation.streams(f"raft {node.node_id}")
         self._listeners: list[ListenerProgress] = []
         self._shutting_down = False
-        #: As a follower: whether a fetch from the leader has succeeded since this state was entered.
+        #: Whether a fetch from the leader has succeeded since the replica entered its current state.
         self._has_fetched = False
-        #: Counts the states entered: what was asked in an earlier one is stale.
+        #: Counts state transitions. A response to a request from an earlier state is stale.
         self._term = 0
 
     def register(self, listener: RaftListener) -> None:
-        """Tell this listener, too, what is committed and who leads; to be called before `start`."""
+        """Add a listener for commits and leader changes. Call this before `start`."""
         self._listeners.append(ListenerProgress(listener))
 
     # --- hooks of the roles ---------------------------------------------------------------------------------------
 
     def _poll(self) -> None:
-        """Runs after each piece of work of the Raft thread."""
+        """Called after each piece of work on the Raft thread."""
         raise NotImplementedError
 
     def _on_timer(self) -> None:
-        """The state's time-out has run out."""
+        """Called when the current state's timeout expires."""
         raise NotImplementedError
 
     def _leave_leadership(self) -> None:
-        """The replica no longer leads; the new state is in effect."""
+        """Called after a transition from Leader to another state."""
         raise NotImplementedError
 
-    def _is_fetch_resting(self) -> bool:
-        """Whether the leader has answered just now, with nothing worth an event."""
+    def _is_fetch_idle(self) -> bool:
+        """Return whether the fetch is an idle long poll, which means that the leader has responded recently."""
         raise NotImplementedError
 
     def _restart_fetching(self) -> None:
-        """The state changed: fetch anew, if this state fetches at all."""
+        """Start a new fetch loop after a transition, if the new state fetches."""
         raise NotImplementedError
 
-    def _on_other_voters(self, before: VoterSet) -> None:
-        """Others are the voters from now on."""
+    def _on_voters_changed(self, before: VoterSet) -> None:
+        """Called after the voter set has changed."""
 
     # --- the voters -----------------------------------------------------------------------------------------------
 
     @property
     def may_join(self) -> bool:
-        """Whether this replica, if it is no voter, may be made one while it runs: a controller of a quorum that can
-        change."""
+        """Whether this replica can be added as a voter while it runs. True for controllers of a dynamic quorum."""
         return self.membership is not None and self.membership.own is not None
 
-    def named_voters(self) -> VoterSet:
-        """The voters that count: the last that the log has named, from the moment on which it holds them, committed or
-        not (Raft, 4.1), else those of the start."""
+    def latest_voter_set(self) -> VoterSet:
+        """Return the latest voter set in the log, even if uncommitted (Raft thesis, 4.1), or else the initial one."""
         latest = self.log.voters.latest
-        return self._first_voters if latest is None else latest.voters
+        return self._initial_voters if latest is None else latest.voters
 
-    def _take_voters(self) -> None:
-        self.voter_set = self.named_voters()
+    def _load_voter_set(self) -> None:
+        self.voter_set = self.latest_voter_set()
         self._voters_by_id = {voter.node_id: voter for voter in self.voter_set}
         self.voters = tuple(self._voters_by_id)
         self.is_voter = self.is_voter_replica(self.node_id, self.own.directory_id)
         self.other_voters = tuple(voter for voter in self.voters if voter != self.node_id)
 
-    def _follow_voters(self) -> None:
-        """The log has changed: it may name other voters than before."""
+    def _refresh_voters(self) -> None:
+        """Update the voter set after an append or a truncation."""
         before = self.voter_set
-        if self.named_voters() is not before:
-            self._take_voters()
+        if self.latest_voter_set() is not before:
+            self._load_voter_set()
             self._observe_voters()
-            self._on_other_voters(before)
+            self._on_voters_changed(before)
             self.node.at_point("raft.voters-changed")
 
     def is_voter_replica(self, node_id: int, directory_id: str | None) -> bool:
-        """Whether a replica is one of the voters: a node that has lost its disk is not the voter that it was, for it
-        knows nothing of what that one has promised (KIP-853)."""
+        """Return whether a replica is a voter.
+
+        A node with a new directory id is not the same voter, because it has lost its votes and its log (KIP-853).
+        """
         voter = self._voters_by_id.get(node_id)
         return voter is not None and voter.directory_id in (None, directory_id)
 
     def _voter(self, node_id: int) -> Voter:
-        """The voter of that id, whose log directory requests for it name."""
         return self._voters_by_id[node_id]
 
     @property
     def has_moved(self) -> bool:
-        """Whether the voters' record has an old address of this voter."""
+        """Whether the voter set has an outdated address for this replica."""
         return self.membership is not None and self.is_voter and self.own not in self.voter_set
 
     def may_be_candidate(self) -> bool:
-        """Whether this replica may be elected: if it is a voter, or was one until a record that may not be committed
-        yet. Without it the others may have no majority, for their logs lack the record (Raft, 4.2.2)."""
-        return self.is_voter or self._is_removal_open()
+        """Return whether this replica may start an election: it is a voter, or its removal may be uncommitted.
 
-    def _is_removal_open(self) -> bool:
+        If the other voters do not have the removal record yet, they may need this replica (Raft thesis, 4.2.2).
+        """
+        return self.is_voter or self._is_removal_uncommitted()
+
+    def _is_removal_uncommitted(self) -> bool:
         latest, before = self.log.voters.latest, self.log.voters.before_latest
         return (latest is not None and any(voter[:2] == self.own[:2] for voter in before)
                 and (self.high_watermark is None or self.high_watermark <= latest.offset))
 
     def _ask_voter(self, voter: Voter, request: Any, callback: Then, *args: Any) -> None:
-        """Send a voter a request, to where it is said to be: nobody answers there if it has moved, or never was."""
+        """Send a request to a voter's recorded address. If the voter is not at that address, the request times out."""
         timeout_us, node = self.config.controller_quorum_request_timeout_us, self.node.network.nodes.get(voter.node_id)
         if node is not None and node.address == voter.address:
             self.node.request(voter.node_id, CHANNEL, request, timeout_us, callback, *args)
@@ -187,12 +189,12 @@ class ReplicaCore:
             self.node.schedule(timeout_us, callback, None, *args)
 
     def is_addressed(self, node_id: int, directory_id: str | None) -> bool:
-        """Whether a request for a voter is for this replica."""
+        """Return whether a request for the voter (node id, directory id) is meant for this replica."""
         return node_id == self.node_id and directory_id in (None, self.own.directory_id)
 
     @property
     def servers(self) -> tuple[int, ...]:
-        """Whom this replica asks for the leader: the bootstrap servers, or the configured voters."""
+        """The nodes that this replica asks for the leader: the bootstrap servers, or the other static voters."""
         if self.membership is None:
             return self.other_voters
         return tuple(server for server in self.membership.bootstrap_servers if server != self.node_id)
@@ -200,7 +202,7 @@ class ReplicaCore:
     # --- start-up -------------------------------------------------------------------------------------------------
 
     def initial_role(self) -> Role:
-        """The state to start in (QuorumState.initialize); the leader is looked at before the vote."""
+        """Return the state after a start (QuorumState.initialize). A stored leader takes precedence over a vote."""
         election: ElectionState = self._election_file.value
         epoch = election.leader_epoch
         if epoch < self.log.last_epoch:
@@ -214,18 +216,18 @@ class ReplicaCore:
         return Role(UNATTACHED, epoch, None, election.voted_id)
 
     def is_former_leader(self, election: ElectionState) -> bool:
-        """Whether this replica led the epoch before it stopped: it must neither lead nor vote in it again."""
+        """Return whether this replica led the stored epoch. If so, it must not lead or vote in that epoch again."""
         return election.leader_id == self.node_id
 
     # --- transitions ----------------------------------------------------------------------------------------------
 
     def _enter_durably(self, role: Role, then: Then, *args: Any) -> None:
-        """Write and sync the quorum state, take the state on, then go on."""
+        """Write and sync the quorum-state file, enter the state, then call `then`."""
         self._election_file.write(ElectionState(role.leader_id, role.epoch, role.voted_id))
         self.thread.sync(self._election_file, self._enter, role, then, args)
 
     def _enter(self, role: Role, then: Then, args: tuple[Any, ...]) -> None:
-        """Take the state on in memory, then go on."""
+        """Enter the state in memory, then call `then`."""
         was_leader = self.state == LEADER
         self._term += 1
         self._has_fetched = False
@@ -240,16 +242,19 @@ class ReplicaCore:
             self._leave_leadership()
         if self.may_notify_listeners(role.state):
             for progress in self._listeners:
-                progress.tell_leader(role.leader_id, role.epoch)
+                progress.notify_leader_change(role.leader_id, role.epoch)
         then(*args)
 
     def may_notify_listeners(self, state: str) -> bool:
-        """Whether listeners learn of the leader as the state is entered: not of this replica, which may be behind yet
-        (see `may_claim`), or has led before a restart and cannot append any more (KAFKA-17333)."""
+        """Return whether listeners are notified of the leader as soon as the replica enters this state.
+
+        Not for Leader, because the listener may still be behind (see `may_claim`). Not for Resigned, because a replica
+        that was the leader before a restart cannot append any more (KAFKA-17333).
+        """
         return state not in (LEADER, RESIGNED)
 
     def _become_unattached(self, epoch: int, then: Then, *args: Any) -> None:
-        """Know no leader; what is left of an election time-out that was running still counts."""
+        """Enter Unattached, the state without a leader. A running election timeout keeps its remaining time."""
         time_left_us = self._election_time_left_us()
         voted_id = self.voted_id if epoch == self.epoch else None
         self._enter_durably(Role(UNATTACHED, epoch, None, voted_id), self._became_unattached, time_left_us, then, args)
@@ -260,7 +265,7 @@ class ReplicaCore:
         then(*args)
 
     def _become_follower(self, epoch: int, leader_id: int, then: Then, *args: Any) -> None:
-        """Follow a leader; it must be another replica (`is_consistent_leader`)."""
+        """Enter Follower. The leader must be another replica (see `is_consistent_leader`)."""
         voted_id = self.voted_id if epoch == self.epoch else None
         self._enter_durably(Role(FOLLOWER, epoch, leader_id, voted_id), self._became_follower, then, args)
 
@@ -270,27 +275,30 @@ class ReplicaCore:
         then(*args)
 
     def _election_time_left_us(self) -> int | None:
-        """What is left of an election time-out that outlives the state, or None."""
+        """Return the remaining election timeout that carries over to the next state, or None."""
         return self._timer.remaining_us() if self.state == UNATTACHED else None
 
     def _random_election_timeout_us(self) -> int:
         timeout_us = self.config.controller_quorum_election_timeout_us
         return timeout_us + self._random.below(timeout_us)
 
-    # --- what every message says of the leader and the epoch ------------------------------------------------------
+    # --- the leader and epoch in messages -------------------------------------------------------------------------
 
     def is_stale_epoch(self, epoch: int) -> bool:
-        """Whether a message comes from an epoch that is over."""
+        """Return whether a message is from an older epoch."""
         return epoch < self.epoch
 
     def is_consistent_leader(self, epoch: int, leader_id: int | None) -> bool:
-        """Whether a message's leader fits what this replica knows: nobody else can know that it leads."""
+        """Return whether the leader in a message agrees with this replica's state.
+
+        A message can name this replica as the leader only if the replica itself knows that it leads that epoch.
+        """
         if leader_id == self.node_id:
             return epoch == self.epoch and self.leader_id == self.node_id
         return epoch != self.epoch or leader_id is None or self.leader_id is None or leader_id == self.leader_id
 
     def _maybe_transition(self, leader_id: int | None, epoch: int, then: Then, *args: Any) -> None:
-        """Take over a higher epoch, or the leader of this one if it was unknown; then go on."""
+        """Adopt a higher epoch, or the leader of the current epoch if it was unknown. Then call `then`."""
         if not self.is_consistent_leader(epoch, leader_id):
             self._fail(f"replica {leader_id} is named as the leader of epoch {epoch}, against {self.leader_id}")
         elif epoch > self.epoch and leader_id is None:
@@ -303,7 +311,7 @@ class ReplicaCore:
     def _take_response(
         self, error: str | None, leader_id: int | None, epoch: int, then: Then, *args: Any
     ) -> None:
-        """Handle what a response says of leader and epoch; go on with `then` if it says anything else of use."""
+        """Handle the leader and epoch in a response. Call `then` only if the rest of the response is usable."""
         if self.is_stale_epoch(epoch) or error == errors.UNKNOWN_LEADER_EPOCH:
             return
         if epoch > self.epoch or error in (errors.FENCED_LEADER_EPOCH, errors.NOT_LEADER_OR_FOLLOWER):
@@ -317,20 +325,20 @@ class ReplicaCore:
             then(*args)
 
     def _nothing(self) -> None:
-        """Nothing is left to do."""
+        """The empty continuation."""
 
     def _fail(self, reason: str) -> None:
-        """What cannot be has happened: Kafka's fault handler ends the process, and so does this."""
+        """Record a fatal error and kill the process, as Kafka's fault handler does."""
         self.node.observe("raft-fatal", value={"reason": reason}, leader_epoch=self.epoch)
         self.thread.stop()
         self.node.schedule(0, self.node.kill)
 
-    # --- what is committed ----------------------------------------------------------------------------------------
+    # --- the high watermark ---------------------------------------------------------------------------------------
 
     def _set_high_watermark(self, high_watermark: int) -> None:
-        """Everything below is committed: note it and serve the listeners."""
+        """Set and record the high watermark, and pass the newly committed batches to the listeners."""
         self.high_watermark = high_watermark
-        if self._tells_of_its_log:
+        if self._records_log_events:
             value = {
                 "high_watermark": high_watermark, "state": self.state, "synced_end_offset": self.log.synced_end_offset
             }
@@ -339,15 +347,15 @@ class ReplicaCore:
         for progress in self._listeners:
             progress.advance(self.log, high_watermark, max_records)
 
-    # --- evidence -------------------------------------------------------------------------------------------------
+    # --- recording the history ------------------------------------------------------------------------------------
 
     @property
-    def _tells_of_its_log(self) -> bool:
-        """A voter, and who may become one with what it holds by then."""
+    def _records_log_events(self) -> bool:
+        """Whether changes to the log go into the history: only for voters and replicas that can become voters."""
         return self.is_voter or self.may_join
 
     def _observe_voters(self) -> None:
-        """Who counts for this replica; of a quorum that cannot change nobody needs to be told."""
+        """Record the voter set in the history. A static quorum does not need this."""
         if self.may_join:
             latest = self.log.voters.latest
             value = {
@@ -361,12 +369,12 @@ class ReplicaCore:
         self.node.observe("raft-state", value=value, leader_epoch=self.epoch)
 
     def _observe_append(self, base_offset: int, entries: list[list[Any]]) -> None:
-        if self._tells_of_its_log:
+        if self._records_log_events:
             value = {"base_offset": base_offset, "end_offset": self.log.end_offset, "entries": entries}
             self.node.observe("raft-append", value=value, leader_epoch=self.epoch)
 
     def _observe_truncation(self, old_end_offset: int) -> None:
-        if self._tells_of_its_log:
+        if self._records_log_events:
             value = {
                 "end_offset": self.log.end_offset, "old_end_offset": old_end_offset,
                 "high_watermark": self.high_watermark,

@@ -1,10 +1,10 @@
-"""Elections: asking for votes and giving them (KIP-595, KIP-996).
+"""Raft elections: requesting and granting votes (KIP-595, KIP-996).
 
-A voter whose time-out runs out becomes Prospective and asks, in its epoch, who would vote for it; only with a majority
-does it become Candidate, in the next epoch. A vote is durable before it is answered. A Resigned replica refuses votes
-for the rest of its epoch and moves on to Unattached in the next.
+When a voter's timeout expires, it becomes Prospective and requests pre-votes in its current epoch. Only with a majority
+does it become Candidate in the next epoch. A voter syncs its vote to disk before it responds. A Resigned replica
+refuses votes for the rest of its epoch, and then becomes Unattached in the next epoch.
 
-With PreVote off (`fencepost.raft.prevote`), the time-out leads to Candidate at once, as in 3.9.
+With `fencepost.raft.prevote=false`, a voter becomes Candidate directly, as in Kafka 3.9.
 """
 
 from typing import Any
@@ -33,7 +33,7 @@ from fencepost.model.raft.core import (
 
 
 class VoteCount:
-    """The answers to one election's requests, the own vote included."""
+    """The votes in one election, including the replica's own."""
 
     __slots__ = ("_majority", "_voters", "answers")
 
@@ -44,23 +44,23 @@ class VoteCount:
 
     @property
     def granting(self) -> tuple[int, ...]:
-        """Who voted with yes, ascending."""
+        """The voters that granted their vote, ascending."""
         return tuple(voter for voter in self._voters if self.answers.get(voter, False))
 
     @property
     def is_won(self) -> bool:
-        """A majority granted its vote."""
+        """Whether a majority has granted its vote."""
         return len(self.granting) >= self._majority
 
     @property
     def is_lost(self) -> bool:
-        """So many refused that no majority is left."""
+        """Whether so many voters have refused that a majority is impossible."""
         refusals = sum(1 for granted in self.answers.values() if not granted)
         return len(self._voters) - refusals < self._majority
 
 
 class ElectionRole(ReplicaCore):
-    """Prospective, Candidate and Resigned, and the voter's side."""
+    """The states Prospective, Candidate and Resigned, and the handling of vote requests."""
 
     _votes: VoteCount
     _retries = 0
@@ -71,10 +71,10 @@ class ElectionRole(ReplicaCore):
     def _become_leader(self) -> None:
         raise NotImplementedError
 
-    # --- the state's time-out -------------------------------------------------------------------------------------
+    # --- timeouts -------------------------------------------------------------------------------------------------
 
     def must_ask_for_pre_votes(self) -> bool:
-        """Whether a replica must learn that it can win before it raises the epoch (KIP-996)."""
+        """Return whether a replica must win a pre-vote before it increments the epoch (KIP-996)."""
         return self.config.raft_prevote
 
     def _on_timer(self) -> None:
@@ -86,7 +86,7 @@ class ElectionRole(ReplicaCore):
             self._lose_pre_vote()
         elif self.state == CANDIDATE and not self._backing_off and not self.must_ask_for_pre_votes():
             self._back_off()
-        elif self.state == FOLLOWER and self._is_fetch_resting():
+        elif self.state == FOLLOWER and self._is_fetch_idle():
             self._timer.reset(self.config.controller_quorum_fetch_timeout_us)
         elif self.state != LEADER and self.may_be_candidate():
             self._start_election()
@@ -98,14 +98,14 @@ class ElectionRole(ReplicaCore):
             self._become_candidate()
 
     def _election_time_left_us(self) -> int | None:
-        """Who has waited for votes in vain asks again at once; who was refused them waits anew."""
+        """Keep the election's deadline, unless the pre-vote was rejected. Then the replica gets a new timeout."""
         if self.state == CANDIDATE or (self.state == PROSPECTIVE and not self._votes.is_lost):
             return max(0, self._candidate_due_us - self.node.wall_us)
         if self.state == RESIGNED:
             return self._timer.remaining_us() or 0
         return super()._election_time_left_us()
 
-    # --- asking for votes -----------------------------------------------------------------------------------------
+    # --- requesting votes -----------------------------------------------------------------------------------------
 
     def _become_prospective(self) -> None:
         retries = self._retries + 1 if self.state == CANDIDATE else 1
@@ -113,7 +113,7 @@ class ElectionRole(ReplicaCore):
         self._enter(role, self._ask_for_votes, (retries,))
 
     def _become_candidate(self) -> None:
-        """Raise the epoch and vote for itself, durably."""
+        """Increment the epoch and vote for this replica, durably."""
         retries = self._retries
         if self.state != PROSPECTIVE:
             retries = self._retries + 1 if self.state == CANDIDATE else 1
@@ -126,7 +126,7 @@ class ElectionRole(ReplicaCore):
         self._ask_for_votes(retries)
 
     def _ask_for_votes(self, retries: int) -> None:
-        """Ask every voter, as Prospective or Candidate."""
+        """Request votes, or pre-votes if Prospective, from all other voters."""
         self._retries = retries
         self._backing_off = False
         self._votes = VoteCount(self.voters, self.node_id)
@@ -176,20 +176,20 @@ class ElectionRole(ReplicaCore):
                 self._back_off()
 
     def _lose_pre_vote(self) -> None:
-        """Go back to the leader, if it is known; the vote is kept."""
+        """Return to Follower if the leader is known, and to Unattached if not. The replica keeps its vote."""
         if self.leader_id is not None:
             self._become_follower(self.epoch, self.leader_id, self._nothing)
         else:
             self._become_unattached(self.epoch, self._nothing)
 
     def _back_off(self) -> None:
-        """Binary exponential back-off before the next election."""
+        """Wait before the next election, with binary exponential backoff."""
         self._backing_off = True
         base_us = self.config.raft_election_backoff_base_us
         backoff_us = base_us * self._random.below(2 << min(20, max(0, self._retries - 1)))
         self._timer.reset(min(backoff_us, self.config.controller_quorum_election_backoff_max_us))
 
-    # --- giving votes ---------------------------------------------------------------------------------------------
+    # --- granting votes -------------------------------------------------------------------------------------------
 
     def _handle_vote(self, request: VoteRequest, reply: Reply) -> None:
         self.thread.run(self._take_vote_request, request, reply)
@@ -224,17 +224,17 @@ class ElectionRole(ReplicaCore):
             self._observe_vote(request.candidate_id)
 
     def is_up_to_date(self, request: VoteRequest) -> bool:
-        """Whether the asker's log is at least as good as this one."""
+        """Return whether the candidate's log is at least as up to date as this replica's."""
         return (request.last_epoch, request.last_end_offset) >= (self.log.last_epoch, self.log.end_offset)
 
     def may_grant_pre_vote(self, request: VoteRequest) -> bool:
-        """A leader, and a follower that has fetched from its leader, see no need for an election."""
+        """Return whether to grant a pre-vote. A leader refuses, and so does a follower whose fetch has succeeded."""
         if self.state == LEADER or (self.state == FOLLOWER and self._has_fetched):
             return False
         return self.is_up_to_date(request)
 
     def may_grant_vote(self, request: VoteRequest) -> bool:
-        """One vote an epoch, none where a leader is known, and none to a log that is behind."""
+        """Return whether to grant a vote: one per epoch, only without a known leader, and only to an up-to-date log."""
         if self.state not in (UNATTACHED, PROSPECTIVE):
             return False
         if self.voted_id is not None:
@@ -242,7 +242,7 @@ class ElectionRole(ReplicaCore):
         return self.leader_id is None and self.is_up_to_date(request)
 
     def must_sync_vote(self) -> bool:
-        """Whether a vote must be durable before it is answered."""
+        """Return whether a vote must be durable before the response is sent."""
         return True
 
     def _cast_vote(self, request: VoteRequest, reply: Reply) -> None:
@@ -257,7 +257,7 @@ class ElectionRole(ReplicaCore):
         self._enter(role, self._answer_cast_vote, (candidate_id, reply))
 
     def _answer_cast_vote(self, candidate_id: int, reply: Reply) -> None:
-        """A vote draws a fresh time-out; a Prospective begins to ask anew."""
+        """Send the vote and restart the election timeout. A Prospective replica restarts its pre-vote."""
         self._answer_vote(reply, None, True)
         self._observe_vote(candidate_id)
         self.node.at_point("raft.vote-granted")
@@ -275,7 +275,7 @@ class ElectionRole(ReplicaCore):
     # --- resigning ------------------------------------------------------------------------------------------------
 
     def _become_resigned(self, successors: tuple[int, ...]) -> None:
-        """Give the leadership up; listeners are not told before the next epoch."""
+        """Resign as leader. Listeners are not notified until the next epoch."""
         self._enter(Role(RESIGNED, self.epoch, self.node_id, self.voted_id), self._became_resigned, (successors,))
 
     def _became_resigned(self, successors: tuple[int, ...]) -> None:
@@ -303,10 +303,10 @@ class ElectionRole(ReplicaCore):
                 self._take_response, response.error, response.leader_id, response.leader_epoch, self._nothing
             )
 
-    # --- being told of an epoch's begin and end -------------------------------------------------------------------
+    # --- BeginQuorumEpoch and EndQuorumEpoch ----------------------------------------------------------------------
 
     def _take_quorum_request(self, leader_id: int, epoch: int, reply: Reply, then: Then, *args: Any) -> None:
-        """What Begin- and EndQuorumEpoch have in common."""
+        """Check the epoch and adopt the leader of a BeginQuorumEpoch or EndQuorumEpoch request."""
         if self.is_stale_epoch(epoch):
             reply.send(QuorumEpochResponse(errors.FENCED_LEADER_EPOCH, self.leader_id, self.epoch))
         else:
@@ -318,14 +318,17 @@ class ElectionRole(ReplicaCore):
         reply.send(QuorumEpochResponse(error, self.leader_id, self.epoch))
 
     def _end_quorum_epoch(self, request: EndQuorumEpochRequest, reply: Reply) -> None:
-        """The leader goes: the preferred successor stands for election at once, the others a little later."""
+        """Handle the leader's resignation. The preferred successor starts an election at once, the others later."""
         if self.state == FOLLOWER and self.leader_id == request.leader_id and self.may_be_candidate():
             self._timer.reset(self._successor_backoff_us(request.preferred_successors))
         reply.send(QuorumEpochResponse(None, self.leader_id, self.epoch))
 
     def _successor_backoff_us(self, successors: tuple[int, ...]) -> int:
-        """0 for the first, then doubling, up to half the maximum for the last; the maximum for who is not named. An
-        empty list puts everybody first."""
+        """Return how long this replica waits before it starts an election.
+
+        The first successor does not wait. The wait doubles along the list, up to half the maximum backoff for the last.
+        A replica that is not listed waits for the maximum. If the list is empty, no replica waits.
+        """
         longest_us = self.config.controller_quorum_election_backoff_max_us
         if not successors:
             return 0

@@ -1,11 +1,11 @@
-"""Followers and observers: fetching the log, and snapshots where the log no longer reaches back (KIP-595, KIP-630).
+"""Followers and observers: they fetch the log, or a snapshot if the leader's log starts too late (KIP-595, KIP-630).
 
-One fetch is under way at a time. A voter syncs what it fetched before anything can count it: before its next fetch,
-whose offset is the acknowledgement. Observers (brokers) leave the syncing to the page cache. Who knows no leader, or
-did not get through to it, asks a random voter, as of 4.0 (KAFKA-17030).
+A replica has one fetch in flight at a time. The offset of a fetch acknowledges all earlier records, so a voter syncs
+its log before the next fetch. Observers (brokers) do not sync. A replica that has no leader, or cannot reach it,
+fetches from a random voter, as in Kafka 4.0 (KAFKA-17030).
 
-A fetch that brought no news about the leader is repeated after the retry back-off, which doubles up to half the long
-poll's time; Kafka's does not grow, which changes nothing but the number of messages while there is no leader.
+A failed fetch is retried after a backoff that doubles, up to half the maximum fetch wait. Kafka's backoff is constant.
+The difference only reduces the number of messages while there is no leader.
 """
 
 from collections.abc import Callable
@@ -40,7 +40,7 @@ class FollowerRole(ReplicaCore):
     _download: tuple[SnapshotId, list[Any]] | None = None
     _update_due_us = 0
 
-    # --- the loop -------------------------------------------------------------------------------------------------
+    # --- the fetch loop -------------------------------------------------------------------------------------------
 
     def _restart_fetching(self) -> None:
         for server in self.servers if self.membership is None else dict.fromkeys((*self.servers, *self.other_voters)):
@@ -54,7 +54,7 @@ class FollowerRole(ReplicaCore):
         cancel(self._fetch_timer)
 
     def _fetch(self) -> None:
-        """Send the next fetch if this state fetches and none is under way."""
+        """Send the next fetch, if this state fetches and no fetch is in flight."""
         if self._fetching != READY or self.state not in (FOLLOWER, UNATTACHED):
             return
         destination = self._fetch_destination()
@@ -85,12 +85,12 @@ class FollowerRole(ReplicaCore):
         )
 
     def _on_idle_end(self, answered_us: int) -> None:
-        """The leader had answered until then, without news."""
+        """Restart the fetch timeout from `answered_us`, the time of the idle poll's last response."""
         if self.may_be_candidate() and self.state == FOLLOWER:
             self._timer.reset(
                 max(0, answered_us + self.config.controller_quorum_fetch_timeout_us - self.node.now_us))
 
-    def _is_fetch_resting(self) -> bool:
+    def _is_fetch_idle(self) -> bool:
         return self.leader_id is not None and self.node.network.is_idle(self.node, self.leader_id, CHANNEL)
 
     def _fetch_destination(self) -> int | None:
@@ -112,7 +112,7 @@ class FollowerRole(ReplicaCore):
             self._fetching = READY
 
     def _note_answer(self, number: int, destination: int, error: str | None, answered: bool) -> bool:
-        """A fetch is over: whether it was the current one."""
+        """Update the fetch loop after a response or a failure. Return False if the fetch is outdated."""
         if number != self._fetch_number:
             return False
         self._leader_unreachable = self.state == FOLLOWER and not answered and destination == self.leader_id
@@ -123,7 +123,7 @@ class FollowerRole(ReplicaCore):
             self._back_off_fetch()
         return True
 
-    # --- fetched: records, a divergence or a snapshot's name ------------------------------------------------------
+    # --- fetch responses ------------------------------------------------------------------------------------------
 
     def _on_fetch_response(self, response: RaftFetchResponse | None, number: int, destination: int) -> None:
         self.thread.run(self._take_fetch_response, response, number, destination)
@@ -137,7 +137,7 @@ class FollowerRole(ReplicaCore):
             )
 
     def _use_fetched(self, response: RaftFetchResponse, current: bool) -> None:
-        """Take what the leader of this epoch answered; what a fetch of an earlier state brings is of no use."""
+        """Apply the leader's response. Ignore it if the fetch was sent in an earlier state."""
         if not current or self.state != FOLLOWER:
             return
         if response.diverging is not None:
@@ -150,7 +150,7 @@ class FollowerRole(ReplicaCore):
             self._finish_fetch(response.high_watermark)
 
     def is_truncation_of_committed(self, end_offset: int) -> bool:
-        """Whether cutting here would drop what this process knows to be committed (KAFKA-12460)."""
+        """Return whether a truncation to `end_offset` would drop records known to be committed (KAFKA-12460)."""
         return self.high_watermark is not None and end_offset < self.high_watermark
 
     def _truncate(self, diverging: tuple[int, int]) -> None:
@@ -161,7 +161,7 @@ class FollowerRole(ReplicaCore):
         old_end_offset = self.log.end_offset
         self.log.truncate_to(end_offset)
         self._observe_truncation(old_end_offset)
-        self._follow_voters()
+        self._refresh_voters()
         self._finish_fetch(None)
 
     def _append_fetched(self, response: RaftFetchResponse) -> None:
@@ -172,7 +172,7 @@ class FollowerRole(ReplicaCore):
                 return
             entries.append([batch.base_offset, batch.epoch, batch.digest, len(batch.records)])
         self._observe_append(base_offset, entries)
-        self._follow_voters()
+        self._refresh_voters()
         self.node.at_point("raft.appended")
         if self.must_sync_before_next_fetch():
             self.thread.sync(self.log.file, self._finish_fetch, response.high_watermark)
@@ -188,15 +188,17 @@ class FollowerRole(ReplicaCore):
         return True
 
     def must_sync_before_next_fetch(self) -> bool:
-        """Whether what was fetched must be durable before the next fetch acknowledges it (KAFKA-10533): also at a
-        controller that is no voter, for the leader may count it as one before it knows (KAFKA-17332)."""
+        """Return whether fetched records must be durable before the next fetch acknowledges them (KAFKA-10533).
+
+        This includes a controller that is not a voter yet, because the leader may already count it (KAFKA-17332).
+        """
         return self.is_voter or self.may_join
 
     def _finish_fetch(self, leader_high_watermark: int | None) -> None:
-        """A fetch succeeded, and what it brought is safe."""
+        """Complete a successful fetch: restart the fetch timeout and adopt the leader's high watermark."""
         self._has_fetched = True
-        if self.must_tell_address():
-            self._tell_address()
+        if self.must_update_address():
+            self._send_update_voter()
         if self.may_be_candidate():
             self._timer.reset(self.config.controller_quorum_fetch_timeout_us)
         if leader_high_watermark is None:
@@ -207,17 +209,17 @@ class FollowerRole(ReplicaCore):
         elif high_watermark < self.high_watermark:
             self._fail(f"the leader's high watermark is {high_watermark}, after {self.high_watermark}")
 
-    # --- another address ------------------------------------------------------------------------------------------
+    # --- address updates ------------------------------------------------------------------------------------------
 
-    def must_tell_address(self) -> bool:
-        """Whether it is time to tell the leader of another address: a voter first fetches for a while (KAFKA-16534)."""
+    def must_update_address(self) -> bool:
+        """Return whether to report a new address to the leader now. A voter first fetches for a while (KAFKA-16534)."""
         return self.has_moved and self.node.now_us >= self._update_due_us
 
     def _next_update_us(self) -> int:
         return self.node.now_us + 3 * self.config.controller_quorum_fetch_timeout_us
 
-    def _tell_address(self) -> None:
-        """Ask the leader to write it down; the next time, if it does not."""
+    def _send_update_voter(self) -> None:
+        """Send UpdateRaftVoter to the leader. It is repeated later if the address is still outdated."""
         self._update_due_us = self._next_update_us()
         if self.leader_id is not None:
             timeout_us = self.config.controller_quorum_request_timeout_us
@@ -263,7 +265,7 @@ class FollowerRole(ReplicaCore):
         self.thread.sync(self.log.snapshots.write(snapshot), self._install, snapshot)
 
     def _install(self, snapshot: Snapshot) -> None:
-        """The snapshot is durable: it takes the place of the whole log."""
+        """Replace the whole log with a downloaded snapshot that is now durable."""
         log = self.log
         old_end_offset = log.end_offset
         log.snapshots.add(snapshot)
@@ -271,7 +273,7 @@ class FollowerRole(ReplicaCore):
         self._observe_log_start()
         if old_end_offset > log.end_offset:
             self._observe_truncation(old_end_offset)
-        self._follow_voters()
+        self._refresh_voters()
         self._finish_fetch(None)
         if self.high_watermark is None or log.end_offset > self.high_watermark:
             self._set_high_watermark(log.end_offset)

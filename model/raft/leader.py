@@ -1,9 +1,9 @@
-"""The leader: appending, serving fetches, and what is committed.
+"""The Raft leader: it appends, serves fetches and advances the high watermark.
 
-A new leader writes its LeaderChange record first, and nothing is committed before that record is (Raft 5.4.2,
-KAFKA-12619). What it appends is sent to waiting followers at once but counts for itself only once synced, for Kafka's
-log is flushed on the same thread (RaftFsync.tla: LeaderFsyncBeforeIncludeInQuorum). A leader from which no majority
-has fetched for 1.5 fetch time-outs resigns (CheckQuorum, KAFKA-15489).
+A new leader first writes a LeaderChange record. It commits nothing before that record is committed (Raft paper, 5.4.2;
+KAFKA-12619). It sends new records to waiting followers at once. Its own log counts towards the majority only after the
+fsync, because Kafka flushes the log on the same thread (RaftFsync.tla: LeaderFsyncBeforeIncludeInQuorum). A leader
+resigns if no majority has fetched for 1.5 fetch timeouts (CheckQuorum, KAFKA-15489).
 """
 
 from typing import Any
@@ -33,11 +33,11 @@ from fencepost.model.raft.thread import Deadline
 
 
 class NotLeaderError(Exception):
-    """The replica does not lead the quorum in the epoch in which it was asked to append."""
+    """The replica is not the leader of the epoch in which it was asked to append."""
 
 
 class ParkedFetch:
-    """A fetch that waits for the log to grow, by its timer or at rest. `high_watermark` is as it was on arrival."""
+    """A fetch that waits for new records, with a timer or as an idle poll. `high_watermark` is from its arrival."""
 
     __slots__ = ("high_watermark", "idle_poll", "reply", "request", "timer")
 
@@ -50,9 +50,10 @@ class ParkedFetch:
 
 
 class Follower:
-    """How far a replica has followed a leader whose voters can change, by its fetches.
+    """The progress of one replica in a dynamic quorum, as the leader sees it.
 
-    end_offset: of its log, -1 unknown. caught_up: whether it ever had what the leader had, then or at the fetch before.
+    end_offset: the replica's log end offset, or -1 if unknown.
+    caught_up: whether a fetch ever reached the leader's log end, as of that fetch or the previous one.
     """
 
     __slots__ = ("_leader_end_offset", "caught_up", "end_offset", "fetched_us")
@@ -63,23 +64,24 @@ class Follower:
         self.caught_up = False
 
     def note_fetch(self, fetch_offset: int, leader_end_offset: int, now_us: int) -> None:
-        """It fetched (LeaderState.ReplicaState.updateFollowerState)."""
+        """Update the progress from a fetch (LeaderState.ReplicaState.updateFollowerState)."""
         if fetch_offset >= leader_end_offset or 0 < self._leader_end_offset <= fetch_offset:
             self.caught_up = True
         self.end_offset, self._leader_end_offset, self.fetched_us = fetch_offset, leader_end_offset, now_us
 
 
 class LeaderState:
-    """What a leader knows of its voters (org.apache.kafka.raft.LeaderState).
+    """The leader's state for one epoch (org.apache.kafka.raft.LeaderState).
 
-    end_offsets: voter -> its log's end by its last valid fetch, -1 unknown; the leader's own synced end.
-    followers: (node, directory) -> the same of whoever has a directory, voter or not.
-    fetched: the other voters that fetched since CheckQuorum's window began.
-    told: replica -> the connection and the high watermark of its last answer.
+    end_offsets: voter -> the offset of its last valid fetch, or -1. For the leader itself, its synced end offset.
+    followers: (node id, directory id) -> the progress of every replica with a directory id, voter or not.
+    fetched: the other voters that have fetched in the current CheckQuorum window.
+    last_response: replica -> the connection and the high watermark of the last fetch response to it.
     """
 
     __slots__ = (
-        "end_offsets", "epoch_start_offset", "fetched", "followers", "high_watermark", "observed_us", "pending", "told")
+        "end_offsets", "epoch_start_offset", "fetched", "followers", "high_watermark", "last_response", "observed_us",
+        "pending")
 
     def __init__(self, voters: tuple[int, ...], epoch_start_offset: int) -> None:
         self.epoch_start_offset = epoch_start_offset
@@ -89,21 +91,21 @@ class LeaderState:
         self.fetched: dict[int, bool] = {}
         self.observed_us: dict[int, int] = {}
         self.pending: list[RaftBatch] = []
-        self.told: dict[int, tuple[Connection, int | None]] = {}
+        self.last_response: dict[int, tuple[Connection, int | None]] = {}
 
     def majority_end_offset(self) -> int:
-        """The largest offset that a majority has reached, as far as the leader knows."""
+        """Return the largest offset that a majority of the voters has reached."""
         end_offsets = sorted(self.end_offsets.values(), reverse=True)
         return end_offsets[len(end_offsets) // 2]
 
     def successors(self, leader_id: int) -> tuple[int, ...]:
-        """The other voters, the one with the longest log first."""
+        """Return the other voters, longest log first."""
         others = [voter for voter in self.end_offsets if voter != leader_id]
         return tuple(sorted(others, key=lambda voter: (-self.end_offsets[voter], voter)))
 
 
 class LeaderRole(ElectionRole):
-    """Leading an epoch."""
+    """The Leader state."""
 
     _leader: LeaderState
     _drain_timer: Timer | None = None
@@ -113,24 +115,24 @@ class LeaderRole(ElectionRole):
 
     @property
     def is_leader(self) -> bool:
-        """Whether this replica leads its epoch, as far as it knows."""
+        """Whether this replica believes that it is the leader."""
         return self.state == LEADER
 
     @property
     def next_offset(self) -> int:
-        """Where the next append will land; of use to the leader only."""
+        """The offset that the next appended record gets. Only meaningful on the leader."""
         if self.state == LEADER and self._leader.pending:
             return self._leader.pending[-1].end_offset
         return self.log.end_offset
 
-    # --- becoming and ceasing to be the leader --------------------------------------------------------------------
+    # --- gaining and losing leadership ----------------------------------------------------------------------------
 
     def _become_leader(self) -> None:
         role = Role(LEADER, self.epoch, self.node_id, None)
         self._enter_durably(role, self._became_leader, self._votes.granting)
 
     def _became_leader(self, granting_voters: tuple[int, ...]) -> None:
-        """The epoch is won: its first record goes to the log at once."""
+        """Start the epoch and write its LeaderChange record without lingering."""
         self._leader = LeaderState(self.voters, self.log.end_offset)
         if self.depends_on_others():
             self._reset_check_quorum()
@@ -138,23 +140,25 @@ class LeaderRole(ElectionRole):
         change = LeaderChange(self.node_id, self.voters, granting_voters)
         records = (change, *self.bootstrap_records())
         self._leader.pending.append(make_batch(self.log.end_offset, self.epoch, records))
-        self._tell_of_own_leadership()
+        self._notify_own_leadership()
         self.node.at_point("raft.became-leader")
         self._drain(self.epoch)
 
     def bootstrap_records(self) -> tuple[Any, ...]:
-        """What a leader of a quorum that can change writes besides, if only disks know the voters yet, or if it is to
-        be found elsewhere than the log says."""
+        """Return the extra records for a new leader's first batch in a dynamic quorum.
+
+        They are needed if the log has no voter set yet, or has an outdated address for the leader.
+        """
         if self.membership is None or (self.log.voters.latest is not None and not self.has_moved):
             return ()
         return KRaftVersionRecord(1), VotersRecord(self.updated_voters(self.own))
 
     def updated_voters(self, voter: Voter) -> VoterSet:
-        """The voters with this one as it is now."""
+        """Return the voter set with this voter's entry replaced."""
         return tuple(voter if each.node_id == voter.node_id else each for each in self.voter_set)
 
-    def _on_other_voters(self, before: VoterSet) -> None:
-        """Others count from now on; what is known of their logs is kept (updateVoterAndObserverStates)."""
+    def _on_voters_changed(self, before: VoterSet) -> None:
+        """Switch to the new voter set and keep the known log end offsets (updateVoterAndObserverStates)."""
         if self.state != LEADER:
             return
         leader = self._leader
@@ -174,7 +178,7 @@ class LeaderRole(ElectionRole):
         return None if voter.directory_id is None else self._leader.followers.get((voter.node_id, voter.directory_id))
 
     def _leave_leadership(self) -> None:
-        """What was not yet written is dropped; whoever waits is sent on."""
+        """Drop the unwritten batches, and fail the waiting fetches with NOT_LEADER_OR_FOLLOWER."""
         self._check_quorum.clear()
         self._begin_epoch.clear()
         cancel(self._drain_timer)
@@ -182,14 +186,14 @@ class LeaderRole(ElectionRole):
         self._leader.pending.clear()
         parked, self._parked = self._parked, {}
         for fetch in parked:
-            self._wake_up(fetch)
+            self._unpark(fetch)
             self._refuse_fetch(fetch.reply, errors.NOT_LEADER_OR_FOLLOWER)
 
     def _send_begin_quorum_epoch(self) -> None:
-        """Tell every voter who leads, twice a fetch time-out."""
+        """Send BeginQuorumEpoch to all other voters, twice per fetch timeout."""
         if self.state != LEADER:
             return
-        self._note_resting_voters()
+        self._note_idle_voters()
         for voter in map(self._voter, self.other_voters):
             request = BeginQuorumEpochRequest(self.node_id, self.epoch, voter.node_id, voter.directory_id)
             self._ask_voter(voter, request, self._on_quorum_response)
@@ -202,15 +206,15 @@ class LeaderRole(ElectionRole):
         self._check_quorum.reset(max(0, self.config.controller_quorum_fetch_timeout_us * 3 // 2 - ago_us))
 
     def depends_on_others(self) -> bool:
-        """Whether a leader needs anybody's fetches: not if it is the only voter (KAFKA-16144)."""
+        """Return whether CheckQuorum applies. It does not if the leader is the only voter (KAFKA-16144)."""
         return bool(self.other_voters)
 
     def required_fetchers(self) -> int:
-        """From how many voters a leader has to hear: a majority, itself included only if it is one (KAFKA-16531)."""
+        """Return how many other voters must fetch for a majority. A removed leader does not count (KAFKA-16531)."""
         return len(self.voters) // 2 + (0 if self.is_voter else 1)
 
     def _note_fetching_voter(self, voter: int, directory_id: str | None, at_us: int | None = None) -> None:
-        """A voter fetched, now or a while ago: with enough of them the window of CheckQuorum begins anew."""
+        """Note a voter's fetch, now or at `at_us`. Start a new CheckQuorum window when a majority has fetched."""
         leader = self._leader
         if voter == self.node_id or not self.is_voter_replica(voter, directory_id):
             return
@@ -223,19 +227,19 @@ class LeaderRole(ElectionRole):
             leader.observed_us[voter] = now_us
             self.node.observe("raft-fetch", value={"replica": voter}, leader_epoch=self.epoch)
 
-    def _note_resting_voters(self) -> None:
-        """Whose fetch rests has fetched just now."""
+    def _note_idle_voters(self) -> None:
+        """Count every idle fetch as a fetch at this moment."""
         for fetch in self._parked:
             if fetch.idle_poll is not None:
                 self._note_fetching_voter(fetch.request.replica_id, fetch.request.directory_id)
 
     def must_resign_without_quorum(self) -> bool:
-        """Whether a leader that no majority fetches from gives up."""
+        """Return whether the leader resigns when CheckQuorum fails."""
         return True
 
     def _on_check_quorum(self) -> None:
         if self.state == LEADER:
-            self._note_resting_voters()
+            self._note_idle_voters()
             if self._check_quorum.remaining_us() is not None:
                 return
             if self.must_resign_without_quorum():
@@ -253,14 +257,14 @@ class LeaderRole(ElectionRole):
     # --- appending ------------------------------------------------------------------------------------------------
 
     def append(self, epoch: int, records: tuple[Any, ...]) -> int:
-        """Append the records as one batch, after the linger; the offset that the first of them gets.
+        """Append the records as one batch and return its base offset. The batch is written after the linger time.
 
-        May be called from any thread. Raises NotLeaderError, and ValueError when there is nothing to append.
+        May be called from any thread. Raises NotLeaderError, or ValueError if `records` is empty.
         """
         if self.state != LEADER or epoch != self.epoch:
             raise NotLeaderError(f"replica {self.node_id} does not lead epoch {epoch}")
         if not records:
-            raise ValueError("a batch needs a record")
+            raise ValueError("a batch needs at least one record")
         batch = make_batch(self.next_offset, epoch, records)
         self._leader.pending.append(batch)
         if self._drain_timer is None:
@@ -269,7 +273,7 @@ class LeaderRole(ElectionRole):
         return batch.base_offset
 
     def _drain(self, epoch: int) -> None:
-        """Write what has been appended, let waiting followers have it, and sync it."""
+        """Write the pending batches, send them to waiting followers, and sync the log."""
         if self.state != LEADER or epoch != self.epoch:
             return
         cancel(self._drain_timer)
@@ -282,17 +286,17 @@ class LeaderRole(ElectionRole):
             self.log.append(self.node.now_us, batch)
             entries.append([batch.base_offset, batch.epoch, batch.digest, len(batch.records)])
         self._observe_append(pending[0].base_offset, entries)
-        self._follow_voters()
+        self._refresh_voters()
         self.node.at_point("raft.leader-appended")
         self._complete_parked()
         self.thread.sync(self.log.file, self._on_leader_synced, epoch)
 
     def countable_own_end(self) -> int:
-        """How far the leader's own log counts towards a majority: what is durable."""
+        """Return the offset up to which the leader's own log counts towards a majority: its synced end."""
         return self.log.synced_end_offset
 
     def counts_itself(self) -> bool:
-        """Whether the leader's own log counts: not if it has removed itself from the voters (KAFKA-16530)."""
+        """Return whether the leader's own log counts. It does not after the leader removed itself (KAFKA-16530)."""
         return self.is_voter
 
     def _on_leader_synced(self, epoch: int) -> None:
@@ -301,10 +305,10 @@ class LeaderRole(ElectionRole):
                 self._leader.end_offsets[self.node_id] = self.countable_own_end()
             self._advance_high_watermark()
 
-    # --- what is committed ----------------------------------------------------------------------------------------
+    # --- the high watermark ---------------------------------------------------------------------------------------
 
     def is_committed_by_own_epoch(self, end_offset: int, epoch_start_offset: int) -> bool:
-        """Whether a majority up to `end_offset` commits it: only with a record of the leader's own epoch."""
+        """Return whether a majority at `end_offset` commits it. That needs a record of the leader's own epoch."""
         return end_offset > epoch_start_offset
 
     def _advance_high_watermark(self) -> None:
@@ -318,18 +322,20 @@ class LeaderRole(ElectionRole):
                 if fetch.idle_poll is not None:
                     fetch.idle_poll.wake()
             self._set_high_watermark(end_offset)
-            self._tell_of_own_leadership()
+            self._notify_own_leadership()
             self.node.at_point("raft.high-watermark")
 
     def may_claim(self, next_offset: int, epoch_start_offset: int) -> bool:
-        """Whether a listener that was handed everything before `next_offset` may be told that this replica leads: only
-        with the leader's own LeaderChange, before which lies all that earlier leaders committed (KAFKA-15345)."""
+        """Return whether a listener at `next_offset` may be notified that this replica is the leader.
+
+        The listener must have received the leader's LeaderChange record, and so all earlier commits (KAFKA-15345).
+        """
         return next_offset > epoch_start_offset
 
-    def _tell_of_own_leadership(self) -> None:
+    def _notify_own_leadership(self) -> None:
         for progress in self._listeners:
             if self.may_claim(progress.next_offset, self._leader.epoch_start_offset):
-                progress.tell_leader(self.node_id, self.epoch)
+                progress.notify_leader_change(self.node_id, self.epoch)
 
     # --- serving fetches ------------------------------------------------------------------------------------------
 
@@ -348,7 +354,7 @@ class LeaderRole(ElectionRole):
             self._answer_fetch(reply, (), self._leader.high_watermark, diverging, snapshot_id)
             return
         if reply.is_abandoned:
-            # It comes late, and says less than what the follower has fetched since: that must be said again.
+            # This stale fetch lowers the follower's offset. Wake the idle polls, so that a newer fetch corrects it.
             self.thread.node.network.links.wake()
         self._note_valid_fetch(request)
         batches = self._read(request)
@@ -357,20 +363,20 @@ class LeaderRole(ElectionRole):
         else:
             fetch = ParkedFetch(request, reply, self._leader.high_watermark)
             self._parked[fetch] = None
-            if self._leader.told.get(request.replica_id) == (reply.connection, self._leader.high_watermark):
+            if self._leader.last_response.get(request.replica_id) == (reply.connection, self._leader.high_watermark):
                 fetch.idle_poll = reply.go_idle(request.max_wait_us, self._on_wake, fetch)
             if fetch.idle_poll is None:
                 fetch.timer = self.thread.schedule(request.max_wait_us, self._time_out_parked, fetch)
 
     def _on_wake(self, arrived_us: int, left_us: int, fetch: ParkedFetch) -> None:
-        """A fetch that rested waits by its timer again."""
+        """Give a fetch that is no longer idle a timer for its remaining wait."""
         fetch.idle_poll = None
         if self.state == LEADER:
             self._note_fetching_voter(fetch.request.replica_id, fetch.request.directory_id, arrived_us)
         fetch.timer = self.thread.schedule(left_us, self._time_out_parked, fetch)
 
-    def _wake_up(self, fetch: ParkedFetch) -> None:
-        """The fetch waits no more."""
+    def _unpark(self, fetch: ParkedFetch) -> None:
+        """Cancel a parked fetch's timer, or end its idle poll."""
         cancel(fetch.timer)
         if fetch.idle_poll is not None:
             idle_poll, fetch.idle_poll = fetch.idle_poll, None
@@ -394,7 +400,7 @@ class LeaderRole(ElectionRole):
         return self.log.validate(request.fetch_offset, request.last_fetched_epoch)
 
     def _note_valid_fetch(self, request: RaftFetchRequest) -> None:
-        """The fetch offset says what the replica holds, and holds durably if it is a voter."""
+        """Note the replica's progress. It has all records below the fetch offset, and a voter has synced them."""
         replica_id, directory_id = request.replica_id, request.directory_id
         if directory_id is not None:
             follower = self._leader.followers.setdefault((replica_id, directory_id), Follower())
@@ -408,14 +414,14 @@ class LeaderRole(ElectionRole):
         return self.log.read(request.fetch_offset, self.log.end_offset, self.config.raft_max_fetch_records)
 
     def _complete_parked(self) -> None:
-        """The log grew: answer every fetch that waited for it."""
+        """Respond to all parked fetches, because the log has grown."""
         parked, self._parked = self._parked, {}
         for fetch in parked:
-            self._wake_up(fetch)
+            self._unpark(fetch)
             self._answer_fetch(fetch.reply, self._read(fetch.request), self._leader.high_watermark)
 
     def _time_out_parked(self, fetch: ParkedFetch) -> None:
-        """Nothing came: the answer is as of the fetch's arrival, its high watermark too (until KIP-1166)."""
+        """Send an empty response. Its high watermark is the one from the fetch's arrival (before KIP-1166)."""
         if self._parked.pop(fetch, self) is None:
             self._answer_fetch(fetch.reply, (), fetch.high_watermark)
 
@@ -423,7 +429,7 @@ class LeaderRole(ElectionRole):
         self, reply: Reply, batches: tuple[RaftBatch, ...], high_watermark: int | None,
         diverging: EpochEnd | None = None, snapshot_id: SnapshotId | None = None,
     ) -> None:
-        self._leader.told[reply.peer] = reply.connection, high_watermark
+        self._leader.last_response[reply.peer] = reply.connection, high_watermark
         reply.send(RaftFetchResponse(
             None, self.leader_id, self.epoch, high_watermark, batches, diverging, snapshot_id
         ))

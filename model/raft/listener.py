@@ -1,4 +1,4 @@
-"""Who learns what the quorum decides: the controller, and on brokers the metadata loader."""
+"""The interface through which the controller, or a broker's metadata loader, receives committed records."""
 
 from typing import Any, Protocol
 
@@ -9,11 +9,13 @@ class RaftListener(Protocol):
     """Called on the Raft thread, in offset order; implementations queue the work on their own thread."""
 
     def handle_commit(self, batches: tuple[RaftBatch, ...]) -> None:
-        """These batches lie below the high watermark now; control batches (LeaderChange) are among them."""
+        """Called with newly committed batches, including control batches such as LeaderChange."""
 
     def handle_load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:
-        """Become what the snapshot holds; called instead of the commits that it covers."""
+        """Replace the state with the snapshot. This is called instead of the commits that the snapshot covers."""
 
     def handle_leader_change(self, leader_id: int | None, epoch: int) -> None:
-        """The leader or the epoch changed. The leader itself is told only once this listener's next offset is greater
-        than the epoch's start offset (KAFKA-15345)."""
+        """Called when the leader or the epoch changes.
+
+        On the new leader itself, this waits until the listener is past the epoch's start offset (KAFKA-15345).
+        """

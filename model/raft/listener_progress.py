@@ -1,7 +1,7 @@
-"""How far each listener has been served with what is committed, and which leader it was told of last.
+"""Tracks which commits and which leader change each listener has received.
 
-A listener's offset advances when a batch is handed over; listeners queue the work on threads of their own, in order, so
-that what they are told next is handled after it.
+A listener's offset advances when it is handed a batch. Listeners queue their work in order on their own threads, so
+they handle that batch before any later notification.
 """
 
 from fencepost.model.protocol.raft import SnapshotId
@@ -13,14 +13,14 @@ LeaderAndEpoch = tuple[int | None, int]
 
 
 class ListenerProgress:
-    """One listener. next_offset: the offset of the next record that it is to get."""
+    """The progress of one listener. `next_offset` is the offset of the next record that it gets."""
 
-    __slots__ = ("_told", "listener", "next_offset")
+    __slots__ = ("_last_notified", "listener", "next_offset")
 
     def __init__(self, listener: RaftListener) -> None:
         self.listener = listener
         self.next_offset = 0
-        self._told: LeaderAndEpoch = (None, 0)
+        self._last_notified: LeaderAndEpoch = (None, 0)
 
     def load(self, log: MetadataLog, snapshot_id: SnapshotId) -> None:
         """Hand over a snapshot of `log`."""
@@ -30,7 +30,7 @@ class ListenerProgress:
         self.listener.handle_load_snapshot(snapshot_id, snapshot.entries)
 
     def advance(self, log: MetadataLog, high_watermark: int, max_records: int) -> None:
-        """Hand over everything below the high watermark, beginning with the snapshot if the log begins later."""
+        """Hand over all batches below the high watermark. Start with a snapshot if the log starts too late."""
         latest = log.snapshots.latest_id
         if latest is not None and self.next_offset < log.start_offset:
             self.load(log, latest)
@@ -41,9 +41,9 @@ class ListenerProgress:
             self.next_offset = batches[-1].end_offset
             self.listener.handle_commit(batches)
 
-    def tell_leader(self, leader_id: int | None, epoch: int) -> None:
-        """Tell of a leader or epoch that is news to this listener."""
-        told_leader, told_epoch = self._told
-        if epoch > told_epoch or (epoch == told_epoch and told_leader is None and leader_id is not None):
-            self._told = (leader_id, epoch)
+    def notify_leader_change(self, leader_id: int | None, epoch: int) -> None:
+        """Notify the listener of a leader or an epoch, unless it knows them already."""
+        last_leader, last_epoch = self._last_notified
+        if epoch > last_epoch or (epoch == last_epoch and last_leader is None and leader_id is not None):
+            self._last_notified = (leader_id, epoch)
             self.listener.handle_leader_change(leader_id, epoch)

@@ -1,11 +1,14 @@
-"""The replica's log of __cluster_metadata with its epochs and snapshots (KafkaMetadataLog).
+"""A replica's log of __cluster_metadata, with its epochs and snapshots (KafkaMetadataLog).
 
-The log consists of batches; an offset is a record's, and an end offset is exclusive. Opening it is recovery: a batch
-that a power cut tore goes as a whole, and a log that ends below the latest snapshot starts anew at the snapshot's end.
+The log consists of batches. Offsets count records, and end offsets are exclusive. Opening the log runs recovery: it
+drops a batch that a power loss left incomplete, and restarts the log at the latest snapshot if it ends before that.
 
-Left out: segments; the log's start is durable at once, where Kafka finds the first segment's base again after a
-restart (possibly below the earliest snapshot, which is harmless). Retention by size and age is replaced by a rule:
-a new snapshot lets everything below the snapshot before it go.
+Simplifications:
+
+- There are no segments.
+- A new log start offset is durable at once. After a restart, Kafka uses the base offset of the first segment. That can
+  be below the earliest snapshot, which is harmless.
+- There is no retention by size or age. Each new snapshot deletes the records that the previous snapshot covers.
 """
 
 import hashlib
@@ -19,23 +22,23 @@ from fencepost.model.raft.voters import VoterHistory
 
 LOG_FILE = "__cluster_metadata-0"
 
-#: An epoch and the exclusive end of its records.
+#: (epoch, exclusive end offset of its records)
 EpochEnd = tuple[int, int]
 
 
 def make_batch(base_offset: int, epoch: int, records: tuple[Any, ...]) -> RaftBatch:
-    """A batch with its digest (records are plain data, so that their repr is stable)."""
+    """Return a batch with its digest. Records are plain data, so their repr is stable."""
     digest = hashlib.blake2b(f"{epoch}{records!r}".encode(), digest_size=8).hexdigest()
     return RaftBatch(base_offset, epoch, records, digest)
 
 
 class MetadataLog:
-    """Batches over a `LogFile`, whose entry at each offset is the batch that holds the offset.
+    """Batches stored in a `LogFile`. The file's entry at each offset is the batch that contains the offset.
 
-    file: what is on disk, to be synced after appends.
+    file: the file on disk. The caller syncs it after appends.
     snapshots: the durable snapshots.
-    voters: whom the log, beginning with its latest snapshot, has named as the voters.
-    torn_from: the end offset before recovery cut a torn batch away, or None.
+    voters: the voter sets in the latest snapshot and in the log after it.
+    torn_from: the end offset before recovery dropped an incomplete batch, or None.
     """
 
     __slots__ = ("_epochs", "_starts", "file", "snapshots", "torn_from", "voters")
@@ -56,7 +59,6 @@ class MetadataLog:
 
     @property
     def start_offset(self) -> int:
-        """The first offset held."""
         return self.file.start_offset
 
     @property
@@ -66,7 +68,7 @@ class MetadataLog:
 
     @property
     def synced_end_offset(self) -> int:
-        """Everything below is durable."""
+        """All records below this offset are durable."""
         return self.file.synced_end_offset
 
     @property
@@ -80,7 +82,7 @@ class MetadataLog:
     # --- reading --------------------------------------------------------------------------------------------------
 
     def read(self, from_offset: int, end_offset: int, max_records: int) -> tuple[RaftBatch, ...]:
-        """Whole batches in [from_offset, end_offset): at least one, if there is any, and about `max_records`."""
+        """Return whole batches in [from_offset, end_offset): about `max_records` records, or at least one batch."""
         entries, start_offset = self.file.entries, self.file.start_offset
         batches: list[RaftBatch] = []
         limit = min(end_offset, from_offset + max_records)
@@ -93,7 +95,7 @@ class MetadataLog:
         return tuple(batches)
 
     def end_offset_for_epoch(self, epoch: int) -> EpochEnd:
-        """The largest epoch not above the given one, and where its records end."""
+        """Return the largest epoch that is not above `epoch`, and its end offset."""
         epochs, starts = self._epochs, self._starts
         if not epochs or epoch > epochs[-1]:
             return self.last_epoch, self.end_offset
@@ -106,9 +108,10 @@ class MetadataLog:
         return found, end_offset
 
     def validate(self, offset: int, epoch: int) -> tuple[EpochEnd | None, SnapshotId | None]:
-        """Whether a log that ends at `offset` with a record of `epoch` is a prefix of this one.
+        """Check whether a log that ends at `offset` with a record of `epoch` is a prefix of this log.
 
-        (None, None) if so; else the diverging epoch and its end here, or the snapshot with which to begin.
+        Return (None, None) if it is. Otherwise return (diverging epoch and end offset, None), or (None, snapshot id) if
+        the other log must start from a snapshot.
         """
         if offset == 0 and self.start_offset == 0:
             return None, None
@@ -138,7 +141,7 @@ class MetadataLog:
             self.file.append(now_us, batch)
 
     def truncation_offset(self, diverging: EpochEnd) -> int:
-        """Where to cut, given the leader's answer that the logs diverge (ReplicatedLog.truncateToEndOffset)."""
+        """Return the offset to truncate to, given the leader's diverging epoch (ReplicatedLog.truncateToEndOffset)."""
         epoch, end_offset = diverging
         if epoch == 0:
             return min(end_offset, self.end_offset)
@@ -146,7 +149,7 @@ class MetadataLog:
         return min(own_end_offset, end_offset) if own_epoch == epoch else own_end_offset
 
     def truncate_to(self, end_offset: int) -> None:
-        """Drop every batch that reaches beyond `end_offset`; an end below the log's start means the start."""
+        """Drop every batch that ends after `end_offset`. The log start offset does not change."""
         end_offset = max(end_offset, self.start_offset)
         if end_offset < self.end_offset:
             end_offset = max(self.file.entries[end_offset - self.start_offset].base_offset, self.start_offset)
@@ -157,7 +160,7 @@ class MetadataLog:
             self._epochs.pop()
 
     def start_at_snapshot(self, snapshot_id: SnapshotId) -> None:
-        """Drop the whole log, and the snapshots before this one, and go on at its end."""
+        """Drop the whole log and all earlier snapshots, and continue at the end of this snapshot."""
         self.snapshots.delete_before(snapshot_id)
         self.file.reset(snapshot_id.end_offset)
         self._epochs.clear()
@@ -165,7 +168,7 @@ class MetadataLog:
         self._load_voters()
 
     def delete_before(self, snapshot_id: SnapshotId) -> bool:
-        """Delete what an existing snapshot covers; False when there is nothing to delete."""
+        """Delete the records and snapshots before an existing snapshot. Return False if there is nothing to delete."""
         if snapshot_id not in self.snapshots or self.start_offset >= snapshot_id.end_offset:
             return False
         self.snapshots.delete_before(snapshot_id)
@@ -173,7 +176,7 @@ class MetadataLog:
         return True
 
     def delete_records_before(self, end_offset: int) -> None:
-        """Begin the log at `end_offset`. What lies before it must be in a snapshot."""
+        """Move the log start to `end_offset`. A snapshot must cover the records before it."""
         self.file.delete_before(end_offset)
         start_offset = self.start_offset
         while len(self._starts) > 1 and self._starts[1] <= start_offset:
@@ -204,7 +207,7 @@ class MetadataLog:
             offset = batch.end_offset
 
     def _load_voters(self) -> None:
-        """From the latest snapshot, and the log after it."""
+        """Rebuild the voter history from the latest snapshot and the log after it."""
         latest = self.snapshots.latest_id
         snapshot = None if latest is None else self.snapshots.get(latest)
         self.voters.load(*((0, None) if snapshot is None else (snapshot.snapshot_id.end_offset, snapshot.voters)))

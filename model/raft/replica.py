@@ -1,15 +1,16 @@
-"""A replica of the Raft quorum on __cluster_metadata: a voter (controllers) or an observer (brokers).
+"""A replica of the Raft quorum on __cluster_metadata: a voter (controller) or an observer (broker).
 
-Fault contract: messages may be late, lost or repeated, processes may stop at any point, and a power cut takes what was
-not synced. Then at most one replica leads an epoch, and what lies below the high watermark stays.
+Fault model: messages may be delayed, lost or repeated, processes may stop at any time, and a power loss drops unsynced
+data. Under these faults, each epoch has at most one leader, and no record below the high watermark is lost.
 
-A start first syncs what it finds on disk, so that nothing unsynced of an earlier process is acted on. Kafka's does not:
-a voter that is killed between a write and its sync may acknowledge, once restarted, what only the page cache holds,
-until its next append. The model leaves out that window, which needs a kill and a power cut of one host in quick turn.
+The behaviour is that of Kafka 4.0. `fencepost.raft.prevote` switches off only PreVote. Differences from Kafka:
 
-Also left out: cluster ids, mixed versions of Vote, and KIP-1166. The behaviour is that of 4.0; `fencepost.raft.prevote`
-switches PreVote alone off. A listener gets the local snapshot at the start, not only once the high watermark is known:
-what a snapshot holds is committed in any case.
+- A replica syncs its files when it starts, so it never acts on unsynced data of an earlier process. Kafka does not. A
+  voter that is killed between a write and its fsync can, after a restart and until its next append, acknowledge records
+  that are only in the page cache. Losing them takes a kill and then a power loss of the same host.
+- A listener gets the local snapshot at the start, before the high watermark is known. This is safe because a snapshot
+  contains only committed records.
+- Cluster ids, mixed versions of Vote, and KIP-1166 are not modelled.
 """
 
 from collections.abc import Callable
@@ -40,7 +41,7 @@ __all__ = ["NotLeaderError", "RaftReplica"]
 
 
 class RaftReplica(VoterChanges, FollowerRole):
-    """The replica as its node and its listeners see it; one process's, built anew at each start."""
+    """The interface of the replica for its node and its listeners. Each process start creates a new instance."""
 
     def __init__(
         self, node: Node, config: KafkaConfig, voters: tuple[int, ...], membership: Membership | None = None
@@ -50,7 +51,7 @@ class RaftReplica(VoterChanges, FollowerRole):
         self._begin_epoch = Deadline(self.thread, self._send_begin_quorum_epoch)
         self._parked = {}
         self._on_shut_down: tuple[Callable[..., None], tuple[Any, ...]] | None = None
-        self._is_out_of_time = False
+        self._shutdown_timed_out = False
         node.handlers[VoteRequest] = self._handle_vote
         node.handlers[BeginQuorumEpochRequest] = self._handle_begin_quorum_epoch
         node.handlers[EndQuorumEpochRequest] = self._handle_end_quorum_epoch
@@ -59,16 +60,15 @@ class RaftReplica(VoterChanges, FollowerRole):
         node.handlers[ApiVersionsRequest] = self._handle_api_versions
         node.handlers[UpdateVoterRequest] = self._handle_update_voter
 
-    # --- what others may know -------------------------------------------------------------------------------------
+    # --- public state ---------------------------------------------------------------------------------------------
 
     @property
     def log_start_offset(self) -> int:
-        """The first offset of the log."""
         return self.log.start_offset
 
     @property
     def log_end_offset(self) -> int:
-        """The offset of the next record in the log; what lingers unwritten is not in it (see `next_offset`)."""
+        """The log end offset, without batches that are still lingering (see `next_offset`)."""
         return self.log.end_offset
 
     @property
@@ -77,7 +77,7 @@ class RaftReplica(VoterChanges, FollowerRole):
         return self.log.snapshots.latest_id
 
     def describe(self) -> dict[str, Any]:
-        """The replica in plain data."""
+        """Return the replica's state as plain data."""
         latest = self.latest_snapshot_id
         return {
             "state": self.state, "epoch": self.epoch, "leader": self.leader_id, "voted": self.voted_id,
@@ -86,10 +86,10 @@ class RaftReplica(VoterChanges, FollowerRole):
             "latest_snapshot": None if latest is None else list(latest),
         }
 
-    # --- life -----------------------------------------------------------------------------------------------------
+    # --- lifecycle ------------------------------------------------------------------------------------------------
 
     def start(self) -> None:
-        """Recover and join the quorum; `epoch` is right from the start, the rest once the disk has been synced."""
+        """Recover and join the quorum. `epoch` is valid at once, and the other state after the files are synced."""
         self.thread.sync(self._election_file, self._sync_log)
 
     def _sync_log(self) -> None:
@@ -119,7 +119,7 @@ class RaftReplica(VoterChanges, FollowerRole):
             self._enter(role, self._became_unattached, (None, self._elect_sole_voter, ()))
 
     def _elect_sole_voter(self) -> None:
-        """A sole voter need not wait."""
+        """Start an election at once if this replica is the only voter."""
         if self.is_voter and not self.other_voters:
             self._become_candidate()
 
@@ -135,27 +135,28 @@ class RaftReplica(VoterChanges, FollowerRole):
     # --- giving up the leadership ---------------------------------------------------------------------------------
 
     def resign(self, epoch: int) -> None:
-        """Give up the leadership of that epoch; harmless when it is over. May be called from any thread."""
+        """Resign if this replica still leads `epoch`. May be called from any thread."""
         self.thread.schedule(0, self._resign_from, epoch)
 
     def shut_down(self, callback: Callable[..., None] | None = None, *args: Any) -> None:
-        """Leave gracefully: a leader resigns in favour of its most advanced follower, and this replica stands no more.
+        """Shut down gracefully. A leader resigns in favour of its most advanced follower, and no election is started.
 
-        `callback(*args)` follows once the process may stop: at once, when another voter leads, or after five seconds.
+        `callback(*args)` runs when the process may stop: when another voter leads, when there is none to wait for, or
+        after `fencepost.raft.shutdown.timeout.ms`.
         """
         if callback is not None:
             self._on_shut_down = (callback, args)
         self.thread.schedule(0, self._begin_shut_down)
-        self.thread.schedule(self.config.raft_shutdown_timeout_us, self._time_shut_down_out)
+        self.thread.schedule(self.config.raft_shutdown_timeout_us, self._on_shutdown_timeout)
 
     def _begin_shut_down(self) -> None:
         self._shutting_down = True
 
-    def _time_shut_down_out(self) -> None:
-        self._is_out_of_time = True
+    def _on_shutdown_timeout(self) -> None:
+        self._shutdown_timed_out = True
 
     def _may_stop(self) -> bool:
-        if not self._shutting_down or self._is_out_of_time:
+        if not self._shutting_down or self._shutdown_timed_out:
             return self._shutting_down
         alone = not self.is_voter or not self.other_voters
         return alone or (self.leader_id is not None and self.leader_id != self.node_id)
@@ -163,10 +164,10 @@ class RaftReplica(VoterChanges, FollowerRole):
     # --- snapshots of the state machine ---------------------------------------------------------------------------
 
     def freeze_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...], digest: str) -> bool:
-        """Write a snapshot of the committed state up to `snapshot_id`; False when it is not needed any more.
+        """Write a snapshot of the committed state up to `snapshot_id`. Return False if it is no longer needed.
 
-        It is written on the caller's thread; once it is durable, the log before the previous snapshot is deleted. A
-        snapshot of what is not committed, or not in the log, cannot be, and ends the process.
+        The snapshot is written on the caller's thread. When it is durable, the log before the previous snapshot is
+        deleted. A snapshot id that is not committed or not in the log is a fatal error.
         """
         if snapshot_id in self.log.snapshots or snapshot_id.end_offset < self.log.start_offset:
             return False
@@ -181,7 +182,7 @@ class RaftReplica(VoterChanges, FollowerRole):
         return True
 
     def is_valid_snapshot(self, snapshot_id: SnapshotId) -> bool:
-        """Whether the log holds the id's epoch up to its end, and a majority does."""
+        """Return whether the snapshot's end offset and epoch match the log and are committed."""
         committed = self.high_watermark is not None and snapshot_id.end_offset <= self.high_watermark
         return committed and self.log.validate(snapshot_id.end_offset, snapshot_id.epoch) == (None, None)
 
@@ -201,12 +202,14 @@ class RaftReplica(VoterChanges, FollowerRole):
             self._observe_log_start()
 
     def delete_old_records(self, latest: SnapshotId) -> bool:
-        """Delete what the snapshot before the latest one covers, and never what no snapshot holds (KAFKA-14238); False
-        when there is nothing to delete."""
+        """Delete the records that the previous snapshot covers. Return False if there is nothing to delete.
+
+        Records that no snapshot covers must never be deleted (KAFKA-14238).
+        """
         previous = self.log.snapshots.previous_id(latest)
         return previous is not None and self.log.delete_before(previous)
 
-    # --- requests about the quorum's epochs -----------------------------------------------------------------------
+    # --- BeginQuorumEpoch and EndQuorumEpoch ----------------------------------------------------------------------
 
     def _handle_begin_quorum_epoch(self, request: BeginQuorumEpochRequest, reply: Reply) -> None:
         self.thread.run(

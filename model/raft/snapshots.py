@@ -1,6 +1,6 @@
-"""Snapshots of the metadata on disk: files named `<end offset>-<epoch>.checkpoint` (KIP-630).
+"""Metadata snapshots on disk: files named `<end offset>-<epoch>.checkpoint` (KIP-630).
 
-A snapshot is written to a `.part` file and gets its name once that is durable; a `.part` left behind is deleted.
+A snapshot is written to a `.part` file and renamed when it is durable. Recovery deletes leftover `.part` files.
 """
 
 from dataclasses import dataclass, field
@@ -16,7 +16,7 @@ PART = ".part"
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """A snapshot's content: the image's entries below `snapshot_id.end_offset`, and the voters that are in the log."""
+    """The metadata image's entries below `snapshot_id.end_offset`, and the log's voter set at that offset."""
 
     snapshot_id: SnapshotId
     entries: tuple[Any, ...] = field(repr=False)
@@ -40,29 +40,26 @@ class SnapshotStore:
 
     @property
     def earliest_id(self) -> SnapshotId | None:
-        """The earliest snapshot, if there is one."""
         return min(self._snapshots, default=None)
 
     @property
     def latest_id(self) -> SnapshotId | None:
-        """The latest snapshot, if there is one."""
         return max(self._snapshots, default=None)
 
     def __contains__(self, snapshot_id: SnapshotId) -> bool:
         return snapshot_id in self._snapshots
 
     def get(self, snapshot_id: SnapshotId) -> Snapshot | None:
-        """The snapshot of that id, if it is here."""
         return self._snapshots.get(snapshot_id)
 
     def write(self, snapshot: Snapshot) -> Cell[Any]:
-        """Write the `.part` file; once it is synced, `add` or `discard` follows."""
+        """Write the `.part` file and return it. After its fsync, call `add` or `discard`."""
         cell = self._disk.cell(file_name(snapshot.snapshot_id) + PART, None)
         cell.write(snapshot)
         return cell
 
     def add(self, snapshot: Snapshot) -> None:
-        """The snapshot is durable: give it its name, so that it can be served and loaded."""
+        """Rename a durable snapshot's file, so that it can be served and loaded."""
         self.discard(snapshot)
         self._disk.cell(file_name(snapshot.snapshot_id), snapshot)
         self._snapshots[snapshot.snapshot_id] = snapshot
@@ -72,7 +69,7 @@ class SnapshotStore:
         self._disk.delete(file_name(snapshot.snapshot_id) + PART)
 
     def previous_id(self, snapshot_id: SnapshotId) -> SnapshotId | None:
-        """The latest snapshot before this one."""
+        """Return the id of the latest snapshot before this one, or None."""
         return max((other for other in self._snapshots if other < snapshot_id), default=None)
 
     def delete_before(self, snapshot_id: SnapshotId) -> None:
@@ -83,5 +80,4 @@ class SnapshotStore:
 
 
 def file_name(snapshot_id: SnapshotId) -> str:
-    """The name of a snapshot's file."""
     return f"{DIRECTORY}{snapshot_id.end_offset:020d}-{snapshot_id.epoch:010d}{SUFFIX}"

@@ -1,10 +1,10 @@
-"""The Raft thread: one piece of work after the other, and nothing else while an fsync is under way.
+"""The Raft thread: it runs one piece of work at a time and blocks during an fsync.
 
-KafkaRaftClient polls on one thread, on which it also syncs the log and the quorum state. So here: what arrives or falls
-due during an fsync waits, in order. Work that ends in an fsync names what comes after it.
+KafkaRaftClient polls on one thread, and syncs the log and the quorum state on the same thread. Messages and timers
+therefore wait, in order, until an fsync completes. Work that ends with an fsync passes a continuation.
 
-Raft's timers follow the wall clock, as Kafka's do: a jump forward lets them expire at the next work of the thread (or
-when they were due anyway), a jump backward holds them up.
+Raft's timers use the wall clock, as in Kafka. If the clock jumps forward, they expire at the thread's next piece of
+work, or at their original time. If it jumps backward, they are delayed.
 """
 
 from collections import deque
@@ -31,7 +31,7 @@ class RaftThread:
         self._wall_offset_us = node.wall_offset_us
 
     def run(self, callback: Callable[..., None], *args: Any) -> None:
-        """Do this now, or after the fsync that is under way and all that already waits for it."""
+        """Run the callback now. During an fsync, queue it behind all waiting work."""
         if self._stopped:
             return
         if self._busy:
@@ -44,16 +44,16 @@ class RaftThread:
             self._idle()
 
     def schedule(self, delay_us: int, callback: Callable[..., None], *args: Any) -> Timer:
-        """Do this in `delay_us` (monotonic); work that waits for an fsync cannot be cancelled any more."""
+        """Run the callback after `delay_us` of monotonic time. Once it waits for an fsync, it cannot be cancelled."""
         return self.node.schedule(delay_us, self.run, callback, *args)
 
     def sync(self, file: DurableFile, callback: Callable[..., None], *args: Any) -> None:
-        """Make durable what `file` holds and go on with `callback`; must be the last thing that the caller does."""
+        """Sync `file`, then run the callback. This must be the caller's last action."""
         self._busy = True
         self.node.disk.fsync(file, self.node.schedule, self._synced, callback, args)
 
     def stop(self) -> None:
-        """Do nothing any more."""
+        """Drop all waiting and future work."""
         self._stopped = True
         self._queue.clear()
 
@@ -71,7 +71,7 @@ class RaftThread:
 
 
 class Deadline:
-    """A wall-clock timer of the Raft thread that may be put off often: that costs nothing until it is due."""
+    """A wall-clock timer on the Raft thread. Postponing it is cheap, because that schedules no event."""
 
     __slots__ = ("_callback", "_due_us", "_thread", "_timer")
 
@@ -83,7 +83,7 @@ class Deadline:
         thread.deadlines.append(self)
 
     def reset(self, delay_us: int) -> None:
-        """Expire in `delay_us` from now, whatever was set before."""
+        """Expire `delay_us` from now. This replaces the previous deadline."""
         node = self._thread.node
         self._due_us = node.wall_us + delay_us
         if self._timer is None or self._timer[TIME_US] > node.now_us + delay_us:
@@ -94,11 +94,11 @@ class Deadline:
         self._due_us = None
 
     def remaining_us(self) -> int | None:
-        """The wall-clock time left, 0 when overdue; None when it is not set."""
+        """Return the remaining wall-clock time: 0 if overdue, None if not set."""
         return None if self._due_us is None else max(0, self._due_us - self._thread.node.wall_us)
 
     def rearm(self) -> None:
-        """Wake up when the wall clock will be there if it runs on evenly."""
+        """Schedule a check for the time of the deadline, assuming that the wall clock does not jump."""
         cancel(self._timer)
         self._timer = None
         remaining_us = self.remaining_us()

@@ -1,16 +1,20 @@
-"""Changing the voters: AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter (KIP-853), at the leader.
+"""The leader's handling of AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter (KIP-853).
 
-One voter at a time comes or goes, so that any majority before and any after have a voter in common. A change is refused
-with REQUEST_TIMED_OUT, which asks for patience, in this order: while another one is under way; before the leader has
-committed a record of its own epoch, for an earlier leader may have begun a change that it does not know of (the mistake
-in Raft's first description, Ongaro 2015); and until the last change is committed. A new voter must answer, and must
-have caught up with the leader, or it would hold up what is committed.
+One voter is added or removed at a time, so that every old majority overlaps every new one. The leader rejects a change
+with the retriable REQUEST_TIMED_OUT in these cases, checked in this order:
 
-The voters count from the moment on which they are in the log. Who asked hears of it once they are committed, by the
-majority of the new ones. A leader that has removed itself leads on until then, without counting itself, and resigns.
+1. Another change is in progress.
+2. The leader has not committed a record of its own epoch. An earlier leader may have started a change that this one
+   does not know (the bug in the original Raft thesis; Ongaro, 2015).
+3. The previous change is not committed.
 
-There is no way back for a quorum that has lost a majority of its voters for good: no change can be committed any more,
-and Kafka has no tool that does without. They must come back with their disks.
+A new voter must respond and must have caught up with the leader. Otherwise it could block commits.
+
+A new voter set takes effect when it is appended. The leader responds when a majority of the new set has committed it. A
+leader that removes itself leads until then, without counting itself, and then resigns.
+
+A quorum that has permanently lost a majority of its voters cannot commit a change, and Kafka has no tool to force one.
+The lost voters must come back with their disks.
 """
 
 from collections.abc import Callable
@@ -31,15 +35,15 @@ from fencepost.model.raft.core import LEADER
 from fencepost.model.raft.leader import LeaderRole
 from fencepost.model.raft.metadata_log import make_batch
 
-#: A replica that has not fetched for so long counts as gone, not as caught up.
-_FORGOTTEN_AFTER_US = 3_600_000_000
+#: A replica that has not fetched for this long no longer counts as caught up.
+_CAUGHT_UP_EXPIRY_US = 3_600_000_000
 
 #: Called as `answer(error or None, *args)`, once.
 Answer = Callable[..., None]
 
 
 class VoterChange:
-    """A change under way. offset: its record's, None before there is one."""
+    """A voter change in progress. `offset` is that of its VotersRecord, or None before the record is appended."""
 
     __slots__ = ("answer", "args", "offset", "voter")
 
@@ -51,24 +55,24 @@ class VoterChange:
 
 
 class VoterChanges(LeaderRole):
-    """The leader's part in changes of the voters."""
+    """Adds voter changes to the Leader state."""
 
     _change: VoterChange | None = None
 
     # --- requests, from any thread --------------------------------------------------------------------------------
 
     def add_voter(self, voter: Voter, answer: Answer, *args: Any) -> None:
-        """Make a replica a voter; `answer(error or None, *args)` follows."""
+        """Add a replica as a voter, then call `answer(error or None, *args)`."""
         self.thread.schedule(0, self._take_addition, VoterChange(voter, answer, args))
 
     def remove_voter(self, voter: Voter, answer: Answer, *args: Any) -> None:
-        """Make a voter an observer; `answer(error or None, *args)` follows."""
+        """Turn a voter into an observer, then call `answer(error or None, *args)`."""
         self.thread.schedule(0, self._take_removal, VoterChange(voter, answer, args))
 
-    # --- what must be true before ---------------------------------------------------------------------------------
+    # --- preconditions --------------------------------------------------------------------------------------------
 
     def _refusal(self) -> str | None:
-        """Why the leader changes no voters now, or None."""
+        """Return the error with which the leader rejects a voter change now, or None."""
         if self.state != LEADER:
             return errors.NOT_LEADER_OR_FOLLOWER
         if self.is_change_pending() or not self.has_committed_in_epoch():
@@ -78,23 +82,23 @@ class VoterChanges(LeaderRole):
         return None if self.is_last_change_committed() else errors.REQUEST_TIMED_OUT
 
     def is_change_pending(self) -> bool:
-        """Whether a voter is being added or removed already."""
+        """Return whether a voter is already being added or removed."""
         return self._change is not None
 
     def has_committed_in_epoch(self) -> bool:
-        """Whether the leader has committed a record of its own epoch, by which what earlier leaders began is known."""
+        """Return whether the leader has committed a record of its epoch, which settles earlier leaders' changes."""
         return self._leader.high_watermark is not None
 
     def is_last_change_committed(self) -> bool:
-        """Whether the last voters that the log names are committed: two changes at once could part the majorities."""
+        """Return whether the latest voter set is committed. Two open changes could allow disjoint majorities."""
         latest, high_watermark = self.log.voters.latest, self._leader.high_watermark
         return latest is not None and high_watermark is not None and latest.offset < high_watermark
 
     def has_caught_up(self, voter: Voter) -> bool:
-        """Whether a replica has had all that the leader has, and still fetches."""
+        """Return whether a replica has reached the leader's log end and still fetches."""
         follower = self._follower(voter)
         return (follower is not None and follower.caught_up
-                and follower.fetched_us > self.node.now_us - _FORGOTTEN_AFTER_US)
+                and follower.fetched_us > self.node.now_us - _CAUGHT_UP_EXPIRY_US)
 
     # --- adding and removing --------------------------------------------------------------------------------------
 
@@ -112,7 +116,7 @@ class VoterChanges(LeaderRole):
         self.thread.run(self._add, response, change)
 
     def _add(self, response: ApiVersionsResponse | None, change: VoterChange) -> None:
-        """The new voter has answered, or has not."""
+        """Append the new voter set if the new voter responded to ApiVersions and has caught up."""
         if change is not self._change:
             return
         if response is None or not self.has_caught_up(change.voter):
@@ -136,14 +140,14 @@ class VoterChanges(LeaderRole):
         self.thread.schedule(self.config.controller_quorum_request_timeout_us, self._expire_change, change)
 
     def _append_voters(self, change: VoterChange | None, voters: VoterSet) -> None:
-        """Write the voters at once, behind what lingers."""
+        """Write the voter set without lingering, after the pending batches."""
         offset = self.next_offset
         if change is not None:
             change.offset = offset
         self._leader.pending.append(make_batch(offset, self.epoch, (VotersRecord(voters),)))
         self._drain(self.epoch)
 
-    # --- the end of a change --------------------------------------------------------------------------------------
+    # --- completing a change --------------------------------------------------------------------------------------
 
     def _end_change(self, error: str | None) -> None:
         change, self._change = self._change, None
@@ -151,7 +155,7 @@ class VoterChanges(LeaderRole):
             change.answer(error, *change.args)
 
     def _expire_change(self, change: VoterChange) -> None:
-        """Its record may be committed all the same."""
+        """Time the request out. Its record may still be committed later."""
         if change is self._change:
             self._end_change(errors.REQUEST_TIMED_OUT)
 
@@ -165,15 +169,17 @@ class VoterChanges(LeaderRole):
             self.thread.schedule(0, self._resign_from, self.epoch)
 
     def must_resign_as_observer(self, is_awaited: bool) -> bool:
-        """Whether a leader that is no voter gives up: once the voters without it are committed, though nobody may wait
-        for that any more."""
+        """Return whether a leader that has removed itself resigns now.
+
+        It resigns when its removal is committed, even if the request has timed out (`is_awaited` is False).
+        """
         return is_awaited or self.is_last_change_committed()
 
     def _leave_leadership(self) -> None:
         super()._leave_leadership()
         self._end_change(errors.NOT_LEADER_OR_FOLLOWER)
 
-    # --- updating -------------------------------------------------------------------------------------------------
+    # --- UpdateRaftVoter ------------------------------------------------------------------------------------------
 
     def _handle_api_versions(self, request: ApiVersionsRequest, reply: Reply) -> None:
         reply.send(ApiVersionsResponse())
@@ -182,7 +188,7 @@ class VoterChanges(LeaderRole):
         self.thread.run(self._take_update, request, reply)
 
     def _take_update(self, request: UpdateVoterRequest, reply: Reply) -> None:
-        """A voter is to be found elsewhere; it is answered without waiting for the commit."""
+        """Update a voter's address. The response does not wait for the commit."""
         voter = request.voter
         error = self._fetch_error(request.current_leader_epoch) or self._refusal()
         if error is None and not self.is_voter_replica(voter.node_id, voter.directory_id):

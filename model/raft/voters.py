@@ -1,12 +1,13 @@
-"""Who the voters are: by the configuration, by the disk, and by the log (KIP-853).
+"""The sources of the voter set: the configuration, the formatted disk, and the log (KIP-853).
 
-With kraft.version 0 every replica has the voters in its configuration, and they stay. With kraft.version 1 they are in
-the log, as VotersRecords, and in its snapshots; each replica counts by the last one that it has written, committed or
-not (KRaftControlRecordStateMachine). The voters of a new cluster are on the disks of the first controllers
-(`kafka-storage format --initial-controllers`), whose first leader writes them to the log. Whoever is formatted without
-them, a broker or a controller that comes later, finds the quorum through the bootstrap servers.
+With kraft.version 0, the voters are in every replica's configuration and never change. With kraft.version 1, they are
+in VotersRecords in the log and in snapshots. Each replica uses the latest voter set that it has written, committed or
+not (KRaftControlRecordStateMachine).
 
-Left out: the upgrade from kraft.version 0 to 1 (since 4.1).
+In a new cluster, the voter set is on the disks of the first controllers (`kafka-storage format --initial-controllers`),
+and the first leader writes it to the log. Brokers and later controllers find the quorum through the bootstrap servers.
+
+Not modelled: the upgrade from kraft.version 0 to 1 (Kafka 4.1 and later).
 """
 
 from collections.abc import Sequence
@@ -16,18 +17,18 @@ from fencepost.model.kernel.disk import Disk
 from fencepost.model.protocol.raft import RaftBatch, Voter, VoterSet, VotersRecord
 
 _META_PROPERTIES = "meta.properties"
-#: The offset of voters that are not in the log yet: the bootstrap checkpoint's.
+#: The offset of a voter set that is only in the bootstrap checkpoint and not yet in the log.
 BOOTSTRAP_OFFSET = -1
 
 
 class Membership(NamedTuple):
-    """What a replica of a quorum that can change knows when it starts, besides its log.
+    """What a replica of a dynamic quorum knows at its start, apart from its log.
 
-    own: the voter that it is or may become; None for a broker.
-    bootstrap_servers: whom it asks for the leader (controller.quorum.bootstrap.servers): one name, which stands for all
-        controllers that there are at the time, those that came later too. With a fixed list, a replica that has lost
-        the leader would never find it again once all on the list have left the quorum.
-    initial_voters: those that its disk was formatted with, if it was one of the first controllers.
+    own: the replica's identity as a voter. None for a broker.
+    bootstrap_servers: the nodes that it asks for the leader (controller.quorum.bootstrap.servers). This models one DNS
+    name for all current controllers. With a fixed list, a replica could not find the leader after all listed nodes had
+    left the quorum.
+    initial_voters: the voter set that its disk was formatted with, if it was one of the first controllers.
     """
 
     own: Voter | None
@@ -36,31 +37,31 @@ class Membership(NamedTuple):
 
 
 class Formatted(NamedTuple):
-    """What `kafka-storage format` leaves in a controller's log directory."""
+    """The data that `kafka-storage format` writes to a controller's log directory."""
 
     directory_id: str
     initial_voters: VoterSet
 
 
 def format_directory(disk: Disk, directory_id: str, initial_voters: VoterSet = ()) -> None:
-    """Format a log directory, durably; without initial voters: `--no-initial-controllers`."""
+    """Format a log directory durably. Empty `initial_voters` stands for `--no-initial-controllers`."""
     disk.cell(_META_PROPERTIES, Formatted(directory_id, initial_voters))
 
 
 def formatted(disk: Disk) -> Formatted | None:
-    """What the log directory was formatted with, or None for an empty disk."""
+    """Return the data that the log directory was formatted with, or None for an empty disk."""
     return disk.cell(_META_PROPERTIES, None).value if _META_PROPERTIES in disk.files else None
 
 
 class VotersEntry(NamedTuple):
-    """Voters, and the offset from which on they are the voters."""
+    """A voter set and the offset from which it applies."""
 
     offset: int
     voters: VoterSet
 
 
 class VoterHistory:
-    """The voters that one log has named, up to its end."""
+    """The voter sets in one log, in order."""
 
     __slots__ = ("_entries",)
 
@@ -69,46 +70,47 @@ class VoterHistory:
 
     @property
     def latest(self) -> VotersEntry | None:
-        """The last ones, or None if the log has never named any."""
+        """The latest voter set, or None if the log has none."""
         return self._entries[-1] if self._entries else None
 
     @property
     def before_latest(self) -> VoterSet:
-        """Those before the last ones, as far as the log still knows."""
+        """The voter set before the latest one. Empty if the log no longer has it."""
         return self._entries[-2].voters if len(self._entries) > 1 else ()
 
     def note(self, batch: RaftBatch) -> None:
-        """A batch was written. Raises ValueError for voters without a majority in common with those before."""
+        """Note the voter set in an appended batch. Raises ValueError if its majorities may not overlap the last set's.
+        """
         record = batch.records[-1]
         if not isinstance(record, VotersRecord):
             return
         latest = self.latest
         if latest is not None and not have_overlapping_majorities(latest.voters, record.voters):
-            raise ValueError(f"the voters {named(record.voters)} after {named(latest.voters)}: majorities of them need "
-                             "not overlap")
+            raise ValueError(f"the voters {format_voters(record.voters)} after {format_voters(latest.voters)}: "
+                             "majorities of them need not overlap")
         self._entries.append(VotersEntry(batch.end_offset - 1, record.voters))
 
     def truncate_to(self, end_offset: int) -> None:
-        """The log was cut: whoever was the voters before is it again."""
+        """Drop the voter sets at or after `end_offset`, so that the previous set applies again."""
         while self._entries and self._entries[-1].offset >= end_offset:
             self._entries.pop()
 
     def load(self, end_offset: int, voters: VoterSet | None) -> None:
-        """The log begins anew at a snapshot that ends there."""
+        """Restart the history from a snapshot that ends at `end_offset`."""
         self._entries = [] if voters is None else [VotersEntry(end_offset - 1, voters)]
 
     def before(self, end_offset: int) -> VoterSet | None:
-        """The voters in force below an offset, as a snapshot that ends there has to hold them."""
+        """Return the voter set for a snapshot that ends at `end_offset`."""
         return next((entry.voters for entry in reversed(self._entries) if entry.offset < end_offset), None)
 
 
 def have_overlapping_majorities(one: VoterSet, other: VoterSet) -> bool:
-    """Whether the two differ by one voter at most on each side (VoterSet.hasOverlappingMajority)."""
+    """Return whether each set has at most one voter that the other lacks (VoterSet.hasOverlappingMajority)."""
     keys, other_keys = ({(voter.node_id, voter.directory_id) for voter in voters} for voters in (one, other))
     return len(keys - other_keys) <= 1 and len(other_keys - keys) <= 1
 
 
-def named(voters: VoterSet) -> list[str]:
-    """The voters for messages."""
+def format_voters(voters: VoterSet) -> list[str]:
+    """Format the voters for an error message."""
     return [f"{voter.node_id}" if voter.directory_id is None else f"{voter.node_id} ({voter.directory_id})"
             for voter in voters]

@@ -1,15 +1,15 @@
-"""Access control lists: which are well formed, and whom they let do what (PrepRequestProcessor, ZooKeeperServer)."""
+"""Validates and checks the ACLs of znodes (PrepRequestProcessor, ZooKeeperServer)."""
 
 from fencepost.model.protocol.zookeeper import ADMIN, READ, Acl, Acls, Identity
 
 WORLD = "world"
 ANYONE = "anyone"
-#: The schemes that authenticate somebody. `digest` ids are "user:hash".
+#: The authentication schemes. A `digest` id is "user:hash".
 SCHEMES = ("digest", "sasl")
 
 
 def fix_up_acls(acls: Acls, identities: tuple[Identity, ...]) -> Acls | None:
-    """The list as it is stored, `auth` replaced by the creator's identities; None when it is not valid."""
+    """Return the ACL to store, with `auth` replaced by the creator's identities. Return None if it is invalid."""
     fixed: list[Acl] = []
     for acl in dict.fromkeys(acls):
         if acl.scheme == WORLD and acl.id == ANYONE:
@@ -27,7 +27,7 @@ def fix_up_acls(acls: Acls, identities: tuple[Identity, ...]) -> Acls | None:
 
 
 def is_allowed(acls: Acls, permission: int, identities: tuple[Identity, ...]) -> bool:
-    """Whether somebody known as all of `identities` has the permission. An empty list allows everything."""
+    """Return whether a client with these identities has the permission. An empty ACL allows everything."""
     if not acls:
         return True
     return any(
@@ -37,7 +37,7 @@ def is_allowed(acls: Acls, permission: int, identities: tuple[Identity, ...]) ->
 
 
 def visible_acls(acls: Acls, identities: tuple[Identity, ...]) -> Acls | None:
-    """The list as somebody may see it, None if not at all: without ADMIN, passwords' hashes are hidden."""
+    """Return the ACL as a client may see it, or None if it may not. Without ADMIN, password hashes are hidden."""
     if not is_allowed(acls, READ | ADMIN, identities):
         return None
     if is_allowed(acls, ADMIN, identities):

@@ -1,11 +1,11 @@
-"""ZooKeeper's client library: one session over one connection at a time (ClientCnxn), inside any node.
+"""ZooKeeper's client library (ClientCnxn): one session, over one connection at a time. It runs inside any node.
 
-Requests are pipelined and answered in order; watch events come in order with the answers, before the answer that shows
-the new data. When the connection is lost, what was asked and not answered fails with CONNECTIONLOSS, and the client
-tries the servers in turn with the same session. Only a server can tell it that the session has expired: until it has
-reached one, it does not know. Afterwards the client is dead, and its owner makes a new one.
+Requests are pipelined, and responses arrive in order. A watch event arrives before any response that shows the new
+data. When the connection is lost, all pending requests fail with CONNECTIONLOSS, and the client tries the servers in
+turn with the same session. The client learns that its session has expired only when it reaches a server. It is then
+unusable, and its owner must create a new one.
 
-The last zxid that it has seen rises from answers only, not from watch events or pings, and a server that is behind it
+Only responses advance the client's last seen zxid; watch events and pings do not. A server that is behind this zxid
 refuses the connection.
 """
 
@@ -51,7 +51,7 @@ from fencepost.model.protocol.zookeeper import (
 )
 from fencepost.model.zookeeper.paths import in_chroot, out_of_chroot
 
-# The states of a client, and what a listener is told of them.
+# The states of a client. A listener sees CONNECTED, DISCONNECTED and EXPIRED.
 CONNECTING, CONNECTED, EXPIRED, CLOSED = "connecting", "connected", "expired", "closed"
 DISCONNECTED = "disconnected"
 
@@ -59,25 +59,29 @@ Callback = Callable[..., None]
 
 
 class ClientTimeouts(NamedTuple):
-    """session_timeout_us: what the client asks for (the server's limits apply). spin_delay_us: the pause after a round
-    over all servers, and the bound of the random pause before any later attempt (1 s in ClientCnxn)."""
+    """The client's timeouts.
+
+    session_timeout_us: the requested session timeout. The server limits it.
+    spin_delay_us: the pause after trying all servers, and the limit of the random pause before a reconnect (1 s in
+    ClientCnxn).
+    """
 
     session_timeout_us: int
     spin_delay_us: int = 1_000_000
 
 
 class SessionListener(Protocol):
-    """Who is told of the session and of what it watches."""
+    """Receives the session's state changes and watch events."""
 
     def on_session_state(self, state: str) -> None:
-        """`connected`, `disconnected` or `expired`."""
+        """Called with `connected`, `disconnected` or `expired`."""
 
     def on_watch(self, event: WatchEvent) -> None:
-        """Something watched has changed; the watch is spent."""
+        """Called when a watch fires. A watch fires only once."""
 
 
 class _Packet(NamedTuple):
-    """A request with whom to call back."""
+    """A request and its callback."""
 
     request: ClientRequest
     callback: Callback | None
@@ -85,7 +89,7 @@ class _Packet(NamedTuple):
 
 
 class _Watches:
-    """The watches that the client holds, by server path; to be armed again on each new connection."""
+    """The client's watches, by server path. They are restored on each new connection."""
 
     __slots__ = ("child", "data", "exist")
 
@@ -95,7 +99,7 @@ class _Watches:
         self.child: dict[str, None] = {}
 
     def answered(self, operation: Operation, error: str | None) -> None:
-        """A read with a watch was answered: the server has armed it unless the read failed."""
+        """Add the watch of a read, if the result shows that the server has set it."""
         if isinstance(operation, ExistsOp) and operation.watch:
             if error is None:
                 self.data[operation.path] = None
@@ -106,8 +110,8 @@ class _Watches:
         elif isinstance(operation, GetChildrenOp) and operation.watch and error is None:
             self.child[operation.path] = None
 
-    def spend(self, event: WatchEvent) -> bool:
-        """Whether anybody here waits for the event (ZKWatchManager.materialize)."""
+    def consume(self, event: WatchEvent) -> bool:
+        """Remove the watches that the event fires, and return whether there were any (ZKWatchManager.materialize)."""
         if event.type == CHILD:
             kinds = [self.child]
         elif event.type in (CREATED, CHANGED):
@@ -120,19 +124,21 @@ class _Watches:
         return bool(found)
 
     def rearm(self, relative_zxid: int) -> SetWatchesOp | None:
-        """What arms them again on a new connection, if there are any."""
+        """Return the operation that restores the watches on a new connection, or None if there are none."""
         if not (self.data or self.exist or self.child):
             return None
         return SetWatchesOp(relative_zxid, tuple(self.data), tuple(self.exist), tuple(self.child))
 
 
 class ZooKeeperClient:
-    """A session. Every operation calls back once, in order: `callback(result, *context)`.
+    """One ZooKeeper session. Each operation calls `callback(result, *context)` once, in request order.
 
-    servers: node ids. chroot: "" or a path below which all this client's paths are; it must exist before use.
-    identities: what the client authenticates as, such as ("sasl", "kafka").
-    channel: of its connections; several clients in one process need different ones.
-    state: connecting, connected, expired or closed. session_id: 0 before the first connection.
+    servers: the node ids of the ensemble.
+    chroot: "" or a prefix for all of this client's paths. The znode must already exist.
+    identities: the client's authenticated identities, such as ("sasl", "kafka").
+    channel: the channel of its connections. Clients in the same process need different channels.
+    state: connecting, connected, expired or closed.
+    session_id: 0 before the first connection.
     """
 
     def __init__(
@@ -164,24 +170,24 @@ class ZooKeeperClient:
     # --- operations ---------------------------------------------------------------------------------------------------
 
     def connect(self) -> None:
-        """Begin to look for a server."""
+        """Start connecting to a server."""
         self._attempt()
 
     def close(self) -> None:
-        """End the session, and its ephemerals with it, if a server can be reached now; otherwise let it expire."""
+        """Close the session, which deletes its ephemeral znodes. Without a connection, leave the session to expire."""
         if self.state == CONNECTED:
-            self._ask(CloseSessionOp(), self._on_session_closed, ())
+            self._submit(CloseSessionOp(), self._on_session_closed, ())
         elif self.state == CONNECTING:
             self._end(CLOSED)
 
     def abandon(self) -> None:
-        """Be gone without ending the session, as a process that crashes: it expires by and by."""
+        """Stop without closing the session, like a process that crashes. The session expires later."""
         if self.state not in (EXPIRED, CLOSED):
             self._end(CLOSED)
 
     @property
     def last_zxid(self) -> int:
-        """The last zxid seen in an answer: the server had come so far when it gave it."""
+        """The highest zxid in any response so far."""
         return self._last_zxid
 
     def create(
@@ -189,49 +195,49 @@ class ZooKeeperClient:
         sequential: bool = False, acl: Acls = OPEN_ACL,
     ) -> None:
         """Create a znode; the result has its path and stat."""
-        self._ask(CreateOp(self._path(path), data, ephemeral, sequential, acl), callback, context)
+        self._submit(CreateOp(self._path(path), data, ephemeral, sequential, acl), callback, context)
 
     def delete(self, path: str, version: int, callback: Callback, *context: Any) -> None:
         """Delete a znode without children. version -1: any."""
-        self._ask(DeleteOp(self._path(path), version), callback, context)
+        self._submit(DeleteOp(self._path(path), version), callback, context)
 
     def set_data(self, path: str, data: Any, version: int, callback: Callback, *context: Any) -> None:
         """Replace a znode's data; the result has the new stat."""
-        self._ask(SetDataOp(self._path(path), data, version), callback, context)
+        self._submit(SetDataOp(self._path(path), data, version), callback, context)
 
     def set_acl(self, path: str, acl: Acls, version: int, callback: Callback, *context: Any) -> None:
         """Replace a znode's access control list; the version is the list's."""
-        self._ask(SetAclOp(self._path(path), acl, version), callback, context)
+        self._submit(SetAclOp(self._path(path), acl, version), callback, context)
 
     def get_data(self, path: str, callback: Callback, *context: Any, watch: bool = False) -> None:
         """Read the data and the stat."""
-        self._ask(GetDataOp(self._path(path), watch), callback, context)
+        self._submit(GetDataOp(self._path(path), watch), callback, context)
 
     def exists(self, path: str, callback: Callback, *context: Any, watch: bool = False) -> None:
-        """Read the stat; NONODE when there is none, and then the watch waits for its creation."""
-        self._ask(ExistsOp(self._path(path), watch), callback, context)
+        """Read the stat. If the znode does not exist, the error is NONODE, and a watch waits for its creation."""
+        self._submit(ExistsOp(self._path(path), watch), callback, context)
 
     def get_children(self, path: str, callback: Callback, *context: Any, watch: bool = False) -> None:
         """Read the sorted names of the children, and the stat."""
-        self._ask(GetChildrenOp(self._path(path), watch), callback, context)
+        self._submit(GetChildrenOp(self._path(path), watch), callback, context)
 
     def get_acl(self, path: str, callback: Callback, *context: Any) -> None:
         """Read the access control list and the stat."""
-        self._ask(GetAclOp(self._path(path)), callback, context)
+        self._submit(GetAclOp(self._path(path)), callback, context)
 
     def multi(self, operations: tuple[MultiPart, ...], callback: Callback, *context: Any) -> None:
-        """All of these or none."""
+        """Apply all operations atomically, or none of them."""
         parts = tuple(part._replace(path=self._path(part.path)) for part in operations)
-        self._ask(MultiOp(parts), callback, context)
+        self._submit(MultiOp(parts), callback, context)
 
     def sync(self, path: str, callback: Callback, *context: Any) -> None:
-        """Let the server catch up with the leader before it serves what comes next."""
-        self._ask(SyncOp(self._path(path)), callback, context)
+        """Make the server catch up with the leader before it serves the next request."""
+        self._submit(SyncOp(self._path(path)), callback, context)
 
     def _path(self, path: str) -> str:
         return in_chroot(self.chroot, path)
 
-    def _ask(self, operation: Operation, callback: Callback, context: tuple[Any, ...]) -> None:
+    def _submit(self, operation: Operation, callback: Callback, context: tuple[Any, ...]) -> None:
         if self.state in (EXPIRED, CLOSED):
             self.node.schedule(0, callback, ZkResult(SESSIONEXPIRED), *context)
             return
@@ -261,10 +267,10 @@ class ZooKeeperClient:
         self._connection = node.network.open(node, server, self._channel, self._on_message, self._on_end)
         self._connection.send(ConnectRequest(
             self.session_id, self._timeouts.session_timeout_us, self._last_zxid, self._identities))
-        self._watch_the_clock()
+        self._schedule_check()
 
-    def _lose(self) -> None:
-        """The connection is of no use any more: everything unanswered fails, and the next server is tried."""
+    def _reconnect(self) -> None:
+        """Drop the connection, fail all pending requests, and schedule an attempt with the next server."""
         if self._connection is not None:
             self._connection.close()
             self._connection = None
@@ -273,7 +279,7 @@ class ZooKeeperClient:
         cancel(self._timer)
         self._fail_all(CONNECTIONLOSS)
         if self.state != CONNECTING:
-            return  # it was closing
+            return  # a callback has closed the client
         if was_connected:
             self._listener.on_session_state(DISCONNECTED)
         delay_us = self._stream.below(self._timeouts.spin_delay_us) if self._ever_connected else 0
@@ -284,7 +290,7 @@ class ZooKeeperClient:
     def _on_end(self) -> None:
         self._connection = None
         if self.state not in (EXPIRED, CLOSED):
-            self._lose()
+            self._reconnect()
 
     def _fail_all(self, error: str) -> None:
         failed = [*self._pending, *self._outgoing]
@@ -295,7 +301,7 @@ class ZooKeeperClient:
                 packet.callback(ZkResult(error), *packet.context)
 
     def _end(self, state: str) -> None:
-        """The client is dead."""
+        """Enter the final state EXPIRED or CLOSED, and fail all pending requests."""
         self.state = state
         cancel(self._timer)
         if self._connection is not None:
@@ -317,27 +323,27 @@ class ZooKeeperClient:
     def _read_timeout_us(self) -> int:
         return self._session_timeout_us * 2 // 3
 
-    def _watch_the_clock(self) -> None:
-        """Wake up when the server has been silent for too long or should hear of this client."""
+    def _schedule_check(self) -> None:
+        """Set the timer for the next ping, or for the read or connect timeout."""
         if self.state == CONNECTED:
             due_us = min(self._heard_us + self._read_timeout_us(), self._sent_us + self._read_timeout_us() // 2)
         else:
             due_us = self._heard_us + self._connect_timeout_us()
         cancel(self._timer)
-        self._timer = self.node.schedule(max(0, due_us - self.node.now_us), self._on_time)
+        self._timer = self.node.schedule(max(0, due_us - self.node.now_us), self._check_timeouts)
 
-    def _on_time(self) -> None:
+    def _check_timeouts(self) -> None:
         limit_us = self._read_timeout_us() if self.state == CONNECTED else self._connect_timeout_us()
         if self.node.now_us - self._heard_us >= limit_us:
-            self._lose()
+            self._reconnect()
             return
         if self.state == CONNECTED and self.node.now_us - self._sent_us >= self._read_timeout_us() // 2:
             assert self._connection is not None
             self._sent_us = self.node.now_us
             self._connection.send(ClientPing())
-        self._watch_the_clock()
+        self._schedule_check()
 
-    # --- what the server says -----------------------------------------------------------------------------------------
+    # --- messages from the server -------------------------------------------------------------------------------------
 
     def _on_message(self, message: Any) -> None:
         self._heard_us = self.node.now_us
@@ -362,20 +368,20 @@ class ZooKeeperClient:
         waiting, self._outgoing = self._outgoing, deque()
         for packet in waiting:
             self._send(packet)
-        self._watch_the_clock()
+        self._schedule_check()
         self._listener.on_session_state(CONNECTED)
 
     def _on_reply(self, reply: ClientReply) -> None:
         packet = self._pending.popleft()
-        assert packet.request.xid == reply.xid, "answers come in the order of the requests"
+        assert packet.request.xid == reply.xid, "responses must arrive in the order of the requests"
         self._last_zxid = max(self._last_zxid, reply.zxid)
         self._watches.answered(packet.request.operation, reply.result.error)
         if packet.callback is not None:
             self._observe_answer(packet.request, reply)
-            packet.callback(self._localised(reply.result), *packet.context)
+            packet.callback(self._without_chroot(reply.result), *packet.context)
 
     def _on_watch_event(self, event: WatchEvent) -> None:
-        if self._watches.spend(event):
+        if self._watches.consume(event):
             value = {"session": self.session_id, "type": event.type, "path": event.path}
             self.node.observe("zk-watch", value=value)
             self._listener.on_watch(event._replace(path=out_of_chroot(self.chroot, event.path)))
@@ -391,10 +397,10 @@ class ZooKeeperClient:
             value |= {"mzxid": stat.mzxid, "pzxid": stat.pzxid, "owner": stat.ephemeral_owner}
         self.node.observe("zk-answered", value=value, error=reply.result.error)
 
-    def _localised(self, result: ZkResult) -> ZkResult:
-        """The result with paths as this client knows them."""
+    def _without_chroot(self, result: ZkResult) -> ZkResult:
+        """Return the result with the chroot removed from its paths."""
         if not self.chroot:
             return result
         path = None if result.path is None else out_of_chroot(self.chroot, result.path)
-        results = None if result.results is None else tuple(self._localised(part) for part in result.results)
+        results = None if result.results is None else tuple(self._without_chroot(part) for part in result.results)
         return result._replace(path=path, results=results)

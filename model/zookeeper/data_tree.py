@@ -1,8 +1,8 @@
-"""The data tree: znodes and sessions, changed by transactions and by nothing else.
+"""The data tree: znodes and sessions. Only transactions change it.
 
-Applying the same transactions gives the same tree with the same digest on every server (DataTree.processTxn). All
-checks were made before: see `preparation`. A node's `cversion` counts the children ever created under it; what clients
-see is twice that less the children there are (DataNode.copyStat).
+The same transactions produce the same tree and the same digest on every server (DataTree.processTxn). They cannot fail,
+because the leader has already validated them (see `preparation`). A znode's stored `cversion` counts the children ever
+created. Clients see `2 * cversion - current children` (DataNode.copyStat).
 """
 
 import hashlib
@@ -38,8 +38,7 @@ _DIGEST_MODULUS = 1 << 64
 
 
 class Znode(NamedTuple):
-    """One znode, never changed in place. `owner` is the session of an ephemeral, else 0; `digest` is of all the rest
-    and the path."""
+    """An immutable znode. `owner` is an ephemeral's session id, or 0. `digest` covers the path and the other fields."""
 
     data: Any
     acl: Acls
@@ -55,7 +54,7 @@ class Znode(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """A whole tree at one zxid; nobody changes what it holds."""
+    """A copy of the whole tree at one zxid. Its content must not be changed."""
 
     zxid: int
     nodes: dict[str, Znode]
@@ -66,17 +65,17 @@ class Snapshot:
 
 
 class Applied(NamedTuple):
-    """What applying a transaction gave: the answer to its request, and the events in order."""
+    """The result of a transaction: the response to its request, and its watch events in order."""
 
     result: ZkResult
     events: tuple[WatchEvent, ...]
 
 
 class DataTree:
-    """The tree of one server.
+    """The data tree of one server.
 
-    last_zxid: of the last transaction applied, or the start of the epoch for a leader that has applied none yet.
-    sessions: id -> negotiated time-out in microseconds.
+    last_zxid: the last applied zxid. On a new leader that has applied nothing yet, the start of its epoch.
+    sessions: session id -> negotiated timeout in microseconds.
     """
 
     __slots__ = ("_children", "_digest", "_ephemerals", "_nodes", "last_zxid", "sessions")
@@ -97,23 +96,21 @@ class DataTree:
     # --- reading ------------------------------------------------------------------------------------------------------
 
     def get(self, path: str) -> Znode | None:
-        """The znode at a path."""
         return self._nodes.get(path)
 
     def children(self, path: str) -> tuple[str, ...]:
-        """The sorted names of the children."""
+        """Return the sorted names of the children."""
         return tuple(sorted(self._children.get(path, ())))
 
     def child_count(self, path: str) -> int:
-        """How many children there are."""
         return len(self._children.get(path, ()))
 
     def ephemerals(self, session_id: int) -> tuple[str, ...]:
-        """The sorted paths of a session's ephemerals."""
+        """Return the sorted paths of a session's ephemeral znodes."""
         return tuple(sorted(self._ephemerals.get(session_id, ())))
 
     def stat(self, path: str, node: Znode) -> Stat:
-        """What clients see of a znode."""
+        """Return the znode's stat, as clients see it."""
         count = len(self._children.get(path, ()))
         length = 0 if node.data is None else len(node.data) if isinstance(node.data, str) else len(repr(node.data))
         return Stat(
@@ -122,28 +119,28 @@ class DataTree:
 
     @property
     def size(self) -> int:
-        """How many znodes there are."""
+        """The number of znodes."""
         return len(self._nodes)
 
     @property
     def digest(self) -> str:
-        """Equal for equal trees; it costs nothing, for every change keeps it up to date."""
+        """A hash that is equal for equal trees. Every change updates it, so reading it is cheap."""
         return f"{self._digest:016x}"
 
     def describe(self) -> dict[str, Any]:
-        """The size of the tree as plain data."""
+        """Return the tree's zxid and size as plain data."""
         return {"zxid": self.last_zxid, "znodes": self.size, "sessions": len(self.sessions)}
 
     # --- snapshots ----------------------------------------------------------------------------------------------------
 
     def snapshot(self) -> Snapshot:
-        """A copy of the whole tree, as of `last_zxid`."""
+        """Return a copy of the whole tree at `last_zxid`."""
         return Snapshot(
             self.last_zxid, dict(self._nodes), _copy(self._children), _copy(self._ephemerals), dict(self.sessions),
             self._digest)
 
     def restore(self, snapshot: Snapshot) -> None:
-        """Become what the snapshot holds."""
+        """Replace the tree with the snapshot's content."""
         self.last_zxid = snapshot.zxid
         self._nodes = dict(snapshot.nodes)
         self._children = _copy(snapshot.children)
@@ -151,7 +148,7 @@ class DataTree:
         self.sessions = dict(snapshot.sessions)
         self._digest = snapshot.digest
 
-    # --- changing -----------------------------------------------------------------------------------------------------
+    # --- applying transactions ----------------------------------------------------------------------------------------
 
     def apply(self, transaction: Transaction) -> Applied:
         """Apply a transaction; its zxid must be above `last_zxid`."""

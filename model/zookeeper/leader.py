@@ -1,9 +1,9 @@
-"""The leader: it begins an epoch with a quorum of learners, brings each to its own history, and orders all writes
-(Leader, LearnerHandler, ProposalRequestProcessor).
+"""The ZooKeeper leader (Leader, LearnerHandler, ProposalRequestProcessor).
 
-Its own log counts as one server's, no more: a write is committed once a quorum has synced it. What it had logged before
-its epoch, committed or not, becomes committed when a quorum has acknowledged it as the new leader. It steps down when a
-quorum of learners has been silent for too long.
+It establishes an epoch with a quorum of learners, synchronises each with its own history, and orders all writes. A
+write is committed when a quorum has synced it. The leader's own log counts as one server. All transactions in its log
+from earlier epochs become committed when a quorum acknowledges it as the new leader. It steps down when it has not
+heard from a quorum for too long.
 """
 
 from typing import TYPE_CHECKING, Any
@@ -38,14 +38,17 @@ if TYPE_CHECKING:
 # The phases of a leader (QuorumPeer.ZabState).
 DISCOVERY, SYNCHRONISATION, BROADCAST = "discovery", "synchronisation", "broadcast"
 
-#: ZooKeeper's shell asks for a session of 30 s, of ticks of 2 s.
+#: ZooKeeper's shell requests a session timeout of 30 s, which is 15 ticks of 2 s.
 _SHELL_SESSION_TICKS = 15
 
 
 class LearnerHandler:
-    """One learner's connection at the leader. `owner` tells it from earlier connections of the same server.
+    """The leader's state for one learner's connection.
 
-    forwarding: it is sent every new proposal. acknowledged: it has acknowledged the new leader. active: it serves.
+    owner: a number that distinguishes this connection from earlier ones of the same server.
+    forwarding: the learner gets every new proposal.
+    acknowledged: the learner has acknowledged the new leader.
+    active: the learner serves clients.
     """
 
     __slots__ = ("acknowledged", "active", "epoch_acknowledged", "forwarding", "heard_us", "owner", "reply", "server")
@@ -67,12 +70,12 @@ class _Outstanding:
     def __init__(self, proposed: Transaction) -> None:
         self.transaction = proposed
         self.acknowledged: dict[int, None] = {}
-        #: Syncs to be answered behind its commit: (handler, session, cxid)
+        #: The syncs to respond to after this proposal commits: (handler, session id, cxid)
         self.syncs: list[tuple[LearnerHandler, int, int]] = []
 
 
 class Leader:
-    """Leads one epoch, or fails to begin it within initLimit ticks. Its state is dropped with it."""
+    """The leader role for one epoch. It gives up if it cannot establish the epoch within initLimit ticks."""
 
     def __init__(self, peer: "QuorumPeer") -> None:
         self.peer = peer
@@ -100,7 +103,7 @@ class Leader:
         self.peer.node.schedule(self.peer.config.tick_time_us // 2, self._tick)
 
     def stop(self) -> None:
-        """Lead no more: learners are let go."""
+        """Stop leading and disconnect all learners."""
         self._active = False
         if self.sessions is not None:
             self.sessions.stop()
@@ -108,35 +111,38 @@ class Leader:
             handler.reply.hang_up()
         self._handlers.clear()
 
-    # --- guards -------------------------------------------------------------------------------------------------------
+    # --- safety checks ------------------------------------------------------------------------------------------------
 
     def is_quorum(self, servers: int) -> bool:
-        """Whether so many servers are a majority of the ensemble."""
+        """Return whether this many servers are a majority of the ensemble."""
         return servers >= len(self.peer.ensemble) // 2 + 1
 
     def is_ahead_of_leader(self, acknowledgement: AckEpoch) -> bool:
-        """Whether a learner's history is more recent than this server's: it must not be cut back."""
+        """Return whether a learner's history is more recent than the leader's. Its log must not be truncated."""
         if acknowledgement.current_epoch is None:
             return False
         theirs = (acknowledgement.current_epoch, acknowledgement.last_zxid)
         return theirs > (self._current_epoch, self.peer.tree.last_zxid)
 
     def may_commit(self, outstanding: _Outstanding) -> bool:
-        """Whether a quorum has the proposal on disk."""
+        """Return whether a quorum has synced the proposal."""
         return self.is_quorum(len(outstanding.acknowledged))
 
     def must_step_down(self) -> bool:
-        """Whether too few learners have been heard of within syncLimit ticks."""
+        """Return whether the leader and its active learners are no longer a quorum."""
         return not self.is_quorum(1 + sum(1 for handler in self._handlers.values() if handler.active))
 
     # --- discovery ----------------------------------------------------------------------------------------------------
 
     def on_follower_info(self, info: FollowerInfo, reply: Reply) -> None:
-        """A learner has come. What it acknowledged over an earlier connection counts no more: it may have to cut its
-        log before it is sent that again. (A mend of our own; ZooKeeper goes on counting it.)"""
+        """Register a learner that has connected.
+
+        Its acknowledgements from an earlier connection are discarded, because it may now have to truncate its log. This
+        is a deliberate difference: ZooKeeper keeps counting them.
+        """
         for connection, handler in list(self._handlers.items()):
             if handler.server == info.server:
-                self._let_go(connection)
+                self._disconnect(connection)
         for outstanding in self._outstanding.values():
             outstanding.acknowledged.pop(info.server, None)
         self._owners += 1
@@ -150,7 +156,7 @@ class Leader:
             self._maybe_begin_epoch()
 
     def _maybe_begin_epoch(self) -> None:
-        """A quorum is there: the epoch is above all that any of them has accepted."""
+        """When a quorum has connected, choose an epoch above all epochs that its members have accepted."""
         if not self.epoch and self.is_quorum(len(self._connecting)):
             self.epoch = self._proposed_epoch
             self.peer.storage.accept_epoch(self.epoch, self._propose_epoch)
@@ -166,7 +172,7 @@ class Leader:
 
     def _on_ack_epoch(self, acknowledgement: AckEpoch, handler: LearnerHandler) -> None:
         if self.phase == DISCOVERY and self.is_ahead_of_leader(acknowledgement):
-            self._let_go(handler.reply.connection)
+            self._disconnect(handler.reply.connection)
             return
         handler.epoch_acknowledged = acknowledgement
         if self.phase != DISCOVERY:
@@ -188,7 +194,7 @@ class Leader:
     # --- synchronisation ----------------------------------------------------------------------------------------------
 
     def _synchronise(self, handler: LearnerHandler, last_zxid: int) -> None:
-        """Bring a learner to this history, and send it what comes from now on."""
+        """Send a learner the leader's history, and forward all new proposals to it."""
         handler.reply.push(plan_synchronisation(self.peer.storage, self.peer.tree, last_zxid))
         for outstanding in self._outstanding.values():
             handler.reply.push(Proposal(outstanding.transaction))
@@ -201,7 +207,7 @@ class Leader:
             self._maybe_activate()
 
     def _maybe_activate(self) -> None:
-        """A quorum has acknowledged the new leader: its history is committed, and writes may begin."""
+        """Start accepting writes when a quorum has acknowledged the new leader. This commits its history."""
         acknowledged = sum(1 for handler in self._handlers.values() if handler.acknowledged)
         if self.phase != SYNCHRONISATION or not self._epoch_entered or not self.is_quorum(1 + acknowledged):
             return
@@ -215,9 +221,9 @@ class Leader:
             sessions.track(session_id, timeout_us)
         peer.begin_serving(self, self.epoch)
         for handler in self._handlers.values():
-            self._maybe_let_serve(handler)
+            self._maybe_send_up_to_date(handler)
 
-    def _maybe_let_serve(self, handler: LearnerHandler) -> None:
+    def _maybe_send_up_to_date(self, handler: LearnerHandler) -> None:
         if self.phase == BROADCAST and handler.acknowledged and not handler.active:
             handler.active = True
             handler.reply.push(UpToDate())
@@ -227,14 +233,14 @@ class Leader:
     def _propose(
         self, session_id: int, cxid: int, operation: Any, identities: tuple[Identity, ...], owner: int
     ) -> None:
-        """Order a write, in its turn."""
+        """Queue a write on the leader's work queue."""
         work_us = self.peer.config.write_work_us
         self._work_queue.spend(work_us, self._propose_now, session_id, cxid, operation, identities, owner)
 
     def _propose_now(
         self, session_id: int, cxid: int, operation: Any, identities: tuple[Identity, ...], owner: int
     ) -> None:
-        """Check a write, log it here and at every learner."""
+        """Validate a write, append it to the leader's log, and send it to the learners."""
         if not self._active:
             return
         assert self.sessions is not None
@@ -283,24 +289,24 @@ class Leader:
         self.peer.node.at_point("zookeeper.committed")
 
     def _close_session(self, session_id: int) -> None:
-        """A session has expired: end it by a transaction."""
+        """Propose the transaction that closes an expired session."""
         self._propose(session_id, 0, CloseSessionOp(), (), OWN_CLIENTS)
 
     def write_once(self, session_id: int, operation: Operation) -> None:
-        """All that a shell does that is started for one command: a session, the write, the session's end."""
+        """Act like a shell that runs one command: create a session, write, and close the session."""
         timeout_us = _SHELL_SESSION_TICKS * self.peer.config.tick_time_us
         for cxid, each in enumerate((CreateSessionOp(timeout_us), operation, CloseSessionOp())):
             self._propose(session_id, cxid, each, (), OWN_CLIENTS)
 
     def session_ended(self, session_id: int) -> None:
-        """The end of a session is applied."""
+        """Stop tracking a session whose close has been applied."""
         if self.sessions is not None:
             self.sessions.remove(session_id)
 
     # --- learners -----------------------------------------------------------------------------------------------------
 
     def on_learner_message(self, message: Any, reply: Reply) -> None:
-        """Whatever a learner says after its first message."""
+        """Handle any message of a learner after its FollowerInfo."""
         handler = self._handlers.get(reply.connection)
         if handler is None:
             reply.connection.refuse()
@@ -324,7 +330,7 @@ class Leader:
         if zxid == zxid_of(self.epoch, 0):
             handler.acknowledged = True
             self._maybe_activate()
-            self._maybe_let_serve(handler)
+            self._maybe_send_up_to_date(handler)
         else:
             self._acknowledge(zxid, handler.server)
 
@@ -338,7 +344,7 @@ class Leader:
             handler.reply.push(SyncAnswer(forward.session_id, forward.cxid))
 
     def _revalidate(self, session_id: int, timeout_us: int, owner: int) -> bool:
-        """Whether a session lives; if so it belongs to this owner from now on."""
+        """Return whether a session is alive. If so, assign it to this owner."""
         assert self.sessions is not None
         valid = self.sessions.touch(session_id, timeout_us)
         if valid:
@@ -346,14 +352,14 @@ class Leader:
         return valid
 
     def on_end(self, connection: Connection) -> None:
-        """A learner's connection is gone."""
+        """Drop the handler of a learner whose connection has ended."""
         self._handlers.pop(connection, None)
 
-    def _let_go(self, connection: Connection) -> None:
+    def _disconnect(self, connection: Connection) -> None:
         self._handlers.pop(connection).reply.hang_up()
 
     def _tick(self) -> None:
-        """Every half tick: let silent learners go, ping the others, and on every second see whether to go on."""
+        """Every half tick, disconnect silent learners and ping the others. Step down if there is no quorum."""
         if not self._active:
             return
         self._ticks += 1
@@ -361,7 +367,7 @@ class Leader:
         for connection, handler in list(self._handlers.items()):
             ticks = config.sync_limit_ticks if handler.active else config.init_limit_ticks
             if now_us - handler.heard_us > ticks * config.tick_time_us:
-                self._let_go(connection)
+                self._disconnect(connection)
             elif handler.forwarding:
                 handler.reply.push(Ping())
         if self.phase != BROADCAST:
@@ -373,11 +379,11 @@ class Leader:
             return
         self.peer.node.schedule(config.tick_time_us // 2, self._tick)
 
-    # --- for this server's own clients --------------------------------------------------------------------------------
+    # --- the Upstream interface ---------------------------------------------------------------------------------------
 
     @property
     def answers_sync_itself(self) -> bool:
-        """The leader believes itself up to date, rightly or not."""
+        """Always True: the leader assumes that it is up to date, even if it has been deposed."""
         return True
 
     def submit(self, session_id: int, cxid: int, operation: Operation, identities: tuple[Identity, ...]) -> None:
@@ -385,21 +391,21 @@ class Leader:
         self._propose(session_id, cxid, operation, identities, OWN_CLIENTS)
 
     def revalidate(self, session_id: int, timeout_us: int) -> None:
-        """Look at a session oneself."""
+        """Check a session locally and report the result to the client service."""
         valid = self._revalidate(session_id, timeout_us, OWN_CLIENTS)
         self.peer.service.on_revalidated(session_id, valid)
 
     def touch(self, session_id: int, timeout_us: int) -> None:
-        """A session's client has been heard of here."""
+        """Extend the session of a client of this server."""
         if self.sessions is not None:
             self.sessions.touch(session_id, timeout_us)
 
     def read_error(self, session_id: int) -> str | None:
-        """The leader looks at the session of every read, too."""
+        """Return the session error for a read, or None. Unlike a follower, the leader checks the session."""
         assert self.sessions is not None
         return self.sessions.session_error(session_id, OWN_CLIENTS)
 
     def describe(self) -> dict[str, Any]:
-        """Its state as plain data."""
+        """Return the leader's state as plain data."""
         learners = sorted(handler.server for handler in self._handlers.values() if handler.active)
         return {"phase": self.phase, "epoch": self.epoch, "learners": learners, "outstanding": len(self._outstanding)}

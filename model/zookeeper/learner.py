@@ -1,9 +1,10 @@
-"""A learner (here always a follower): it finds its leader, takes over its history, then logs and applies what the
-leader says (Learner, Follower).
+"""A learner, which in this model is always a follower (Learner, Follower).
 
-The order is Zab's: promise the leader's epoch durably, be brought to the leader's history, make that durable, then
-acknowledge the leader, and serve once a quorum has. ZOOKEEPER-4785's mend (3.8.5) is in: the acknowledgement follows
-the sync of everything received, and the current epoch is written in between.
+It follows Zab's order: accept the leader's epoch durably, receive the leader's history, sync that history, acknowledge
+the leader, and serve clients when a quorum has acknowledged it. After that it logs proposals and applies commits.
+
+The fix for ZOOKEEPER-4785 (3.8.5) is included: the learner syncs all received transactions, then writes the current
+epoch, and only then acknowledges the leader.
 """
 
 from collections import deque
@@ -37,13 +38,13 @@ from fencepost.model.zookeeper.zab import (
 if TYPE_CHECKING:
     from fencepost.model.zookeeper.peer import QuorumPeer
 
-#: Attempts to reach the leader, and how many pauses between two of them make a tick (100 ms of a tick of 2 s).
+#: The number of attempts to reach the leader, and the pause between them (100 ms with a tick of 2 s).
 _CONNECT_ATTEMPTS = 5
 _PAUSES_PER_TICK = 20
 
 
 class Learner:
-    """Follows one leader until either is lost. Its state is dropped with it; what lasts is in the storage."""
+    """The follower role for one leader. All durable state is in `Storage`."""
 
     def __init__(self, peer: "QuorumPeer", leader_id: int) -> None:
         self.peer = peer
@@ -56,7 +57,7 @@ class Learner:
         self._serving = False
         self._epoch = 0
         self._snapshot: Snapshot | None = None
-        #: Received and not yet written to the log; logged and not yet committed; commits that wait for UPTODATE.
+        #: Transactions not yet logged; transactions logged but not committed; commits that wait for UPTODATE.
         self._unlogged: list[Transaction] = []
         self._uncommitted: deque[Transaction] = deque()
         self._commits: list[int] = []
@@ -67,10 +68,10 @@ class Learner:
     def start(self) -> None:
         """Connect to the leader."""
         self._connect()
-        self.peer.node.schedule(self.peer.config.tick_time_us, self._watch_the_clock)
+        self.peer.node.schedule(self.peer.config.tick_time_us, self._check_leader)
 
     def stop(self) -> None:
-        """Follow no more."""
+        """Stop following and close the connection."""
         self._active = False
         if self._connection is not None:
             self._connection.close()
@@ -84,7 +85,7 @@ class Learner:
         self._send(FollowerInfo(node.node_id, self.peer.storage.accepted_epoch))
 
     def _on_end(self) -> None:
-        """A leader that does not lead yet refuses; one that was lost means a new election."""
+        """Retry if the leader may not be ready yet. After registration or too many attempts, start an election."""
         self._connection = None
         if not self._active:
             return
@@ -93,36 +94,36 @@ class Learner:
         else:
             self.peer.node.schedule(self.peer.config.tick_time_us // _PAUSES_PER_TICK, self._connect)
 
-    def _watch_the_clock(self) -> None:
+    def _check_leader(self) -> None:
         if not self._active:
             return
         if self.has_lost_leader():
             self.peer.look_for_leader()
         else:
-            self.peer.node.schedule(self.peer.config.tick_time_us // 2, self._watch_the_clock)
+            self.peer.node.schedule(self.peer.config.tick_time_us // 2, self._check_leader)
 
     def _send(self, message: Any) -> None:
         if self._connection is not None:
             self._connection.send(message)
 
-    # --- guards -------------------------------------------------------------------------------------------------------
+    # --- safety checks ------------------------------------------------------------------------------------------------
 
     def has_lost_leader(self) -> bool:
-        """Whether the leader has been silent for initLimit (at first) or syncLimit ticks."""
+        """Return whether the leader has been silent for syncLimit ticks, or initLimit ticks before serving begins."""
         config = self.peer.config
         ticks = config.sync_limit_ticks if self._serving else config.init_limit_ticks
         since_us = self._heard_us if self._registered else self._began_us
         return self.peer.node.now_us - since_us >= ticks * config.tick_time_us
 
     def is_acceptable_epoch(self, epoch: int) -> bool:
-        """A learner has promised never to follow a leader of an earlier epoch."""
+        """Return whether the epoch is not older than the one that this learner has already accepted."""
         return epoch >= self.peer.storage.accepted_epoch
 
     def must_persist_before_acknowledging_new_leader(self) -> bool:
-        """Whether the leader's history must be on disk before this learner counts for the leader's quorum."""
+        """Return whether the learner must sync the leader's history before it acknowledges the leader."""
         return True
 
-    # --- what the leader says -----------------------------------------------------------------------------------------
+    # --- messages from the leader -------------------------------------------------------------------------------------
 
     def _on_message(self, message: Any) -> None:
         if not self._active:
@@ -179,7 +180,7 @@ class Learner:
         self._commits += [each.zxid for each in begin.transactions]
 
     def _on_new_leader(self, zxid: int) -> None:
-        """The history is complete: make it durable, enter the epoch, acknowledge."""
+        """Handle NEWLEADER: sync the received history, write the current epoch, and acknowledge."""
         if self._snapshot is not None:
             self.peer.storage.install(self._snapshot, self._persist_history, zxid)
         else:
@@ -208,7 +209,7 @@ class Learner:
             self.peer.node.at_point("zookeeper.new-leader-acknowledged")
 
     def _on_up_to_date(self) -> None:
-        """A quorum follows the leader: what was committed meanwhile is applied, and clients may come."""
+        """Handle UPTODATE: apply the buffered commits and start serving clients."""
         logged = [each.zxid for each in self._uncommitted]
         self._serving = True
         for each in self._take_unlogged():
@@ -244,11 +245,11 @@ class Learner:
         assert transaction.zxid == zxid, "commits come in the order of the proposals"
         self.peer.apply(transaction)
 
-    # --- for this server's clients ------------------------------------------------------------------------------------
+    # --- the Upstream interface ---------------------------------------------------------------------------------------
 
     @property
     def answers_sync_itself(self) -> bool:
-        """Syncs go to the leader."""
+        """Always False: a follower forwards syncs to the leader."""
         return False
 
     def submit(self, session_id: int, cxid: int, operation: Operation, identities: tuple[Identity, ...]) -> None:
@@ -260,13 +261,13 @@ class Learner:
         self._send(Revalidate(session_id, timeout_us))
 
     def touch(self, session_id: int, timeout_us: int) -> None:
-        """To be told with the next answer to a ping."""
+        """Note the session's activity. It goes to the leader with the next ping reply."""
         self._touched[session_id] = timeout_us
 
     def read_error(self, session_id: int) -> str | None:
-        """A follower cannot tell: it serves."""
+        """Always None: a follower cannot check sessions, so it serves the read."""
         return None
 
     def describe(self) -> dict[str, Any]:
-        """Its state as plain data."""
+        """Return the learner's state as plain data."""
         return {"leader": self.leader_id, "epoch": self._epoch, "serving": self._serving}

@@ -1,11 +1,11 @@
 """Paths of znodes (org.apache.zookeeper.common.PathUtils)."""
 
-#: Nodes that every tree has and nobody may delete.
+#: The znodes that every tree has and that cannot be deleted.
 SPECIAL_PATHS = ("/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config")
 
 
 def is_valid_path(path: str) -> bool:
-    """Absolute, without empty or relative components or control characters, and not ending in a slash."""
+    """Return whether the path is absolute, without empty or relative parts, control characters or a final slash."""
     if path == "/":
         return True
     if not path.startswith("/") or path.endswith("/"):
@@ -16,22 +16,22 @@ def is_valid_path(path: str) -> bool:
 
 
 def parent_of(path: str) -> str:
-    """The parent's path; that of a child of the root is "/", and that of "/" the root again."""
+    """Return the parent's path. The parent of "/" is "/"."""
     return path[: path.rfind("/")] or "/"
 
 
 def name_of(path: str) -> str:
-    """The last component."""
+    """Return the last component of the path."""
     return path[path.rfind("/") + 1:]
 
 
 def in_chroot(chroot: str, path: str) -> str:
-    """A client's path as the server knows it. `chroot` is "" or begins and does not end with a slash."""
+    """Return the server path for a client's path. `chroot` is "" or an absolute path without a final slash."""
     if not chroot:
         return path
     return chroot if path == "/" else chroot + path
 
 
 def out_of_chroot(chroot: str, path: str) -> str:
-    """A server's path as the client knows it."""
+    """Return the client's path for a server path."""
     return path[len(chroot):] or "/"

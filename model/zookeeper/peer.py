@@ -1,10 +1,10 @@
-"""One server of the ensemble: it looks for a leader, then leads or follows, and again (QuorumPeer).
+"""One server of the ensemble (QuorumPeer). It elects a leader, leads or follows, and starts over when that ends.
 
-The tree lives through changes of role. A server without a leader applies everything it has logged, committed or not, so
-that its vote says what its disk holds; a leader that lacks some of it has it cut off again.
+The tree survives role changes. Before a server votes, it applies its whole log, committed or not, so that its vote
+reflects its disk. If the new leader lacks some of these transactions, it makes the server truncate them.
 
-A mend of our own: whatever a killed server finds in its log is synced before it votes with it. ZooKeeper takes what it
-reads for durable, though only the page cache may hold it.
+A deliberate difference: after a restart, the server syncs its log before it votes. ZooKeeper assumes that the log is
+durable, although part of it may be only in the page cache.
 """
 
 from collections.abc import Callable
@@ -28,9 +28,9 @@ if TYPE_CHECKING:
 
 
 class QuorumPeer:
-    """The components of one running server, and its role.
+    """The components of one running server.
 
-    leader, learner: the role, or both None while it looks for a leader.
+    leader, learner: the current role. Both are None during an election.
     """
 
     def __init__(self, node: Node, config: ZooKeeperConfig, ensemble: tuple[int, ...], composer: Composer) -> None:
@@ -44,12 +44,12 @@ class QuorumPeer:
         self.election = composer(FastLeaderElection)(node, config, ensemble, self._elected)
         self.leader: Leader | None = None
         self.learner: Learner | None = None
-        #: Told of every transaction that this server knows to be committed, in order, the first time or again.
+        #: Called in order with every transaction that this server knows to be committed. It may get duplicates.
         self.on_committed: Callable[[Node, Transaction], None] | None = None
         self._random = node.simulation.streams(f"zookeeper {node.node_id}")
-        self._looks = 0
+        self._vote_attempts = 0
         self._applied = 0
-        self._snapshot_after = self._draw_snapshot_distance()
+        self._snapshot_after = self._next_snapshot_distance()
         node.handlers[FollowerInfo] = self._on_follower_info
         for message_type in (AckEpoch, Ack, Forward, PingReply, Revalidate):
             node.handlers[message_type] = self._on_learner_message
@@ -57,18 +57,18 @@ class QuorumPeer:
     # --- roles --------------------------------------------------------------------------------------------------------
 
     def look_for_leader(self) -> None:
-        """Give up the role, let the clients go, and vote once everything logged is durable."""
+        """Leave the current role, disconnect all clients, and vote when the log is synced."""
         for role in (self.leader, self.learner):
             if role is not None:
                 role.stop()
         self.leader = self.learner = None
         self.service.stop()
         self.election.wait()
-        self._looks += 1
-        self.storage.flush(self._vote, self._looks)
+        self._vote_attempts += 1
+        self.storage.flush(self._vote, self._vote_attempts)
 
-    def _vote(self, looks: int) -> None:
-        if looks != self._looks:
+    def _vote(self, attempt: int) -> None:
+        if attempt != self._vote_attempts:
             return
         self.storage.catch_up(self.tree)
         self._observe_state("looking", None)
@@ -83,7 +83,7 @@ class QuorumPeer:
             self.learner.start()
 
     def begin_serving(self, role: Leader | Learner, epoch: int) -> None:
-        """The epoch is established: clients may come."""
+        """Start serving clients, because the epoch is established."""
         self.election.settle(epoch)
         self._observe_state("leading" if isinstance(role, Leader) else "following", self.election.vote.leader)
         if isinstance(role, Leader) and self.on_committed is not None:
@@ -99,12 +99,12 @@ class QuorumPeer:
             accepted_epoch=self.storage.accepted_epoch)
 
     def fail(self, reason: str) -> None:
-        """What cannot be has happened: ZooKeeper ends the process, and so does this."""
+        """Record a fatal error and kill the process, as ZooKeeper does."""
         self.node.observe("zk-fatal", value={"reason": reason}, current_epoch=self.storage.current_epoch)
         self.node.schedule(0, self.node.kill)
 
     def recover_tree(self) -> None:
-        """The log was cut: make the tree what the disk holds."""
+        """Rebuild the tree from disk after a truncation."""
         self.tree = self.storage.recover()
 
     # --- messages -----------------------------------------------------------------------------------------------------
@@ -122,7 +122,7 @@ class QuorumPeer:
             self.leader.on_learner_message(message, reply)
 
     def on_stream_end(self, connection: "Connection") -> None:
-        """A client's or a learner's connection is gone."""
+        """Handle the end of a client's or a learner's connection."""
         self.service.on_end(connection)
         if self.leader is not None:
             self.leader.on_end(connection)
@@ -130,7 +130,7 @@ class QuorumPeer:
     # --- transactions -------------------------------------------------------------------------------------------------
 
     def apply(self, transaction: Transaction) -> None:
-        """Apply a committed transaction, tell watches and clients, and take a snapshot now and then."""
+        """Apply a committed transaction, notify watches and clients, and take a snapshot if one is due."""
         applied = self.tree.apply(transaction)
         self.node.observe(
             "zk-apply", value={"zxid": transaction.zxid, "digest": self.tree.digest},
@@ -142,7 +142,7 @@ class QuorumPeer:
         self._applied += 1
         if self._applied >= self._snapshot_after:
             self._applied = 0
-            self._snapshot_after = self._draw_snapshot_distance()
+            self._snapshot_after = self._next_snapshot_distance()
             self.storage.save(self.tree.snapshot())
 
     def _observe_session(self, transaction: Transaction) -> None:
@@ -159,14 +159,17 @@ class QuorumPeer:
             return
         self.node.observe("zk-session", value=value)
 
-    def _draw_snapshot_distance(self) -> int:
-        """Between half of snapCount and all of it, so that not all servers take their snapshots at once; later
-        where the tree is large, for the simulation pays for each copy."""
+    def _next_snapshot_distance(self) -> int:
+        """Return the number of transactions until the next snapshot.
+
+        It is random between snapCount / 2 and snapCount, so that servers do not all take snapshots at once. It is
+        larger for a large tree, because copying the tree slows the simulation down.
+        """
         half = max(1, self.config.snap_count // 2, self.tree.size // 10)
         return half + self._random.below(half)
 
     def describe(self) -> dict[str, Any]:
-        """The server's state as plain data."""
+        """Return the server's state as plain data."""
         role = self.leader or self.learner
         return {
             "state": self.election.state, "current_epoch": self.storage.current_epoch,

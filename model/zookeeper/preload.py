@@ -1,4 +1,4 @@
-"""An ensemble that starts with znodes already there, as if an earlier epoch had created them."""
+"""Preloads an ensemble with znodes, as if an earlier epoch had created them."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -22,17 +22,17 @@ from fencepost.model.zookeeper.transactions import (
     zxid_of,
 )
 
-#: The session that owns synthesised ephemerals.
+#: The session that owns the preloaded ephemeral znodes.
 _SESSION_ID = 1
 
 
 def synthesise(
     znodes: Iterable[tuple[str, Any]], ephemerals: Iterable[tuple[str, Any]] = (), session_timeout_us: int = 0,
 ) -> Snapshot:
-    """A tree with these persistent znodes, (path, data), parents before children, created one by one in epoch 1.
+    """Return a snapshot with the persistent `znodes`, created in epoch 1. They are (path, data), parents first.
 
-    ephemerals: znodes of one session more, whose client is gone and which runs out when the ensemble has been up for
-    `session_timeout_us`. Raises ValueError when a parent is missing or a path is given twice.
+    ephemerals: znodes of one session without a client. It expires `session_timeout_us` after the ensemble starts.
+    Raises ValueError if a parent is missing or a path is given twice.
     """
     tree = DataTree()
     for path, data in znodes:
@@ -47,17 +47,17 @@ def synthesise(
 def _create(tree: DataTree, path: str, data: Any, session_id: int) -> None:
     parent = tree.get(parent_of(path))
     if parent is None or tree.get(path) is not None:
-        raise ValueError(f"{path}: {'its parent is missing' if parent is None else 'it is there already'}")
+        raise ValueError(f"{path}: {'its parent is missing' if parent is None else 'it already exists'}")
     _apply(tree, session_id, CreateTxn(path, data, OPEN_ACL, session_id != 0, parent.cversion + 1))
 
 
 def _apply(tree: DataTree, session_id: int, body: Body) -> None:
-    """Apply the next transaction of epoch 1; nobody compares its digest."""
+    """Apply the next transaction of epoch 1. It is never logged, so it needs no digest."""
     tree.apply(Transaction(max(tree.last_zxid, zxid_of(1, 0)) + 1, session_id, 0, body, ""))
 
 
 def write_to_disk(disk: Disk, snapshot: Snapshot) -> None:
-    """Put a snapshot, durable, on the empty disk of a server that has not started yet; all must get the same."""
+    """Write a snapshot durably to the empty disk of a server before its first start. All servers need the same one."""
     epoch = epoch_of(snapshot.zxid)
     for name, content in (
         (SNAPSHOT_FILE, snapshot), (LOG_BASE_FILE, snapshot.zxid), (ACCEPTED_EPOCH_FILE, epoch),

@@ -1,7 +1,7 @@
-"""Preparation: the leader turns each write into a transaction, against the tree as it will be (PrepRequestProcessor).
+"""The leader validates each write and turns it into a transaction (PrepRequestProcessor).
 
-Writes are proposed before earlier ones are applied, so that checks look at the changes that are outstanding first. The
-order of the checks is ZooKeeper's own and decides which error a client gets; each is a method that says what it guards.
+A write is proposed before earlier writes are applied, so the checks look at the outstanding changes first and at the
+tree second. The checks run in ZooKeeper's order, which decides the error that a client gets.
 """
 
 from collections import deque
@@ -61,8 +61,8 @@ class RefusedError(Exception):
         self.error = error
 
 
-class Record(NamedTuple):
-    """What the checks need of a znode (ChangeRecord)."""
+class ChangeRecord(NamedTuple):
+    """The fields of a znode that the checks need."""
 
     version: int
     cversion: int
@@ -73,18 +73,18 @@ class Record(NamedTuple):
 
 
 class Preparation:
-    """The outstanding changes over one tree. Every change is forgotten once its transaction has been applied."""
+    """Validates writes against a tree and the changes that are proposed but not yet applied."""
 
     def __init__(self, tree: DataTree) -> None:
         self._tree = tree
-        #: (zxid, path) in order, and path -> (zxid of its last change, record or None where it was deleted)
+        #: The changes as (zxid, path) in order; and path -> (zxid of its last change, record or None if deleted)
         self._changes: deque[tuple[int, str]] = deque()
-        self._changed: dict[str, tuple[int, Record | None]] = {}
+        self._changed: dict[str, tuple[int, ChangeRecord | None]] = {}
 
     def prepare(
         self, zxid: int, session_id: int, operation: WriteOp, identities: Identities, session_error: str | None,
     ) -> Body:
-        """The transaction that the operation becomes. `session_error`: why its session may not write, if so."""
+        """Return the transaction for the operation. `session_error` is set if the session may not write."""
         if isinstance(operation, CreateSessionOp):
             return CreateSessionTxn(operation.timeout_us)
         if isinstance(operation, CloseSessionOp):
@@ -100,7 +100,7 @@ class Preparation:
             return ErrorTxn(refused.error)
 
     def applied(self, zxid: int) -> None:
-        """Forget the changes of transactions up to `zxid`: the tree has them."""
+        """Drop the outstanding changes up to `zxid`, because the tree now has them."""
         changes = self._changes
         while changes and changes[0][0] <= zxid:
             change_zxid, path = changes.popleft()
@@ -139,7 +139,7 @@ class Preparation:
             raise RefusedError(NOCHILDRENFOREPHEMERALS)
         cversion = parent.cversion + 1
         self._change(zxid, parent_path, parent._replace(cversion=cversion, child_count=parent.child_count + 1))
-        self._change(zxid, path, Record(0, 0, 0, session_id if operation.ephemeral else 0, 0, acl))
+        self._change(zxid, path, ChangeRecord(0, 0, 0, session_id if operation.ephemeral else 0, 0, acl))
         return CreateTxn(path, operation.data, acl, operation.ephemeral, cversion)
 
     def _delete(self, zxid: int, operation: DeleteOp, identities: Identities) -> DeleteTxn:
@@ -179,7 +179,7 @@ class Preparation:
         self._next_version(node.version, operation.version)
         return CheckTxn(operation.path)
 
-    # --- several at once ----------------------------------------------------------------------------------------------
+    # --- multi and session close --------------------------------------------------------------------------------------
 
     def _multi(
         self, zxid: int, session_id: int, operation: MultiOp, identities: Identities, session_error: str | None,
@@ -200,7 +200,7 @@ class Preparation:
                     *(ErrorTxn(RUNTIMEINCONSISTENCY) for _ in range(left))))
         return MultiTxn(tuple(parts))
 
-    def _roll_back(self, before: dict[str, tuple[int, Record | None]], changes: int) -> None:
+    def _roll_back(self, before: dict[str, tuple[int, ChangeRecord | None]], changes: int) -> None:
         self._changed = before
         while len(self._changes) > changes:
             self._changes.pop()
@@ -234,30 +234,30 @@ class Preparation:
             raise RefusedError(NOAUTH)
 
     def _next_version(self, current: int, expected: int) -> int:
-        """The version after this change. -1 expects nothing."""
+        """Return the version after this change. An expected version of -1 matches any."""
         if expected not in (-1, current):
             raise RefusedError(BADVERSION)
         return current + 1
 
-    # --- the tree as it will be ---------------------------------------------------------------------------------------
+    # --- the tree with the outstanding changes ------------------------------------------------------------------------
 
-    def _existing(self, path: str) -> Record:
+    def _existing(self, path: str) -> ChangeRecord:
         record = self._record(path)
         if record is None:
             raise RefusedError(NONODE)
         return record
 
-    def _record(self, path: str) -> Record | None:
+    def _record(self, path: str) -> ChangeRecord | None:
         changed = self._changed.get(path)
         if changed is not None:
             return changed[1]
         node = self._tree.get(path)
         if node is None:
             return None
-        return Record(
+        return ChangeRecord(
             node.version, node.cversion, node.aversion, node.owner, self._tree.child_count(path), node.acl)
 
-    def _change(self, zxid: int, path: str, record: Record | None) -> None:
+    def _change(self, zxid: int, path: str, record: ChangeRecord | None) -> None:
         self._changes.append((zxid, path))
         self._changed[path] = (zxid, record)
 

@@ -15,9 +15,9 @@ from fencepost.model.zookeeper.transactions import Transaction
 
 
 class ZooKeeperServer(Node):
-    """One of 1 to 7 servers of an ensemble; `peer` is None while it is stopped. Everything volatile is in `peer`.
+    """One of the 1 to 7 servers of an ensemble. `peer` has all in-memory state, and is None while it is stopped.
 
-    on_committed: told of committed transactions, each at least once by somebody.
+    on_committed: called with committed transactions. At least one server reports each of them.
     """
 
     def __init__(
@@ -38,14 +38,13 @@ class ZooKeeperServer(Node):
         self.peer.look_for_leader()
 
     def on_stop(self, how: str) -> None:
-        """Drop everything volatile; a process that ends on its own has flushed its files."""
+        """Drop the in-memory state. A clean shutdown also flushes all files."""
         if how == "shutdown":
             for file in self.disk.files.values():
                 file.synced(file.written())
         self.peer = None
 
     def on_stream_end(self, connection: Connection) -> None:
-        """A client's or a learner's connection is gone."""
         if self.peer is not None:
             self.peer.on_stream_end(connection)
 
@@ -57,30 +56,29 @@ class ZooKeeperServer(Node):
 
     @property
     def established_epoch(self) -> int | None:
-        """The epoch in which it serves clients as leader or follower; None while it does not."""
+        """The epoch in which the server serves clients, or None if it does not serve any."""
         peer = self.peer
         if peer is None or peer.service.upstream is None:
             return None
         return peer.storage.current_epoch
 
     def begin_controlled_shutdown(self) -> None:
-        """What SIGTERM does: a server just ends."""
+        """Handle SIGTERM. A ZooKeeper server simply exits."""
         if self.running and not self.paused:
             self.shut_down()
 
     def expire_session(self, session_id: int) -> bool:
-        """End a session now (a fault); only the leader can, and only a live session."""
+        """Inject a session expiry. Return False unless this server is the leader and the session is alive."""
         leader = None if self.peer is None or self.paused else self.peer.leader
         return self.is_leading and leader is not None and leader.sessions is not None and leader.sessions.close_now(
             session_id)
 
     def delete(self, path: str) -> bool:
-        """Delete a znode for an operator whose shell is connected here (a fault); only at the leader, and only what
-        is there."""
+        """Delete a znode like an operator's shell (a fault). Return whether the request was sent, like `write`."""
         return self.write(DeleteOp(path))
 
     def write(self, operation: DeleteOp | SetDataOp) -> bool:
-        """Change a znode for such an operator; whether the request was sent."""
+        """Change a znode like an operator's shell. Return False unless this server leads and the znode exists."""
         peer = None if self.paused else self.peer
         if peer is None or peer.leader is None or not self.is_leading or peer.tree.get(operation.path) is None:
             return False
@@ -88,7 +86,7 @@ class ZooKeeperServer(Node):
         return True
 
     def describe(self) -> dict[str, Any]:
-        """The server's state as plain data."""
+        """Return the server's state as plain data."""
         state: dict[str, Any] = {"name": self.name, "running": self.running, "paused": self.paused}
         if self.peer is not None:
             state["zookeeper"] = self.peer.describe()

@@ -1,7 +1,7 @@
-"""What a server does for its own clients: connections, reads, watches, and the order of answers.
+"""The client-facing side of a server: connections, reads, watches and the order of responses.
 
-Reads are served from this server's tree, whatever it is behind by. Writes go to the leader; within one connection every
-answer waits for the ones before it, so that a read behind a write sees it (CommitProcessor, FinalRequestProcessor).
+The server serves reads from its own tree, however stale that is. It forwards writes to the leader. The responses on one
+connection keep the order of the requests, so a client reads its own writes (CommitProcessor, FinalRequestProcessor).
 """
 
 from collections import deque
@@ -47,27 +47,27 @@ _READS = (GetDataOp, ExistsOp, GetChildrenOp, GetAclOp, SetWatchesOp)
 
 
 class Upstream(Protocol):
-    """The way to the leader: the leader itself, or a learner."""
+    """The server's access to the leader: the `Leader` itself, or a `Learner`."""
 
     def submit(self, session_id: int, cxid: int, operation: Operation, identities: tuple[Identity, ...]) -> None:
-        """Have a write proposed, or a sync answered."""
+        """Pass a write or a sync to the leader."""
 
     def revalidate(self, session_id: int, timeout_us: int) -> None:
-        """Ask whether a session lives and belongs here from now on; `ClientService.on_revalidated` follows."""
+        """Check that a session is alive and move it to this server. `ClientService.on_revalidated` gets the result."""
 
     def touch(self, session_id: int, timeout_us: int) -> None:
-        """A session's client has been heard of."""
+        """Report that a session's client is active."""
 
     def read_error(self, session_id: int) -> str | None:
-        """Why a read of this session is refused; only the leader can tell."""
+        """Return the error for a read in this session, or None. Only the leader can check sessions."""
 
     @property
     def answers_sync_itself(self) -> bool:
-        """Whether a sync needs nothing but its turn: the leader is up to date by definition."""
+        """Whether this server responds to a sync without asking another. True for the leader."""
 
 
 class ClientConnection:
-    """One client's connection. `waiting` holds its requests in order, each with its answer once there is one."""
+    """One client's connection. `waiting` holds the requests that have no response yet, in order."""
 
     __slots__ = ("identities", "reply", "session_id", "timeout_us", "waiting")
 
@@ -80,7 +80,7 @@ class ClientConnection:
 
 
 class ClientService:
-    """The clients of one server. `upstream` is None while the server has no leader, and then nobody is served."""
+    """Serves the clients of one server. While the server has no leader, `upstream` is None and clients are refused."""
 
     def __init__(self, node: Node, config: ZooKeeperConfig, tree: DataTree) -> None:
         self.upstream: Upstream | None = None
@@ -94,39 +94,39 @@ class ClientService:
         self._connections: dict[Connection, ClientConnection] = {}
         #: session -> its connection here, also while the session is being created or revalidated
         self._sessions: dict[int, ClientConnection] = {}
-        self._watches: Watches[ClientConnection] = Watches(self._tell)
+        self._watches: Watches[ClientConnection] = Watches(self._notify)
         node.handlers[ConnectRequest] = self.on_connect
         node.handlers[ClientRequest] = self.on_request
         node.handlers[ClientPing] = self.on_ping
 
     def serve(self, upstream: Upstream, tree: DataTree) -> None:
-        """There is a leader: clients may come."""
+        """Start accepting clients."""
         self.upstream = upstream
         self._tree = tree
 
     def stop(self) -> None:
-        """There is no leader: every client has to go elsewhere."""
+        """Disconnect all clients, because the server has lost its leader."""
         self.upstream = None
         for connection in list(self._connections.values()):
             self._drop(connection)
 
     @property
     def clients(self) -> int:
-        """How many clients are connected."""
+        """The number of connected clients."""
         return len(self._connections)
 
-    # --- guards -------------------------------------------------------------------------------------------------------
+    # --- safety checks ------------------------------------------------------------------------------------------------
 
     def is_behind_client(self, last_zxid_seen: int) -> bool:
-        """Whether the client has seen what this server does not know yet: it must not go back in time."""
+        """Return whether the client has seen a later zxid than this server. If so, it must not read from here."""
         return last_zxid_seen > self._tree.last_zxid
 
     def negotiated_timeout_us(self, asked_us: int) -> int:
-        """The session time-out: what was asked, within the configured bounds."""
+        """Return the requested session timeout, limited to the configured bounds."""
         return self._config.session_timeout_us(asked_us)
 
     def is_answered_here(self, operation: Operation) -> bool:
-        """Whether a request needs nothing but its turn: a read, or a sync at the leader."""
+        """Return whether this server responds locally: to a read, or to a sync if it is the leader."""
         if isinstance(operation, SyncOp):
             return self.upstream is not None and self.upstream.answers_sync_itself
         return isinstance(operation, _READS)
@@ -134,7 +134,7 @@ class ClientService:
     # --- connections --------------------------------------------------------------------------------------------------
 
     def on_connect(self, request: ConnectRequest, reply: Reply) -> None:
-        """A client wants a new session, or to go on with one."""
+        """Create a session for a client, or resume its existing one."""
         if self.upstream is None or self.is_behind_client(request.last_zxid_seen):
             reply.connection.refuse()
             return
@@ -152,7 +152,7 @@ class ClientService:
             self.upstream.revalidate(connection.session_id, connection.timeout_us)
 
     def new_session_id(self) -> int:
-        """An id that no server has given to another session."""
+        """Return a session id that is unique in the ensemble."""
         self._next_session_id += 1
         return self._next_session_id
 
@@ -165,7 +165,7 @@ class ClientService:
         self._node.observe("zk-session-attached", value=value)
 
     def on_revalidated(self, session_id: int, valid: bool) -> None:
-        """The leader has said whether the session lives."""
+        """Accept or reject a reconnecting client after the leader has checked its session."""
         connection = self._sessions.get(session_id)
         if connection is None:
             return
@@ -176,12 +176,12 @@ class ClientService:
             self._drop(connection)
 
     def _drop(self, connection: ClientConnection) -> None:
-        """Close a client's connection behind everything that was sent."""
+        """Close a client's connection after all responses that were already sent."""
         connection.reply.hang_up()
         self.on_end(connection.reply.connection)
 
     def on_end(self, stream: Connection) -> None:
-        """A client's connection is gone; its session lives on."""
+        """Drop the state of a connection that has ended. Its session stays alive."""
         connection = self._connections.pop(stream, None)
         if connection is None:
             return
@@ -192,14 +192,14 @@ class ClientService:
     # --- requests -----------------------------------------------------------------------------------------------------
 
     def on_ping(self, ping: ClientPing, reply: Reply) -> None:
-        """A client's heartbeat."""
+        """Extend the client's session and echo the ping."""
         connection = self._connection(reply)
         if connection is not None and self.upstream is not None:
             self.upstream.touch(connection.session_id, connection.timeout_us)
             reply.push(ping)
 
     def on_request(self, request: ClientRequest, reply: Reply) -> None:
-        """Send a write on at once; answer a read when it is its turn."""
+        """Forward a write at once. Respond to a read after all earlier requests of the connection."""
         connection = self._connection(reply)
         if connection is None or self.upstream is None:
             return
@@ -207,7 +207,7 @@ class ClientService:
         self._work_queue.spend(self._work_us(request.operation), self._take_request, connection, request)
 
     def _work_us(self, operation: Operation) -> int:
-        """What a request takes this server; a write takes the leader its time."""
+        """Return this server's work time for a request. The time of a write is spent on the leader."""
         if isinstance(operation, GetChildrenOp) and self._child_work_us:
             return self._read_work_us + self._child_work_us * self._tree.child_count(operation.path)
         return self._read_work_us if self.is_answered_here(operation) else 0
@@ -218,7 +218,7 @@ class ClientService:
         connection.waiting.append(request)
         operation = request.operation
         if self.is_answered_here(operation):
-            self._answer_what_can_be(connection)
+            self._answer_ready_reads(connection)
         else:
             self.upstream.submit(connection.session_id, request.xid, operation, connection.identities)
 
@@ -228,7 +228,7 @@ class ClientService:
             reply.connection.refuse()
         return connection
 
-    def _answer_what_can_be(self, connection: ClientConnection) -> None:
+    def _answer_ready_reads(self, connection: ClientConnection) -> None:
         waiting = connection.waiting
         while waiting and self.is_answered_here(waiting[0].operation):
             request = waiting[0]
@@ -247,7 +247,7 @@ class ClientService:
     # --- transactions -------------------------------------------------------------------------------------------------
 
     def on_applied(self, transaction: Transaction, applied: Applied) -> None:
-        """A transaction is in the tree: tell the watches, then answer if it was a client's of this server."""
+        """Fire the watches of an applied transaction. Then respond, if a client of this server requested it."""
         self._watches.trigger(applied.events)
         connection = self._sessions.get(transaction.session_id)
         if connection is None:
@@ -260,7 +260,7 @@ class ClientService:
             self._drop(connection)
 
     def _is_own(self, connection: ClientConnection, transaction: Transaction) -> bool:
-        """Whether this connection has asked for the transaction, and not another server's or nobody."""
+        """Return whether the transaction belongs to this connection's oldest waiting request."""
         return bool(connection.waiting) and connection.waiting[0].xid == transaction.cxid
 
     def _answer_write(self, connection: ClientConnection, transaction: Transaction, result: ZkResult) -> None:
@@ -273,16 +273,16 @@ class ClientService:
         if isinstance(request.operation, CloseSessionOp):
             self._drop(connection)
         else:
-            self._answer_what_can_be(connection)
+            self._answer_ready_reads(connection)
 
     def on_synced(self, session_id: int, cxid: int) -> None:
-        """This server has everything that was committed when the leader heard of the sync."""
+        """Respond to a sync. This server now has all commits from before the leader received it."""
         connection = self._sessions.get(session_id)
         if connection is not None and connection.waiting and connection.waiting[0].xid == cxid:
             request = connection.waiting.popleft()
             assert isinstance(request.operation, SyncOp)
             self._reply(connection, request, self._tree.last_zxid, ZkResult(path=request.operation.path))
-            self._answer_what_can_be(connection)
+            self._answer_ready_reads(connection)
 
     # --- reading ------------------------------------------------------------------------------------------------------
 
@@ -302,7 +302,7 @@ class ClientService:
         if isinstance(operation, GetAclOp):
             acls = visible_acls(node.acl, connection.identities)
             return ZkResult(NOAUTH) if acls is None else ZkResult(value=acls, stat=stat)
-        # As of 3.8.4 exists is refused too; its watch is armed all the same.
+        # Since 3.8.4, exists also needs READ. Its watch is set even if the read is refused.
         if not is_allowed(node.acl, READ, connection.identities):
             return ZkResult(NOAUTH)
         if isinstance(operation, GetDataOp):
@@ -316,28 +316,28 @@ class ClientService:
         return ZkResult(stat=stat)
 
     def _set_watches(self, connection: ClientConnection, operation: SetWatchesOp) -> None:
-        """Arm watches again, or tell at once what happened meanwhile (DataTree.setWatches)."""
+        """Restore a client's watches, or fire them if their znodes have changed (DataTree.setWatches)."""
         for path in operation.data:
             node = self._tree.get(path)
             if node is None:
-                self._tell(connection, WatchEvent(DELETED, path))
+                self._notify(connection, WatchEvent(DELETED, path))
             elif node.mzxid > operation.relative_zxid:
-                self._tell(connection, WatchEvent(CHANGED, path))
+                self._notify(connection, WatchEvent(CHANGED, path))
             else:
                 self._watches.add_data(path, connection)
         for path in operation.exist:
             if self._tree.get(path) is not None:
-                self._tell(connection, WatchEvent(CREATED, path))
+                self._notify(connection, WatchEvent(CREATED, path))
             else:
                 self._watches.add_data(path, connection)
         for path in operation.child:
             node = self._tree.get(path)
             if node is None:
-                self._tell(connection, WatchEvent(DELETED, path))
+                self._notify(connection, WatchEvent(DELETED, path))
             elif node.pzxid > operation.relative_zxid:
-                self._tell(connection, WatchEvent(CHILD, path))
+                self._notify(connection, WatchEvent(CHILD, path))
             else:
                 self._watches.add_child(path, connection)
 
-    def _tell(self, connection: ClientConnection, event: WatchEvent) -> None:
+    def _notify(self, connection: ClientConnection, event: WatchEvent) -> None:
         connection.reply.push(event)

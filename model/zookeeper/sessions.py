@@ -1,8 +1,8 @@
-"""Sessions at the leader: which live, who owns them, when they expire (SessionTrackerImpl, ExpiryQueue).
+"""The leader's session tracking: liveness, ownership and expiry (SessionTrackerImpl, ExpiryQueue).
 
-A session expires at the next tick boundary after its last touch plus its time-out. The leader hears of touches at once
-from its own clients, and of others' with its learners' answers to pings. A new leader gives every session its whole
-time-out again.
+A session expires at the first tick boundary after its last activity plus its timeout. The leader sees the activity of
+its own clients at once, and that of other clients in the learners' ping replies. A new leader restarts every session's
+timeout.
 """
 
 from collections.abc import Callable
@@ -15,7 +15,7 @@ OWN_CLIENTS = 0
 
 
 class _Session:
-    """One session. `owner` is None until somebody writes or revalidates."""
+    """One session. `owner` is None until its first write or revalidation."""
 
     __slots__ = ("closing", "expires_us", "owner", "timeout_us", "touched_us")
 
@@ -28,7 +28,7 @@ class _Session:
 
 
 class SessionTracker:
-    """The sessions of the ensemble. `expire(session id)` is called for each that has run out, once."""
+    """All sessions of the ensemble. It calls `expire(session id)` once for each session that expires."""
 
     def __init__(self, node: Node, tick_time_us: int, expire: Callable[[int], None]) -> None:
         self._node = node
@@ -40,21 +40,21 @@ class SessionTracker:
         self._stopped = False
 
     def stop(self) -> None:
-        """Expire nothing any more: this server no longer leads."""
+        """Stop expiring sessions, because this server is no longer the leader."""
         self._stopped = True
 
     def track(self, session_id: int, timeout_us: int) -> None:
-        """A session begins here, or is taken over by a new leader."""
+        """Start tracking a new session, or one that a new leader takes over."""
         if session_id not in self._sessions:
             self._sessions[session_id] = _Session(timeout_us)
         self.touch(session_id, timeout_us)
 
     def remove(self, session_id: int) -> None:
-        """The session's end is committed."""
+        """Drop a session whose close is committed."""
         self._sessions.pop(session_id, None)
 
     def touch(self, session_id: int, timeout_us: int) -> bool:
-        """The session's client has been heard of; whether the session lives."""
+        """Restart the session's timeout. Return whether the session is alive."""
         session = self._sessions.get(session_id)
         if session is None or session.closing:
             return False
@@ -67,19 +67,19 @@ class SessionTracker:
         return True
 
     def set_closing(self, session_id: int) -> None:
-        """The session's end is proposed: nothing of it is accepted any more."""
+        """Reject all further requests of a session whose close has been proposed."""
         session = self._sessions.get(session_id)
         if session is not None:
             session.closing = True
 
     def set_owner(self, session_id: int, owner: int) -> None:
-        """The session's client has moved to this connection of a server."""
+        """Assign the session to the server that its client is now connected to."""
         self._sessions[session_id].owner = owner
 
-    # --- guards -------------------------------------------------------------------------------------------------------
+    # --- safety checks ------------------------------------------------------------------------------------------------
 
     def session_error(self, session_id: int, owner: int) -> str | None:
-        """Why a request of this session, come by this owner, is refused; None when it may pass."""
+        """Return the error for a request of this session that came through `owner`, or None."""
         session = self._sessions.get(session_id)
         if session is None or session.closing:
             return SESSIONEXPIRED
@@ -88,11 +88,11 @@ class SessionTracker:
         return SESSIONMOVED if self.has_moved(session.owner, owner) else None
 
     def has_moved(self, owner: int, sender: int) -> bool:
-        """Whether a request comes from a connection that the client has left."""
+        """Return whether a request came through a server that the client has left."""
         return owner != sender
 
     def expiry_us(self, now_us: int, timeout_us: int) -> int:
-        """When a session touched now expires: at the next tick boundary after its time-out."""
+        """Return the expiry time of a session that is active now: the first tick boundary after its timeout."""
         return ((now_us + timeout_us) // self._tick_time_us + 1) * self._tick_time_us
 
     # --- expiry -------------------------------------------------------------------------------------------------------
@@ -119,7 +119,7 @@ class SessionTracker:
                 self._expire(session_id)
 
     def close_now(self, session_id: int) -> bool:
-        """End a session before its time, as whoever knows its password can; whether it lived."""
+        """Close a session early, as anyone with its password can. Return whether it was alive."""
         session = self._sessions.get(session_id)
         if session is None or session.closing or self._stopped:
             return False

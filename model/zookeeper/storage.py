@@ -1,9 +1,9 @@
-"""What a ZooKeeper server keeps on disk: the transaction log, a snapshot, and the two epochs.
+"""A ZooKeeper server's files: the transaction log, a snapshot, and the accepted and current epochs.
 
-A transaction counts as logged once it is synced; syncs cover everything written before them (SyncRequestProcessor's
-group commit). The epochs are small files replaced as a whole. A snapshot holds committed transactions only and is of
-one instant (real ones are fuzzy: the log that follows makes up for it). The log is kept from the snapshot before the
-newest on, so that learners that lag can be sent what they lack.
+A transaction counts as logged when it is synced. One fsync covers all earlier writes (SyncRequestProcessor's group
+commit). Each epoch is a small file that is replaced atomically. A snapshot has only committed transactions and is
+consistent. Real snapshots are fuzzy, and replaying the log makes up for that. The log is kept from the previous
+snapshot on, so that the leader can send a lagging learner its missing transactions.
 """
 
 from collections.abc import Callable
@@ -24,7 +24,7 @@ Then = Callable[..., None]
 
 
 class Storage:
-    """One server's disk. Callbacks follow after the sync; a server that stops meanwhile never sees them."""
+    """One server's files. A `then` callback runs after the fsync, unless the server stops first."""
 
     def __init__(self, node: Node) -> None:
         self._node = node
@@ -35,7 +35,7 @@ class Storage:
         self._current: Cell[int] = disk.cell(CURRENT_EPOCH_FILE, 0)
         self._accepted.reopen()
         self._current.reopen()
-        #: The zxid up to which the log no longer holds transactions.
+        #: The last zxid that has been purged from the log.
         self._base: Cell[int] = disk.cell(LOG_BASE_FILE, 0)
         self._waiting: list[tuple[Then, tuple[Any, ...]]] = []
         self._syncing = False
@@ -46,26 +46,26 @@ class Storage:
 
     @property
     def accepted_epoch(self) -> int:
-        """The newest epoch that this server has promised to a leader."""
+        """The latest epoch that this server has accepted from a prospective leader."""
         return max(self._accepted.value, self.current_epoch)
 
     @property
     def current_epoch(self) -> int:
-        """The newest epoch whose leader this server has acknowledged.
+        """The latest epoch whose leader this server has acknowledged.
 
-        A crash between the log and the epoch leaves transactions of an epoch that the file does not name yet: they
-        prove that this server has the history of that epoch's leader (QuorumPeer.loadDataBase looks at the temporary
-        file instead).
+        After a crash between writing the log and the epoch file, the log has transactions of a later epoch than the
+        file. They prove that the server has that leader's history, so their epoch counts. QuorumPeer.loadDataBase uses
+        the temporary epoch file for this.
         """
         return max(self._current.value, epoch_of(self.last_zxid))
 
     def accept_epoch(self, epoch: int, then: Then, *args: Any) -> None:
-        """Promise an epoch durably."""
+        """Write and sync the accepted epoch, then call `then`."""
         self._accepted.write(epoch)
         self._node.disk.fsync(self._accepted, self._node.schedule, then, *args)
 
     def enter_epoch(self, epoch: int, then: Then, *args: Any) -> None:
-        """Acknowledge an epoch's leader durably."""
+        """Write and sync the current epoch, then call `then`."""
         self._current.write(epoch)
         self._node.disk.fsync(self._current, self._node.schedule, then, *args)
 
@@ -73,12 +73,12 @@ class Storage:
 
     @property
     def last_zxid(self) -> int:
-        """The last transaction's, or the snapshot's."""
+        """The zxid of the last logged transaction, or `base_zxid` if the log is empty."""
         return self._log.entries[-1].zxid if self._log.entries else self.base_zxid
 
     @property
     def synced_zxid(self) -> int:
-        """The last transaction that is durable."""
+        """The zxid of the last durable transaction."""
         durable = self._log.synced_end_offset - self._log.start_offset
         return self._log.entries[durable - 1].zxid if 0 < durable <= len(self._log.entries) else self.base_zxid
 
@@ -88,11 +88,11 @@ class Storage:
         return self._base.value
 
     def transactions(self) -> list[Transaction]:
-        """What the log holds, in order; not to be changed."""
+        """Return the logged transactions in order. The caller must not change the list."""
         return self._log.entries
 
     def append(self, transactions: tuple[Transaction, ...], then: Then, *args: Any) -> None:
-        """Log transactions and go on once they are durable."""
+        """Append transactions to the log, and call `then` when they are durable."""
         if transactions:
             base_offset = self._log.end_offset
             for each in transactions:
@@ -104,7 +104,7 @@ class Storage:
         self.flush(then, *args)
 
     def flush(self, then: Then, *args: Any) -> None:
-        """Go on once everything that is in the log is durable."""
+        """Call `then` when the whole log is durable."""
         self._waiting.append((then, args))
         self._sync_if_idle()
 
@@ -124,12 +124,12 @@ class Storage:
         self._sync_if_idle()
 
     def can_truncate_to(self, zxid: int) -> bool:
-        """Whether the log reaches back to `zxid` and no snapshot beyond it would bring back what is cut off."""
+        """Return whether the log reaches back to `zxid`, and no later snapshot would undo the truncation."""
         snapshot = self._snapshot.value
         return self.base_zxid <= zxid and (snapshot is None or snapshot.zxid <= zxid)
 
     def truncate(self, zxid: int) -> None:
-        """Cut off every transaction above `zxid`."""
+        """Drop all transactions after `zxid`."""
         old_end_offset = self._log.end_offset
         entries = self._log.entries
         keep = len(entries)
@@ -142,19 +142,19 @@ class Storage:
     # --- snapshots ----------------------------------------------------------------------------------------------------
 
     def recover(self) -> DataTree:
-        """The tree after every transaction on disk."""
+        """Return the tree that results from the snapshot and the whole log."""
         tree = DataTree()
         snapshot = self._snapshot.value
         if snapshot is not None:
             tree.restore(snapshot)
             if self.last_zxid < snapshot.zxid:
-                # The power failed after the snapshot was durable and before the end of the log was.
+                # The power failed when the snapshot was durable but the end of the log was not.
                 self._begin_log_after(snapshot, "recovered")
         self.catch_up(tree)
         return tree
 
     def catch_up(self, tree: DataTree) -> None:
-        """Apply what is logged and not yet applied, committed or not (ZKDatabase.fastForwardDataBase)."""
+        """Apply all logged transactions that the tree lacks, committed or not (ZKDatabase.fastForwardDataBase)."""
         missing: list[Transaction] = []
         for each in reversed(self._log.entries):
             if each.zxid <= tree.last_zxid:
@@ -164,7 +164,7 @@ class Storage:
             tree.apply(each)
 
     def save(self, snapshot: Snapshot) -> None:
-        """Write a snapshot of committed transactions; afterwards the log up to the one before it goes."""
+        """Write a snapshot of committed transactions. Then purge the log up to the previous snapshot."""
         if self._saving:
             return
         self._saving = True
@@ -185,8 +185,7 @@ class Storage:
         self._observe_snapshot(snapshot, "taken")
 
     def install(self, snapshot: Snapshot, then: Then, *args: Any) -> None:
-        """Keep a snapshot that the leader sent; the log begins anew after it, and then this goes on. Until then nothing
-        is logged."""
+        """Store the leader's snapshot, restart the log after it, and call `then`. Log syncs wait until then."""
         self._installing = True
         self._snapshot.write(snapshot)
         self._node.disk.fsync(self._snapshot, self._node.schedule, self._installed, snapshot, then, args)
@@ -203,7 +202,7 @@ class Storage:
         self._observe_snapshot(snapshot, source)
 
     def _move_base(self, zxid: int) -> None:
-        """In one step with the log's own beginning: in truth both are which files there are."""
+        """Store the base zxid durably at once. In ZooKeeper it follows from which log files exist."""
         self._base.write(zxid)
         self._base.synced(self._base.written())
 

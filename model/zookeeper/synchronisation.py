@@ -1,5 +1,4 @@
-"""How a learner is brought to the leader's history: by what it lacks, by a cut, or by a snapshot
-(LearnerHandler.syncFollower)."""
+"""Chooses how a learner gets the leader's history: DIFF, TRUNC or SNAP (LearnerHandler.syncFollower)."""
 
 from fencepost.model.zookeeper.data_tree import DataTree
 from fencepost.model.zookeeper.storage import Storage
@@ -8,27 +7,27 @@ from fencepost.model.zookeeper.zab import DIFF, SNAP, TRUNC, SyncBegin
 
 
 def plan_synchronisation(storage: Storage, tree: DataTree, last_zxid: int) -> SyncBegin:
-    """What to send a learner whose last transaction is `last_zxid`, so that it has everything applied here.
+    """Return the message that brings a learner from `last_zxid` to the leader's applied state.
 
-    A learner whose zxid is the start of an epoch has led that epoch without a transaction: nothing is cut. A cut never
-    crosses the start of an epoch with transactions to follow: then a snapshot is sent.
+    If `last_zxid` is the start of an epoch, the learner led that epoch without any transaction, and nothing is
+    truncated. If a truncation would be followed by transactions of another epoch, a snapshot is sent instead.
     """
     committed = [each for each in storage.transactions() if each.zxid <= tree.last_zxid]
     newest_zxid = committed[-1].zxid if committed else storage.base_zxid
-    led_in_vain = counter_of(last_zxid) == 0
+    led_empty_epoch = counter_of(last_zxid) == 0
     if last_zxid == tree.last_zxid:
         return SyncBegin(DIFF, last_zxid, None, ())
-    if last_zxid > newest_zxid and not led_in_vain:
+    if last_zxid > newest_zxid and not led_empty_epoch:
         return SyncBegin(TRUNC, newest_zxid, None, ())
     if last_zxid < storage.base_zxid:
         return SyncBegin(SNAP, tree.last_zxid, tree.snapshot(), ())
-    lacking = tuple(each for each in committed if each.zxid > last_zxid)
+    missing = tuple(each for each in committed if each.zxid > last_zxid)
     common_zxid = _last_at_or_below(committed, last_zxid, storage.base_zxid)
-    if common_zxid == last_zxid or led_in_vain:
-        return SyncBegin(DIFF, newest_zxid, None, lacking)
-    if epoch_of(lacking[0].zxid) != epoch_of(last_zxid):
+    if common_zxid == last_zxid or led_empty_epoch:
+        return SyncBegin(DIFF, newest_zxid, None, missing)
+    if epoch_of(missing[0].zxid) != epoch_of(last_zxid):
         return SyncBegin(SNAP, tree.last_zxid, tree.snapshot(), ())
-    return SyncBegin(TRUNC, common_zxid, None, lacking)
+    return SyncBegin(TRUNC, common_zxid, None, missing)
 
 
 def _last_at_or_below(committed: list[Transaction], zxid: int, base_zxid: int) -> int:

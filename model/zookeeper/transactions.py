@@ -1,6 +1,6 @@
-"""Transactions: what the leader makes of a write once all its checks are done, so that applying one cannot fail.
+"""Transactions: writes that the leader has validated, so that applying them cannot fail.
 
-A write that fails is a transaction too (`ErrorTxn`): it uses a zxid and is logged, as in ZooKeeper.
+As in ZooKeeper, a failed write is a transaction too (`ErrorTxn`). It uses a zxid and is logged.
 """
 
 import hashlib
@@ -13,17 +13,16 @@ COUNTER_BITS = 32
 
 
 def zxid_of(epoch: int, counter: int) -> int:
-    """The zxid of an epoch's `counter`-th transaction."""
+    """Return the zxid of an epoch's `counter`-th transaction."""
     return epoch << COUNTER_BITS | counter
 
 
 def epoch_of(zxid: int) -> int:
-    """The epoch of a zxid."""
     return zxid >> COUNTER_BITS
 
 
 def counter_of(zxid: int) -> int:
-    """The counter of a zxid; 0 is the start of an epoch, which no transaction has."""
+    """Return the counter of a zxid. 0 marks the start of an epoch, and no transaction has it."""
     return zxid & ((1 << COUNTER_BITS) - 1)
 
 
@@ -60,25 +59,25 @@ class SetAclTxn(NamedTuple):
 
 
 class CheckTxn(NamedTuple):
-    """Nothing changes: a check within a multi has passed."""
+    """A check in a multi has passed. It changes nothing."""
 
     path: str
 
 
 class CreateSessionTxn(NamedTuple):
-    """The transaction's session begins, with its negotiated time-out."""
+    """Create the transaction's session with its negotiated timeout."""
 
     timeout_us: int
 
 
 class CloseSessionTxn(NamedTuple):
-    """The transaction's session ends, and with it the znodes at these paths."""
+    """Close the transaction's session and delete its ephemeral znodes, which are at `paths`."""
 
     paths: tuple[str, ...]
 
 
 class ErrorTxn(NamedTuple):
-    """A write failed; nothing changes. Within a failed multi, `error` None stands before the part that failed."""
+    """A failed write. It changes nothing. In a failed multi, the parts before the failed one have `error` None."""
 
     error: str | None
 
@@ -95,17 +94,17 @@ Body = (
 
 
 def kind_of(body: Body) -> str:
-    """What histories call it: Create, SetData, Multi, ...; Error for whatever failed and changes nothing."""
+    """Return the kind's name in histories, such as Create or Multi. Every failed write is an Error."""
     if isinstance(body, MultiTxn) and any(isinstance(part, ErrorTxn) for part in body.parts):
         return ErrorTxn.__name__.removesuffix("Txn")
     return type(body).__name__.removesuffix("Txn")
 
 
 class Transaction(NamedTuple):
-    """A body with its place in the total order, and the request that it answers.
+    """A logged transaction.
 
-    session_id, cxid: the client's session and the number it gave its request.
-    digest: of all the rest, by which histories compare transactions.
+    session_id, cxid: the client's session and its number for the request.
+    digest: a hash of the other fields. Checkers compare transactions by it.
     """
 
     zxid: int
@@ -116,6 +115,6 @@ class Transaction(NamedTuple):
 
 
 def transaction(zxid: int, session_id: int, cxid: int, body: Body) -> Transaction:
-    """The transaction with its digest."""
+    """Return a transaction with its digest."""
     material = repr((zxid, session_id, cxid, type(body).__name__, body)).encode()
     return Transaction(zxid, session_id, cxid, body, hashlib.blake2b(material, digest_size=6).hexdigest())

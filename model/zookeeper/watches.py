@@ -1,6 +1,6 @@
-"""The watches that a server holds for its clients (WatchManager): each is told once, to each connection once.
+"""A server's watches (WatchManager). Each watch fires once, and each event goes to a connection once.
 
-Data watches stand on a znode or on its absence, child watches on its list of children.
+A data watch is on a znode, which need not exist. A child watch is on a znode's list of children.
 """
 
 from collections.abc import Callable, Iterable
@@ -12,23 +12,23 @@ C = TypeVar("C")
 
 
 class Watches(Generic[C]):
-    """Watches by path, of connections of type C. `tell(connection, event)` is called for each that is due."""
+    """Watches by path, for connections of type C. It calls `notify(connection, event)` for each watch that fires."""
 
-    def __init__(self, tell: Callable[[C, WatchEvent], None]) -> None:
-        self._tell = tell
+    def __init__(self, notify: Callable[[C, WatchEvent], None]) -> None:
+        self._notify = notify
         self._data: dict[str, dict[C, None]] = {}
         self._child: dict[str, dict[C, None]] = {}
 
     def add_data(self, path: str, connection: C) -> None:
-        """Tell this connection of the znode's creation, change or deletion."""
+        """Watch for the znode's creation, change or deletion."""
         self._data.setdefault(path, {})[connection] = None
 
     def add_child(self, path: str, connection: C) -> None:
-        """Tell this connection of the next change of the list of children, or the znode's deletion."""
+        """Watch for a change of the znode's children, or for its deletion."""
         self._child.setdefault(path, {})[connection] = None
 
     def trigger(self, events: Iterable[WatchEvent]) -> None:
-        """Something happened, in this order. A deletion is told once to who watched both data and children."""
+        """Fire the watches for these events in order. A connection with both kinds of watch gets a deletion once."""
         for event in events:
             due: dict[C, None] = {}
             if event.type != CHILD:
@@ -36,10 +36,10 @@ class Watches(Generic[C]):
             if event.type in (CHILD, DELETED):
                 due.update(self._child.pop(event.path, {}))
             for connection in due:
-                self._tell(connection, event)
+                self._notify(connection, event)
 
     def forget(self, connection: C) -> None:
-        """The connection is gone, and its watches with it."""
+        """Remove all watches of a connection."""
         for index in (self._data, self._child):
             for path in [path for path, watching in index.items() if connection in watching]:
                 del index[path][connection]

@@ -1,7 +1,7 @@
 """Messages between ZooKeeper servers: fast leader election, and Zab between a leader and its learners.
 
-Election messages go one by one. A learner opens a stream to the leader and speaks first; the names are those of
-org.apache.zookeeper.server.quorum.Leader's packet types.
+Election notifications are single messages. For Zab, a learner opens a stream to the leader and sends the first message.
+The names follow the packet types in org.apache.zookeeper.server.quorum.Leader.
 """
 
 from dataclasses import dataclass
@@ -14,15 +14,15 @@ from fencepost.model.zookeeper.transactions import Transaction
 ELECTION_CHANNEL = "zookeeper-election"
 QUORUM_CHANNEL = "zookeeper-quorum"
 
-# The states of a server as its peers know them.
+# The states of a server in election notifications.
 LOOKING, FOLLOWING, LEADING = "looking", "following", "leading"
 
-# How a learner is brought to the leader's history.
+# The ways to synchronise a learner with the leader.
 DIFF, TRUNC, SNAP = "DIFF", "TRUNC", "SNAP"
 
 
 class Vote(NamedTuple):
-    """Whom a server would have lead: by the epoch, the last zxid and the id of the candidate, in this order."""
+    """A vote for a leader. Votes compare by the candidate's epoch, then its last zxid, then its id."""
 
     peer_epoch: int
     zxid: int
@@ -31,7 +31,7 @@ class Vote(NamedTuple):
 
 @dataclass(slots=True)
 class Notification:
-    """A server's vote in a round of its election clock, and its state."""
+    """A server's vote, election round and state."""
 
     sender: int
     vote: Vote
@@ -56,7 +56,7 @@ class LeaderInfo:
 
 @dataclass(slots=True)
 class AckEpoch:
-    """The learner has accepted the epoch. current_epoch None: it had before, so that this is no acknowledgement."""
+    """The learner accepts the epoch. If it had accepted it before, `current_epoch` is None, and it does not count."""
 
     current_epoch: int | None
     last_zxid: int
@@ -64,8 +64,11 @@ class AckEpoch:
 
 @dataclass(slots=True)
 class SyncBegin:
-    """How the learner comes to the leader's committed history: cut the log after `zxid` (TRUNC) or take the snapshot
-    (SNAP) first; then the transactions follow, all of them committed."""
+    """Synchronises a learner with the leader's committed history.
+
+    With TRUNC the learner first truncates its log after `zxid`, and with SNAP it first loads `snapshot`. Then it adds
+    `transactions`, which are all committed.
+    """
 
     kind: str
     zxid: int
@@ -75,14 +78,14 @@ class SyncBegin:
 
 @dataclass(slots=True)
 class NewLeader:
-    """The learner has everything: once it is durable, it may acknowledge the leader."""
+    """Ends the synchronisation. The learner acknowledges it when the history is durable."""
 
     zxid: int
 
 
 @dataclass(slots=True)
 class UpToDate:
-    """A quorum has acknowledged the leader: serve clients."""
+    """A quorum has acknowledged the leader, so the learner may serve clients."""
 
 
 @dataclass(slots=True)
@@ -94,7 +97,7 @@ class Proposal:
 
 @dataclass(slots=True)
 class Ack:
-    """The transaction (or the new leader) is durable here."""
+    """The learner has synced the proposal, or the history before NewLeader."""
 
     zxid: int
 
@@ -108,19 +111,19 @@ class Commit:
 
 @dataclass(slots=True)
 class Ping:
-    """The leader lives."""
+    """The leader's heartbeat."""
 
 
 @dataclass(slots=True)
 class PingReply:
-    """The learner lives; the sessions that it has heard of since the last one, (id, time-out in microseconds)."""
+    """The learner's heartbeat. `touched` has (session id, timeout in microseconds) of the sessions that were active."""
 
     touched: tuple[tuple[int, int], ...]
 
 
 @dataclass(slots=True)
 class Forward:
-    """A learner's client wants to write, or to sync."""
+    """A write or a sync from a learner's client."""
 
     session_id: int
     cxid: int
@@ -130,7 +133,7 @@ class Forward:
 
 @dataclass(slots=True)
 class SyncAnswer:
-    """The learner has been sent everything that was committed when its client's sync arrived."""
+    """Follows all commits that were outstanding when the leader received the client's sync."""
 
     session_id: int
     cxid: int
@@ -138,7 +141,7 @@ class SyncAnswer:
 
 @dataclass(slots=True)
 class Revalidate:
-    """A client wants to go on with its session at this learner."""
+    """Asks the leader whether a client may resume its session on this learner."""
 
     session_id: int
     timeout_us: int
@@ -146,7 +149,7 @@ class Revalidate:
 
 @dataclass(slots=True)
 class Revalidated:
-    """Whether the session lives."""
+    """The response to Revalidate."""
 
     session_id: int
     valid: bool

@@ -327,7 +327,7 @@ def test_appends_are_batches_and_linger():
     cluster.run(20 * MS)
     entries = cluster.events("raft-append")[-1].value["entries"]
     assert [(offset, records) for offset, _, _, records in entries] == [(first, 2), (second, 1)]
-    with pytest.raises(ValueError, match="needs a record"):
+    with pytest.raises(ValueError, match="needs at least one record"):
         leader.raft.append(leader.raft.epoch, ())
     with pytest.raises(NotLeaderError):
         leader.raft.append(leader.raft.epoch - 1, ("old epoch",))

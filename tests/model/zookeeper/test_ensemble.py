@@ -207,7 +207,7 @@ def test_an_ensemble_can_start_with_a_tree():
 
 
 @pytest.mark.parametrize(("znodes", "words"), [
-    ([("/a/b", "")], "/a/b: its parent is missing"), ([("/a", ""), ("/a", "")], "/a: it is there already")])
+    ([("/a/b", "")], "/a/b: its parent is missing"), ([("/a", ""), ("/a", "")], "/a: it already exists")])
 def test_a_tree_to_start_with_must_hold_together(znodes, words):
     with pytest.raises(ValueError, match=words):
         synthesise(znodes)
@@ -265,7 +265,7 @@ def meet_a_server_that_is_behind(patches=()) -> Ensemble:
     assert ensemble.ask(host, "create", "/a", "x").error is None
     host.client._servers = [follower.node_id]
     host.client._next_server = 0
-    host.client._lose()
+    host.client._reconnect()
     ensemble.run(500 * MS)
     return ensemble
 
@@ -392,7 +392,7 @@ def leave_a_write_behind(write, patches=()) -> Ensemble:
     write(host.client)
     ensemble.run(5 * MS)
     ensemble.cut_both(server.node_id, host.node_id)
-    host.client._lose()
+    host.client._reconnect()
     ensemble.run_until(lambda: host.client.state == "connected")
     assert ensemble.ask(host, "set_data", "/a", "new", -1).error is None
     ensemble.run(SECOND)
@@ -446,7 +446,7 @@ def test_what_changed_while_the_client_was_away_is_told_on_its_return():
     ensemble.ask(watcher, "exists", "/never", watch=True)
     for server in ensemble.servers:
         ensemble.cut_both(watcher.node_id, server)
-    watcher.client._lose()
+    watcher.client._reconnect()
     assert ensemble.ask(writer, "multi", (
         SetDataOp("/data", "x"), CreateOp("/new", ""), CreateOp("/parent/child", ""))).error is None
     assert ensemble.ask(writer, "delete", "/gone", -1).error is None
