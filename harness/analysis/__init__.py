@@ -1,1 +1,1 @@
-"""What a history shows besides violations: coverage, outages and causes."""
+"""Analyses of a history other than checking it: coverage, outages, causes, and sentences that describe events."""

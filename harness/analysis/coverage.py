@@ -1,4 +1,4 @@
-"""What a run reached: fault kinds, branches of the protocol, error codes. Counted from its history alone."""
+"""The coverage of a run: injected faults, protocol events and error codes, counted from its history."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -13,11 +13,11 @@ from fencepost.histories.vocabulary import MARKS
 
 @dataclass(slots=True)
 class Coverage:
-    """Counts over one run or, added up, over many. Keys are in the order in which they were first met.
+    """Counts for one run, or summed over many. Keys are in the order of their first occurrence.
 
-    observations: by what was observed, each a branch of the protocol (see `fencepost.histories.vocabulary`).
-    skips: faults that did not strike, by kind and why, such as "kill: the node is down already".
-    migrations: by where they ended, such as "finalised" or "rolled back (roll-back)".
+    observations: by the name of the protocol event (see `fencepost.histories.vocabulary`).
+    skips: skipped faults by kind and reason, such as "kill: the node is down already".
+    migrations: by final state, such as "finalised" or "rolled back (roll-back)".
     """
 
     faults: dict[str, int] = field(default_factory=dict)
@@ -43,7 +43,7 @@ class Coverage:
         self.leader_changes += other.leader_changes
 
     def to_data(self) -> dict[str, Any]:
-        """As plain data, names sorted."""
+        """Return the counts as JSON data with sorted keys."""
         return {
             "faults": dict(sorted(self.faults.items())), "faults_skipped": sum(self.skips.values()),
             "skips": dict(sorted(self.skips.items())),
@@ -57,7 +57,7 @@ class Coverage:
 def never_reached(
     reached: dict[str, Any], known_faults: Sequence[str], known_errors: Sequence[str], known_branches: Sequence[str]
 ) -> dict[str, list[str]]:
-    """The kinds of fault that never struck, the branches that were never taken, the error codes that were never met."""
+    """Return the kinds of fault, protocol events (`branches`) and error codes that the coverage does not have."""
     return {
         "faults": [name for name in known_faults if name not in reached["faults"]],
         "branches": [name for name in known_branches if name not in reached["observations"]],
@@ -67,27 +67,27 @@ def never_reached(
 def coverage_words(
     reached: dict[str, Any], known_faults: Sequence[str], known_errors: Sequence[str], known_branches: Sequence[str]
 ) -> list[str]:
-    """What a campaign reached, in lines: the first says what happened, the others what never did."""
+    """Format a campaign's coverage: two lines of counts, then lists of what never occurred."""
     missing, untaken, unmet = never_reached(reached, known_faults, known_errors, known_branches).values()
     faults = [name for name in reached["faults"] if name in known_faults]
     lines = [
         f"{len(faults)} of {len(known_faults)} kinds of fault, "
-        f"{count(reached['controller_fail_overs'], 'controller fail-over')}, "
+        f"{count(reached['controller_fail_overs'], 'controller failover')}, "
         f"{count(reached['leader_changes'], 'leader change')}, {count(reached['isr_changes'], 'ISR change')}",
-        f"{len(known_branches) - len(untaken)} of {len(known_branches)} branches of the protocol, "
+        f"{len(known_branches) - len(untaken)} of {len(known_branches)} protocol events, "
         f"{len(known_errors) - len(unmet)} of {len(known_errors)} error codes"]
-    for what, names in (("faults that never struck", missing), ("branches never taken", untaken),
-                        ("error codes never met", unmet)):
+    for what, names in (("faults never injected", missing), ("protocol events never seen", untaken),
+                        ("error codes never seen", unmet)):
         if names:
             lines.append(f"{what}: {', '.join(names)}")
     return lines
 
 
 def coverage(events: Iterable[Event]) -> Coverage:
-    """Count one run's events."""
+    """Count the events of one run."""
     reached = Coverage()
     claims = 0
-    #: What real brokers say: epochs in which the quorum had a leader, and each partition's epoch and ISR.
+    #: For real clusters: the epochs in which the quorum had a leader, and each partition's latest epoch and ISR.
     quorum: dict[int, None] = {}
     partitions: dict[str | None, tuple[int, list[int]]] = {}
     for event in events:
@@ -129,7 +129,7 @@ def coverage(events: Iterable[Event]) -> Coverage:
 
 
 def _end_of_migration(state: dict[str, Any], faults: Iterable[str]) -> str:
-    """Where the operator has come to, and what is the reason if that is not KRaft mode."""
+    """Return the final state of a migration, with the reason if it did not reach KRaft mode."""
     operator = state["operator"]
     if operator["next"] is not None:
         down = [name for name, node in state["nodes"].items() if not node["running"] and not node.get("removed")]

@@ -1,6 +1,6 @@
-"""How a cluster stood at a moment as far as its history tells: for runs that this version's model does not repeat.
+"""The state of a cluster, reconstructed from its history. Used for runs that the current model cannot replay.
 
-The state has the form in which the model describes itself, with fewer facts: those that observations hold.
+The result has the format of the model's `describe`, but only the fields that observations contain.
 """
 
 from collections.abc import Iterable
@@ -8,18 +8,18 @@ from typing import Any
 
 from fencepost.histories.event import OBSERVE, Event
 
-#: What nodes are called in a history's header.
+#: The header fields that list servers.
 _NODES = ("brokers", "controllers", "zookeepers")
 _PROCESS = {
     "node-started": {"running": True, "paused": False}, "node-stopped": {"running": False, "paused": False},
     "node-paused": {"paused": True}, "node-resumed": {"paused": False},
 }
-#: Of a partition's replica: the facts that any of its observations may tell.
+#: Fields of a replica that several observations update.
 _REPLICA_FACTS = ("isr", "high_watermark")
 
 
 def state_at(header: dict[str, Any], events: Iterable[Event]) -> dict[str, Any]:
-    """The state of every node after these events."""
+    """Return the state of every node after these events."""
     ids = sorted(node for name in _NODES for node in header.get(name) or ())
     nodes: dict[int, dict[str, Any]] = {node: {"running": False, "paused": False} for node in ids}
     for event in events:
@@ -29,7 +29,7 @@ def state_at(header: dict[str, Any], events: Iterable[Event]) -> dict[str, Any]:
 
 
 def _note(node: dict[str, Any], event: Event) -> None:
-    """What one observation says of its node."""
+    """Update a node's state with one observation."""
     value = event.value if isinstance(event.value, dict) else {}
     epochs = event.epochs or {}
     if event.f in _PROCESS:
@@ -37,8 +37,8 @@ def _note(node: dict[str, Any], event: Event) -> None:
             node.clear()
         node.update(_PROCESS[event.f])
     elif event.f in ("raft-state", "raft-high-watermark"):
-        told = {name: value[name] for name in ("state", "leader", "high_watermark") if name in value}
-        node.setdefault("raft", {}).update(told, epoch=epochs.get("leader_epoch"))
+        fields = {name: value[name] for name in ("state", "leader", "high_watermark") if name in value}
+        node.setdefault("raft", {}).update(fields, epoch=epochs.get("leader_epoch"))
     elif event.f in ("controller-claimed", "controller-renounced"):
         node["controller"] = {"active": event.f == "controller-claimed", **epochs}
     elif event.f == "broker-state":

@@ -1,4 +1,4 @@
-"""Faults of a schedule that did not strike, and why: what a history tells of them, and what only the schedule does."""
+"""The faults of a schedule that were not injected, with the reasons."""
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
@@ -11,49 +11,52 @@ from fencepost.histories.event import FAULT, Event
 def skipped_faults(
     schedule: Sequence[Mapping[str, Any]], events: Iterable[Event], heal_us: int, ended: bool
 ) -> list[dict[str, Any]]:
-    """Each fault that was skipped: its place (`fault`), `kind`, `time_us` and `why`; then those that never began, with
-    no time.
+    """Return each skipped fault: its index in the schedule (`fault`), `kind`, `time_us` and `why`.
 
-    heal_us: when the faults' phase is over. ended: the run went on to its end; else nobody knows what would have begun.
+    Faults that were never triggered come last and have no time.
+    heal_us: the end of the fault period.
+    ended: whether the run reached its end. If it did not, untriggered faults are left out.
     """
-    told = [event for event in events if event.type == FAULT and isinstance(event.value, dict)]
+    fault_events = [event for event in events if event.type == FAULT and isinstance(event.value, dict)]
     skipped = [
         {"fault": event.value["fault"], "kind": event.f, "time_us": event.time_us, "why": event.error}
-        for event in told if event.error is not None]
+        for event in fault_events if event.error is not None]
     if not ended:
         return skipped
-    begun = {event.value.get("fault") for event in told}
+    begun = {event.value.get("fault") for event in fault_events}
     never = [
-        {"fault": place, "kind": fault["kind"], "time_us": None, "why": _never(fault, heal_us)}
-        for place, fault in enumerate(schedule) if place not in begun]
+        {"fault": index, "kind": fault["kind"], "time_us": None, "why": _untriggered_reason(fault, heal_us)}
+        for index, fault in enumerate(schedule) if index not in begun]
     return skipped + never
 
 
-def _never(fault: Mapping[str, Any], heal_us: int) -> str:
+def _untriggered_reason(fault: Mapping[str, Any], heal_us: int) -> str:
     if "at_us" in fault:
-        return f"it was due at {duration(fault['at_us'])}, but everything healed at {duration(heal_us)}"
+        return f"it was due at {duration(fault['at_us'])}, but the fault period ended at {duration(heal_us)}"
     trigger = fault["at_point"]
     often = "" if trigger.get("count", 1) == 1 else f" {trigger['count']} times"
-    by = f" by the node that {trigger['by']!r} struck" if "by" in trigger else ""
+    by = f" by the target of {trigger['by']!r}" if "by" in trigger else ""
     since = f" from {duration(trigger['from_us'])} on" if trigger.get("from_us") else ""
-    return f"{trigger['point']} was not passed{often}{by}{since} before the heal"
+    return f"{trigger['point']} was not hit{often}{by}{since} in the fault period"
 
 
 def skip_line(skip: Mapping[str, Any]) -> str:
-    """ "fault 1 kill at 3 s: node 1 is down already"."""
+    """Format a skipped fault: "fault 1 kill at 3 s: node 1 is down already"."""
     when = "" if skip["time_us"] is None else f" at {duration(skip['time_us'])}"
     return f"fault {skip['fault']} {skip['kind']}{when}: {skip['why']}"
 
 
 def reason_class(why: str) -> str:
-    """Why a fault was skipped, whoever it was about: "node 1 is down already" -> "the node is down already"."""
+    """Remove node ids and partition names from a reason: "node 1 is down already" -> "the node is down already"."""
     why = re.sub(r"^node \d+", "the node", why)
     return re.sub(r"(?<=of |ws )[\w.-]+-\d+\S*$", "a partition", why)
 
 
 def skip_counts(skips: Mapping[str, int]) -> list[str]:
-    """Of counts by "kind: reason", a line for each reason, the most frequent first: "3 x no node fits the target (kill
-    2, pause 1)"."""
+    """Turn counts by "kind: reason" into one line for each reason, the most frequent first.
+
+    Example: "3 x no node fits the target (kill 2, pause 1)".
+    """
     by_reason: dict[str, dict[str, int]] = {}
     for name, number in skips.items():
         kind, _, reason = name.partition(": ")

@@ -1,17 +1,15 @@
-"""Which states of the protocol a run reached, as seen in its history: what a guided search looks for.
+"""The abstract protocol states that a run reached. The coverage-guided search looks for rare ones.
 
-A state is a short text. It says nothing of ids, times or offsets, so that two runs which did the same to different
-nodes have reached the same:
+A state is a short string without ids, times or offsets. So two runs that did the same to different nodes reach the same
+states. Examples:
 
-- `produce fail NOT_LEADER_OR_FOLLOWER`: what clients were answered, and which of the cluster's own requests were
-  refused;
-- `raft-state follower > candidate`: one state after another of a node; and after what on its partition, group or node
-  an observation came, by the same node or another;
-- `alter-partition behind in leader_epoch`: an epoch that is lower than one that was already seen of the same thing;
-- `raft-state candidate 1 leader 2`: how many nodes believe to be what, while more than one or none believes to lead;
-- `isr 1 without who tells of it`: what is left of an ISR;
-- `pause at raft-vote-granted`: what a node had done last when a fault struck it;
-- `isr-changed 2^5`: about how often something happened.
+- `produce fail NOT_LEADER_OR_FOLLOWER`: the result of a client operation, or the error of an internal request.
+- `raft-state follower > candidate`: a state transition, or two consecutive events of one partition, group or node.
+- `alter-partition behind in leader_epoch`: an epoch that is lower than an earlier one of the same key.
+- `raft-state candidate 1 leader 2`: the number of nodes in each role, unless there is just one leader.
+- `isr 1 without its leader`: the size of an ISR, and whether the broker that reports it is a member.
+- `pause at raft-vote-granted`: the last event of a node before a fault hit it.
+- `isr-changed 2^5`: the order of magnitude of an event's count.
 """
 
 from collections.abc import Iterable
@@ -19,14 +17,14 @@ from typing import Any
 
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
 
-#: What happens all the time and says little by itself.
+#: Frequent events, which are left out of sequences.
 _COMMON = ("raft-high-watermark", "raft-append", "raft-fetch", "metadata-applied", "log-append", "high-watermark",
            "authorised", "produce-answered", "metadata-write")
 _ROLES = ("leader", "candidate", "prospective")
 
 
 class States:
-    """Fed a history's events, knows the states reached, in the order in which they were first met."""
+    """Collects the states of one history, in the order of their first occurrence."""
 
     def __init__(self) -> None:
         self.reached: dict[str, None] = {}
@@ -37,7 +35,6 @@ class States:
         self._highest_epoch: dict[str, int] = {}
 
     def feed(self, event: Event) -> None:
-        """The next event."""
         if event.type == OBSERVE:
             self._observed(event)
         elif event.type == FAULT:
@@ -47,7 +44,7 @@ class States:
             self._reach(f"{event.f} {event.type} {event.error or ''}".rstrip())
 
     def finish(self) -> tuple[str, ...]:
-        """All the states."""
+        """Add the states for event counts, and return all states."""
         for f, count in self._counts.items():
             self._reach(f"{f} 2^{count.bit_length()}")
         return tuple(self.reached)
@@ -57,12 +54,12 @@ class States:
         if event.error is not None:
             self._reach(f"{event.f} {event.error}")
         if event.epochs is not None:
-            self._ordered(event.f, event.key, event.epochs)
+            self._add_epochs(event.f, event.key, event.epochs)
         if isinstance(event.value, dict):
             if event.node is not None and isinstance(event.value.get("state"), str):
-                self._moved(event.f, event.node, event.value["state"])
+                self._add_transition(event.f, event.node, event.value["state"])
             if event.f == "isr-changed":
-                self._shaped(event.node, event.value)
+                self._add_isr(event.node, event.value)
         if event.f in _COMMON:
             return
         what = f"{event.f} {event.error}" if event.error else event.f
@@ -75,7 +72,7 @@ class States:
                 self._reach(f"{self._last_of_node.get(event.node, 'nothing')} > {what}")
             self._last_of_node[event.node] = what
 
-    def _ordered(self, f: str, key: str | None, epochs: dict[str, int]) -> None:
+    def _add_epochs(self, f: str, key: str | None, epochs: dict[str, int]) -> None:
         for name, epoch in epochs.items():
             if name.startswith(("previous", "current", "known")):
                 continue
@@ -85,7 +82,7 @@ class States:
                 self._reach(f"{f} behind in {name}")
             self._highest_epoch[of] = max(highest, epoch)
 
-    def _moved(self, f: str, node: int, state: str) -> None:
+    def _add_transition(self, f: str, node: int, state: str) -> None:
         before = self._state_of_node.get((f, node), "nothing")
         self._state_of_node[f, node] = state
         self._reach(f"{f} {before} > {state}")
@@ -96,18 +93,18 @@ class States:
         if counts != {"leader": 1}:
             self._reach(f"{f} " + " ".join(f"{held} {count}" for held, count in sorted(counts.items())))
 
-    def _shaped(self, leader: int | None, value: dict[str, Any]) -> None:
+    def _add_isr(self, leader: int | None, value: dict[str, Any]) -> None:
         isr, replicas = value.get("isr"), value.get("replicas")
         if isinstance(isr, list):
             of = f" of {len(replicas)}" if isinstance(replicas, list) else ""
-            self._reach(f"isr {len(isr)}{of}{'' if leader in isr else ' without who tells of it'}")
+            self._reach(f"isr {len(isr)}{of}{'' if leader in isr else ' without its leader'}")
 
     def _reach(self, state: str) -> None:
         self.reached.setdefault(state)
 
 
 def states(events: Iterable[Event]) -> tuple[str, ...]:
-    """The states that a run reached."""
+    """Return the states that a run reached."""
     reached = States()
     for event in events:
         reached.feed(event)

@@ -1,4 +1,5 @@
-"""The time machine: a stored run is run again once, and then any moment of it can be looked at, forwards and back.
+"""A time-travel debugger: it replays a stored run once, and can then show the cluster at any time.
 
-`stored_run` is the way in, also from Python (`fencepost.open_run`). Looking changes nothing: each look is at a copy.
+`stored_run.open_run` is the entry point, also exported as `fencepost.open_run`. Every query works on a copy of the
+simulation, so it cannot change the run.
 """

@@ -1,8 +1,8 @@
-"""Copies of a run in the making, so that a look back costs what a look ahead costs.
+"""Checkpoints of a simulation, so that going back in time is as fast as going forward.
 
-A copy is the pickled `Execution` without its history, which all copies of one run share, and without whoever watches
-it. Taking one and making it a run again take some 20 ms each, and it needs less than a megabyte: `copy.deepcopy` takes
-ten times as long, and would leave both runs drawing from the same random streams.
+A checkpoint is the pickled `Execution` without its trace and without its history, which all checkpoints of a run share.
+Saving or restoring one takes about 20 ms, and its size is below a megabyte. `copy.deepcopy` is ten times slower, and
+both copies would share their random streams.
 """
 
 import copyreg
@@ -22,11 +22,11 @@ from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.composition import Composer
 
-#: How many copies are kept; then every second one goes, and the next are taken half as often.
-MOST = 64
-#: So many events lie between two copies, at least.
+#: Above this number, every second checkpoint is dropped and the interval doubles.
+MAX_CHECKPOINTS = 64
+#: The initial minimum number of events between two checkpoints.
 EVENTS_BETWEEN = 1_000
-#: Nodes, their components and timers refer to each other in chains of some hundreds.
+#: The recursion limit for pickling. Nodes, components and timers form reference chains of several hundred objects.
 _DEPTH = 20_000
 
 
@@ -37,27 +37,27 @@ class _Checkpoint(NamedTuple):
 
 
 class Checkpoints:
-    """Those of one run, in the order of time."""
+    """The checkpoints of one run, in time order."""
 
     def __init__(self) -> None:
         self._taken: list[_Checkpoint] = []
         self._events_between = EVENTS_BETWEEN
 
     def offer(self, execution: Execution) -> None:
-        """Take a copy if enough has happened since the last one."""
+        """Save a checkpoint if enough events have happened since the last one."""
         events = len(execution.recorder.events)
         if self._taken and events - self._taken[-1].events < self._events_between:
             return
         self._taken.append(_Checkpoint(execution.cluster.now_us, events, _pickled(execution)))
-        if len(self._taken) > MOST:
+        if len(self._taken) > MAX_CHECKPOINTS:
             del self._taken[1::2]
             self._events_between *= 2
 
     def run_before(self, time_us: int, events: list[Event]) -> Execution:
-        """The last copy at or before a time, as a run that can go on. events: the run's whole history."""
-        place = bisect_right(self._taken, time_us, key=lambda checkpoint: checkpoint.time_us)
-        checkpoint = self._taken[max(0, place - 1)]
-        execution: Execution = pickle.loads(checkpoint.pickled)  # written above, and never stored
+        """Restore the last checkpoint at or before a time. events: the run's whole history."""
+        position = bisect_right(self._taken, time_us, key=lambda checkpoint: checkpoint.time_us)
+        checkpoint = self._taken[max(0, position - 1)]
+        execution: Execution = pickle.loads(checkpoint.pickled)  # our own data; it never leaves memory
         execution.recorder.events.extend(events[:checkpoint.events])
         return execution
 
@@ -82,17 +82,17 @@ def _pickled(execution: Execution) -> bytes:
 
 class _Pickler(pickle.Pickler):
     dispatch_table = MappingProxyType(
-        {**copyreg.dispatch_table, Recorder: lambda _: (Recorder, ()), Trace: lambda _: (_nobody, ())})
+        {**copyreg.dispatch_table, Recorder: lambda _: (Recorder, ()), Trace: lambda _: (_no_trace, ())})
 
     def reducer_override(self, instance: Any) -> Any:
-        """A component with known bugs has a class that stands in no module: the composer has made it."""
+        """Pickle the classes that `Composer` creates for known bugs. They cannot be imported from a module."""
         if isinstance(instance, type) and instance.__module__ == Composer.__module__ and instance is not Composer:
             return _composed, (instance.__name__, instance.__bases__, instance.__doc__)
         return NotImplemented
 
 
-def _nobody() -> None:
-    """In place of whoever watches a run."""
+def _no_trace() -> None:
+    """Replaces the trace in a restored checkpoint."""
 
 
 @cache

@@ -1,7 +1,7 @@
-"""The cluster at one moment: what is decided, and what each node believes.
+"""The cluster at one moment: the committed metadata, and each node's own view.
 
-What is decided stands in the newest metadata that was committed: in KRaft mode as a running node has applied it, in
-ZooKeeper mode in the data tree of the ensemble. Every broker acts on its own belief, which may be older.
+In KRaft mode, the committed metadata is the newest image that a running node has applied. In ZooKeeper mode, it is the
+ensemble's data tree. A broker acts on its own view, which may be older.
 """
 
 from dataclasses import dataclass
@@ -20,11 +20,11 @@ from fencepost.model.zookeeper.data_tree import DataTree
 
 @dataclass(frozen=True, slots=True)
 class PartitionState:
-    """A topic-partition as it is decided.
+    """A topic-partition according to the committed metadata.
 
-    leader: -1 for none. isr, replicas: node ids. on: by node id what each broker that hosts it believes of it, as plain
-    data: `role`, `leader`, `leader_epoch`, `partition_epoch`, `isr`, `high_watermark`, `log_end_offset`,
-    `synced_end_offset` (what is on disk) and so on.
+    leader: -1 for none. isr, replicas: node ids.
+    on: by node id, each hosting broker's own view as a dict: `role`, `leader`, `leader_epoch`, `partition_epoch`,
+    `isr`, `high_watermark`, `log_end_offset`, `synced_end_offset` (the end of the log on disk) and more.
     """
 
     name: str
@@ -38,9 +38,9 @@ class PartitionState:
 
 
 class ClusterState:
-    """The cluster of a stored run at `time_us`, in virtual microseconds; see `StoredRun.at`.
+    """The cluster of a stored run at `time_us`, in virtual microseconds. `StoredRun.at` returns it.
 
-    cluster: the simulated cluster itself, to look at and not to drive.
+    cluster: the simulated cluster itself. Inspect it, but do not run it.
     """
 
     def __init__(self, execution: Execution) -> None:
@@ -54,7 +54,7 @@ class ClusterState:
 
     @cached_property
     def controller(self) -> int | None:
-        """The node that is the active controller by what is decided, or None."""
+        """The active controller, or None: in KRaft mode the one with the highest epoch, else the one in /controller."""
         if isinstance(self.cluster, KRaftCluster):
             active = [node for node in self.cluster.nodes.values()
                       if node.running and node.controller is not None and node.controller.is_active]
@@ -65,7 +65,7 @@ class ClusterState:
 
     @cached_property
     def partitions(self) -> list[str]:
-        """The names of all topic-partitions that there are, sorted."""
+        """The sorted names of all topic-partitions."""
         if isinstance(self.cluster, KRaftCluster):
             image = self._image
             return sorted(f"{image.topic_names[topic_id]}-{index}" for topic_id, index in image.partitions)
@@ -74,7 +74,7 @@ class ClusterState:
             for index, _ in self._tree.get(znodes.topic_path(topic)).data.replicas)  # type: ignore[union-attr]
 
     def topic(self, name: str) -> tuple[str, dict[str, str]]:
-        """The id of a topic that there is, and its own settings, as they are decided."""
+        """Return the id and the config overrides of an existing topic, from the committed metadata."""
         if isinstance(self.cluster, KRaftCluster):
             return topic_in(self._image, name)
         topic, settings = (self._tree.get(path) for path in (
@@ -82,17 +82,19 @@ class ClusterState:
         return topic.data.topic_id, {} if settings is None else dict(settings.data.entries)  # type: ignore[union-attr]
 
     def partition(self, name: str) -> PartitionState:
-        """A topic-partition, such as "orders-0". Raises InputError when there is none of that name at that time."""
+        """Return a topic-partition, such as "orders-0". Raises InputError if it does not exist at this time."""
         if name not in self.partitions:
             hint = did_you_mean(name, self.partitions) if self.partitions else "there is none"
-            raise InputError(f"{name!r:.60} is no topic-partition at {self.time_us / 1_000_000:g} s; {hint}")
+            raise InputError(
+                f"{name!r:.60} is not a topic-partition at {self.time_us / 1_000_000:g} s; {hint}")
         topic, _, index = name.rpartition("-")
         decided = self._in_quorum if isinstance(self.cluster, KRaftCluster) else self._in_ensemble
         leader, leader_epoch, partition_epoch, replicas, isr, eligible = decided(topic, int(index))
         return PartitionState(
-            name, leader, leader_epoch, partition_epoch, list(replicas), list(isr), list(eligible), self._beliefs(name))
+            name, leader, leader_epoch, partition_epoch, list(replicas), list(isr), list(eligible),
+            self._broker_views(name))
 
-    def _beliefs(self, name: str) -> dict[int, dict[str, Any]]:
+    def _broker_views(self, name: str) -> dict[int, dict[str, Any]]:
         found = {}
         for node_id, broker in self.cluster.running_brokers().items():
             replica = broker.replica_manager.partitions.get(name)
@@ -117,8 +119,10 @@ class ClusterState:
 
     @cached_property
     def _image(self) -> MetadataImage:
-        """The newest that a running node has applied of what the quorum has committed. The active controller is ahead
-        of that while it waits for its quorum, and is asked only if there is nobody else."""
+        """The newest committed image on a running node.
+
+        A controller with pending batches has uncommitted records in its image, so it is the last choice.
+        """
         assert isinstance(self.cluster, KRaftCluster)
         known = [(True, node.broker.loader.image) for node in self.cluster.nodes.values() if node.broker is not None]
         known += [(node.controller.describe()["pending_batches"] == 0, node.controller.image)
@@ -127,7 +131,7 @@ class ClusterState:
 
     @cached_property
     def _tree(self) -> DataTree:
-        """Of the server that leads, or else of the one that has come furthest."""
+        """The data tree of the ZooKeeper leader or, without a leader, of the most up-to-date server."""
         peers = [(server.is_leading, server.peer.tree.last_zxid, server.peer.tree)
                  for server in (self.cluster.servers[node_id] for node_id in self.cluster.zookeepers)
                  if server.peer is not None]
@@ -135,6 +139,6 @@ class ClusterState:
 
 
 def topic_in(image: MetadataImage, name: str) -> tuple[str, dict[str, str]]:
-    """The id of a topic and its own settings, as somebody's metadata has them."""
+    """Return the id and the config overrides of a topic in a metadata image."""
     return image.topics[name], {
         key: value for (kind, topic, key), value in sorted(image.configs.items()) if (kind, topic) == ("topic", name)}

@@ -1,9 +1,12 @@
-"""Kafka's own tools, asked of the cluster of a stored run: what they print, in the columns of Kafka 4.0.
+"""Kafka's command-line tools for the cluster of a stored run, with the output columns of Kafka 4.0.
 
-`kafka-topics --bootstrap-server 2` knows what broker 2 knows, right or wrong; without that, what is decided. Logs end
-where they really do, not where the leader last heard of. What the model has no such thing of (hosts, directory ids) is
-left out, or in a table as Kafka prints what it does not know. Of a topic's settings there are its own, and not those of
-the brokers. Two blanks stand for a tab.
+`kafka-topics --bootstrap-server 2` shows broker 2's view, which may be stale. Without that option it shows the
+committed metadata. Differences from Kafka:
+
+- Log end offsets are the true ones, not the last ones that the leader saw.
+- Values that the model lacks (hosts, directory ids) are left out, or shown as Kafka shows unknown values.
+- A topic's configs include only its own overrides.
+- Two spaces replace a tab.
 """
 
 import json
@@ -19,7 +22,7 @@ _QUORUM_COLUMNS = (
     "NodeId", "DirectoryId", "LogEndOffset", "Lag", "LastFetchTimestamp", "LastCaughtUpTimestamp", "Status")
 _GROUP_COLUMNS = (
     "GROUP", "TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID")
-#: Tool -> what it can be asked for, and the options that take a value.
+#: tool -> (its flags, its options that take a value)
 TOOLS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "kafka-topics": (("--describe",), ("--topic", "--bootstrap-server")),
     "kafka-consumer-groups": (("--describe", "--all-groups"), ("--group",)),
@@ -27,8 +30,8 @@ TOOLS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
 }
 
 
-def ask(state: ClusterState, tool: str, words: Sequence[str]) -> list[str]:
-    """The lines that a tool prints. Raises InputError for what it cannot be asked."""
+def run_tool(state: ClusterState, tool: str, words: Sequence[str]) -> list[str]:
+    """Return the lines that a tool prints. Raises InputError for unsupported or invalid arguments."""
     flags, options = TOOLS[tool]
     given: dict[str, str] = {}
     rest = iter(words)
@@ -37,7 +40,7 @@ def ask(state: ClusterState, tool: str, words: Sequence[str]) -> list[str]:
         if name in options:
             given[name] = value if equals else next(rest, "")
         elif word not in flags:
-            raise InputError(f"{tool} {word}: here it takes {', '.join((*flags, *options))}")
+            raise InputError(f"{tool} {word}: not supported; the debugger accepts {', '.join((*flags, *options))}")
     if tool == "kafka-topics":
         return list(_topics(state, given.get("--topic"), _server(state, given.get("--bootstrap-server"))))
     if tool == "kafka-consumer-groups":
@@ -53,13 +56,13 @@ def _server(state: ClusterState, given: str | None) -> int | None:
     number = given.rpartition("-")[2]
     running = state.cluster.running_brokers()
     if not number.isdecimal() or int(number) not in running:
-        raise InputError(f"--bootstrap-server {given}: no such broker runs now; "
+        raise InputError(f"--bootstrap-server {given}: this is not a running broker; "
                          f"the running ones are {', '.join(map(str, running)) or 'none'}")
     return int(number)
 
 
 def _topics(state: ClusterState, only: str | None, server: int | None) -> Iterator[str]:
-    """server: the broker that is asked; None: what is decided."""
+    """server: the broker whose view is shown; None for the committed metadata."""
     known: dict[str, list[tuple[int, int, list[int], list[int], list[int]]]] = {}
     image = None if server is None else state.cluster.running_brokers()[server].image
     if image is None:
@@ -69,9 +72,9 @@ def _topics(state: ClusterState, only: str | None, server: int | None) -> Iterat
             known.setdefault(topic, []).append(
                 (int(index), one.leader, one.replicas, one.isr, one.eligible_leader_replicas))
     else:
-        for (topic_id, place), told in sorted(image.partitions.items()):
+        for (topic_id, place), view in sorted(image.partitions.items()):
             known.setdefault(image.topic_names[topic_id], []).append(
-                (place, told.leader, list(told.replicas), list(told.isr), list(told.eligible_leader_replicas)))
+                (place, view.leader, list(view.replicas), list(view.isr), list(view.eligible_leader_replicas)))
     if only is not None and only not in known:
         raise InputError(f"kafka-topics --topic {only}: does not exist; there are {', '.join(sorted(known)) or 'none'}")
     in_quorum = isinstance(state.cluster, KRaftCluster)
@@ -90,11 +93,11 @@ def _topics(state: ClusterState, only: str | None, server: int | None) -> Iterat
 def _groups(state: ClusterState, only: str | None) -> list[str]:
     rows = []
     everywhere = [one for broker in state.cluster.running_brokers().values() for one in broker.coordinator.served()]
-    # A broker that does not know yet that it coordinates no more is not asked.
+    # A deposed coordinator may still serve a group, so the one with the highest epoch is used.
     newest = {group.group_id: (home, group) for home, group in sorted(everywhere, key=lambda one: one[0].epoch)}
     known = sorted(newest)
     if only is not None and only not in known:
-        raise InputError(f"kafka-consumer-groups --group {only}: nobody coordinates such a group now; "
+        raise InputError(f"kafka-consumer-groups --group {only}: no broker coordinates this group now; "
                          f"there are {', '.join(known) or 'none'}")
     for _, (home, group) in sorted(newest.items()):
         if only not in (None, group.group_id):
@@ -111,7 +114,7 @@ def _groups(state: ClusterState, only: str | None) -> list[str]:
 
 
 def _log_end(state: ClusterState, name: str) -> int | None:
-    """What a consumer can read up to, as the leader tells it."""
+    """Return the leader's high watermark, which is the end of the log for consumers."""
     if name not in state.partitions:
         return None
     partition = state.partition(name)
@@ -142,11 +145,11 @@ def _replication(state: ClusterState) -> list[str]:
 
 
 def _quorum(state: ClusterState) -> tuple[int, list[tuple[int, int]], list[tuple[int, int]]]:
-    """The leader, and the voters and observers with the ends of their logs; of nodes that are down what is on disk."""
+    """Return the leader, and the voters and observers with the end offsets of the logs on their disks."""
     leading = [(node["raft"]["epoch"], node_id) for node_id, node in state.nodes.items()
                if node.get("raft", {}).get("state") == "leader"]
     if not leading:
-        raise InputError("kafka-metadata-quorum: nobody leads the quorum now, so Kafka's tool would wait")
+        raise InputError("kafka-metadata-quorum: the quorum has no leader now, so Kafka's tool would wait")
     ends = [(node_id, state.cluster.node(node_id).disk.log(LOG_FILE).end_offset) for node_id in state.nodes]
     voters = [one for one in ends if one[0] in (state.cluster.voters() or state.cluster.controllers)]
     return max(leading)[1], voters, [one for one in ends if one not in voters]

@@ -1,4 +1,4 @@
-"""Where one stands in a run, and how one gets from there to the next event or message of a kind, or back."""
+"""Positions in a run, and the search for the next or previous event or message."""
 
 import re
 from bisect import bisect_right
@@ -15,7 +15,7 @@ _PARTITION_CHANGES = (
     "leader-start", "follower-start", "isr-changed", "replica-stopped", "log-truncate", "alter-partition")
 _LEADING = ("leader", "leading", "candidate")
 
-#: What one can step by, besides messages.
+#: The kinds of event that `next` and `back` accept, in addition to `MESSAGE`.
 KINDS: dict[str, Callable[[Event], bool]] = {
     "event": lambda event: True,
     "fault": lambda event: event.type == FAULT,
@@ -26,9 +26,12 @@ KINDS: dict[str, Callable[[Event], bool]] = {
 MESSAGE = "message"
 
 
-class Place(NamedTuple):
-    """A place in a run: after so many events and so many arrivals of messages. at: the event or message one stands on,
-    None where one stands at a time."""
+class Position(NamedTuple):
+    """A position in a run.
+
+    events, arrivals: the number of events and of message arrivals up to here.
+    at: the current event or message; None if the position is only a time.
+    """
 
     time_us: int
     events: int
@@ -36,8 +39,8 @@ class Place(NamedTuple):
     at: Event | Message | None = None
 
 
-class Places:
-    """The places of one run. explainer: puts its events into words."""
+class Positions:
+    """Navigates within one run."""
 
     def __init__(self, run: StoredRun) -> None:
         self._events: Sequence[Event] = run.events
@@ -45,67 +48,66 @@ class Places:
         self._trace = run.trace
         self.causes = Causes(run.header, run.events)
         self.describer = self.causes.describer
-        #: In the order in which they arrived.
+        #: The messages that arrived, in the order of arrival.
         self.arrivals: list[Message] = sorted(
             (message for message in run.trace.messages if message.arrived_step is not None),
             key=lambda message: message.arrived_step or 0)
         self._arrival_steps = [message.arrived_step or 0 for message in self.arrivals]
 
-    def at_time(self, time_us: int) -> Place:
-        """After all that happened up to and including a time."""
+    def at_time(self, time_us: int) -> Position:
+        """Return the position after everything that happened at or before a time."""
         step = self._trace.last_step(time_us)
-        return Place(time_us, self._trace.events_of(step).stop, bisect_right(self._arrival_steps, step))
+        return Position(time_us, self._trace.events_of(step).stop, bisect_right(self._arrival_steps, step))
 
-    def at_event(self, index: int) -> Place:
-        """On an event."""
+    def at_event(self, index: int) -> Position:
         event = self._events[index]
         arrivals = bisect_right(self._arrival_steps, self._trace.step_of(index))
-        return Place(event.time_us, index + 1, arrivals, event)
+        return Position(event.time_us, index + 1, arrivals, event)
 
-    def _at_arrival(self, position: int) -> Place:
-        message = self.arrivals[position]
-        step = self._arrival_steps[position]
-        return Place(self._trace.time_us(step), self._trace.events_of(step).start, position + 1, message)
+    def _at_arrival(self, number: int) -> Position:
+        message = self.arrivals[number]
+        step = self._arrival_steps[number]
+        return Position(self._trace.time_us(step), self._trace.events_of(step).start, number + 1, message)
 
-    def on_the_way(self, time_us: int) -> list[Message]:
-        """What was sent by then and had not arrived, the last sent last; what never arrives counts for a second."""
+    def in_flight(self, time_us: int) -> list[Message]:
+        """Return the messages in flight at a time, oldest first. A lost message is in flight for one second."""
         sent = self.messages[:bisect_right(self.messages, time_us, key=lambda message: message.sent_us)]
         return [message for message in sent
                 if (message.sent_us + 1_000_000 if message.arrived_us is None else message.arrived_us) > time_us]
 
-    def next(self, place: Place, kind: str, words: Sequence[str]) -> Place | None:
-        """The next event or message of a kind whose sentence has all the words; None: there is none."""
+    def next(self, position: Position, kind: str, words: Sequence[str]) -> Position | None:
+        """Return the next event or message of a kind whose sentence has all the words, or None."""
         if kind == MESSAGE:
-            found = range(place.arrivals, len(self.arrivals))
-            return next((self._at_arrival(position) for position in found if self._says(position, words)), None)
-        ahead = range(place.events, len(self._events))
-        return next((self.at_event(index) for index in ahead if self._fits(index, kind, words)), None)
+            found = range(position.arrivals, len(self.arrivals))
+            return next((self._at_arrival(number) for number in found if self._message_matches(number, words)), None)
+        ahead = range(position.events, len(self._events))
+        return next((self.at_event(index) for index in ahead if self._event_matches(index, kind, words)), None)
 
-    def back(self, place: Place, kind: str, words: Sequence[str]) -> Place | None:
-        """The one before."""
+    def back(self, position: Position, kind: str, words: Sequence[str]) -> Position | None:
+        """Like `next`, but search backwards."""
         if kind == MESSAGE:
-            last = place.arrivals - (1 if isinstance(place.at, Message) else 0)
+            last = position.arrivals - (1 if isinstance(position.at, Message) else 0)
             found = range(last - 1, -1, -1)
-            return next((self._at_arrival(position) for position in found if self._says(position, words)), None)
-        last = place.events - (1 if isinstance(place.at, Event) else 0)
+            return next((self._at_arrival(number) for number in found if self._message_matches(number, words)), None)
+        last = position.events - (1 if isinstance(position.at, Event) else 0)
         behind = range(last - 1, -1, -1)
-        return next((self.at_event(index) for index in behind if self._fits(index, kind, words)), None)
+        return next((self.at_event(index) for index in behind if self._event_matches(index, kind, words)), None)
 
-    def _fits(self, index: int, kind: str, words: Sequence[str]) -> bool:
+    def _event_matches(self, index: int, kind: str, words: Sequence[str]) -> bool:
         event = self._events[index]
         return KINDS[kind](event) and (not words or has_words(
             f"{event.f} {event_sentence(event, self.describer)}", words))
 
-    def _says(self, position: int, words: Sequence[str]) -> bool:
-        return not words or has_words(self.message_words(self.arrivals[position]), words)
+    def _message_matches(self, number: int, words: Sequence[str]) -> bool:
+        return not words or has_words(self.message_words(self.arrivals[number]), words)
 
     def message_words(self, message: Message) -> str:
-        """From whom to whom, and what it says."""
+        """Describe a message with its sender and receiver."""
         names = self.describer.names
         return f"{names(message.source)} -> {names(message.destination)}  {message_sentence(message.content)}"
 
 
 def has_words(text: str, words: Sequence[str]) -> bool:
-    """Whether a text has all the words, in any case; `broker-2` is `broker 2`, and not `broker 21`."""
+    """Return whether a text contains all the words, ignoring case. `broker-2` matches "broker 2", not "broker 21"."""
     plain = text.lower().replace("-", " ")
     return all(re.search(re.escape(word.lower().replace("-", " ")) + r"(?!\d)", plain) for word in words)

@@ -1,4 +1,4 @@
-"""A stored run, opened to look at any moment of it."""
+"""Opens a stored run for inspection at any time."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -26,16 +26,15 @@ from fencepost.histories.event import Event
 from fencepost.histories.history import read_history
 from fencepost.histories.store import HISTORY, run_file
 
-#: After so much virtual time a run is asked whether a copy of it is due.
+#: The interval of virtual time at which a checkpoint is considered.
 _SLICE_US = 100_000
 
 
 class StoredRun:
-    """A run that can be looked at, at any time; see `open_run`.
+    """A stored run that can be inspected at any time. `open_run` creates it.
 
-    spec, header, events: the whole history, as it was stored. verdict: `valid`, `invalid` or `unknown`.
-    violations: plain data, the first one first.
-    notes: what is odd about the files, in words. end_us: when the run ended.
+    spec: the run's configuration. header, events: its history. verdict: `valid`, `invalid` or `unknown`.
+    violations: as in `results.json`, the earliest first. notes: warnings about the files. end_us: the run's end.
     """
 
     def __init__(self, run_directory: Path, watch: ProgressListener) -> None:
@@ -69,13 +68,13 @@ class StoredRun:
         if difference is not None and (history.finished or difference < len(history.events)):
             why = "one of its files was changed after it was stored" if model == SAME else SINCE[model]
             raise InputError(
-                f"{run_directory}: {why}, and from event {difference} on it goes another way now; `fencepost replay` "
-                "tells how, and `fencepost replay --at 12.5s` shows the cluster by the stored history")
+                f"{run_directory}: {why}, and the replay differs from event {difference} on; `fencepost replay` "
+                "shows the difference, and `fencepost replay --at 12.5s` shows the cluster from the stored history")
         missing = [index for violation in self.violations for index in violation.get("events") or ()
                    if index >= len(self.events)]
         if missing:
             raise InputError(f"{run_directory}: its results were changed: they name event {missing[0]} of "
-                             f"{len(self.events)}; `fencepost check {run_directory}` judges the history again")
+                             f"{len(self.events)}; `fencepost check {run_directory}` checks the history again")
 
     def _run_whole(self, execution: Execution, results: dict[str, Any], watch: ProgressListener) -> None:
         for event in execution.recorder.events:
@@ -94,10 +93,10 @@ class StoredRun:
                 raise
 
     def at(self, when: str | int) -> ClusterState:
-        """The cluster at a time, with all that happened up to and including it.
+        """Return the cluster after everything that happened at or before a time.
 
-        when: such as "12.5s", or "violation" for the first violation; a number is in microseconds.
-        Raises InputError when it is no time, or the run has no violation.
+        when: a duration such as "12.5s", a number of microseconds, or "violation" for the first violation.
+        Raises InputError if `when` is not a time, or if it is "violation" and the run has none.
         """
         time_us = self.time_us(when)
         execution = self.checkpoints.run_before(time_us, list(self.events))
@@ -109,7 +108,7 @@ class StoredRun:
         return ClusterState(execution)
 
     def time_us(self, when: str | int) -> int:
-        """The time that is meant, at most the run's end; see `at`."""
+        """Convert an argument of `at` to microseconds, limited to the run's duration."""
         if when == "violation":
             if not self.violations:
                 raise InputError(f"{self.run_directory}: this run has no violation; give a time, such as 12.5s")
@@ -119,10 +118,10 @@ class StoredRun:
 
 
 def open_run(run_directory: Path | str, watch: ProgressListener = NO_PROGRESS) -> StoredRun:
-    """Open a stored run, to look at any moment of it: `open_run("store/zk-7").at("12.5s").partition("orders-0").isr`.
+    """Open a stored run for inspection: `open_run("store/zk-7").at("12.5s").partition("orders-0").isr`.
 
-    The run is run again once, which takes about as long as it took; then each look takes a part of a second.
-    watch: told how far it is.
-    Raises InputError, in one line, when no whole run is there, or this version's model goes another way.
+    This replays the run once, which takes about as long as the original run. Each query then takes less than a second.
+    watch: receives the progress.
+    Raises InputError if the directory has no complete run, or if the replay differs from the stored history.
     """
     return StoredRun(Path(run_directory), watch)

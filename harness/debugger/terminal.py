@@ -1,4 +1,4 @@
-"""Where a session's lines come from: a person at a terminal, or a pipe."""
+"""Reads the debugger's commands from a terminal or a pipe."""
 
 import sys
 from collections.abc import Iterable, Iterator
@@ -15,27 +15,24 @@ from fencepost.harness.debugger.session import Session
 from fencepost.harness.text.plain import say
 from fencepost.histories.errors import EXIT_BAD_ARGUMENTS, EXIT_VALID, InputError
 
-#: What an empty line does once more.
+#: The prefixes of the commands that an empty line repeats: `next` and `back`.
 _REPEATED = ("n", "b")
 
 
-def talk(session: Session) -> int:
-    """Take lines from standard input until it ends or somebody quits; returns the exit code.
-
-    From a pipe, what a line was refused for is told on stderr, and the code is that of bad arguments then.
-    """
+def run_session(session: Session) -> int:
+    """Execute commands from standard input until it ends or the user quits. Return the exit code."""
     if sys.stdin.isatty() and sys.stdout.isatty():
-        with_a_person(session)
+        run_interactive(session)
         return EXIT_VALID
-    return with_a_pipe(session, sys.stdin)
+    return run_piped(session, sys.stdin)
 
 
-def with_a_pipe(session: Session, lines: Iterable[str]) -> int:
-    """Take lines as they come; returns the exit code."""
+def run_piped(session: Session, lines: Iterable[str]) -> int:
+    """Execute each line. Report invalid ones on stderr, and return the exit code for bad arguments if there was one."""
     code = EXIT_VALID
     for number, line in enumerate(lines, 1):
         try:
-            session.take(line)
+            session.execute(line)
         except InputError as error:
             say(f"fencepost: line {number}: {error}", err=True)
             code = EXIT_BAD_ARGUMENTS
@@ -44,24 +41,24 @@ def with_a_pipe(session: Session, lines: Iterable[str]) -> int:
     return code
 
 
-def with_a_person(session: Session) -> None:
-    """Ask for lines, with a prompt that says where one stands, completion by tab, and the lines of earlier sessions."""
+def run_interactive(session: Session) -> None:
+    """Prompt for commands, with tab completion and the history of earlier sessions."""
     prompt: PromptSession[str] = PromptSession(
-        history=_history(), auto_suggest=AutoSuggestFromHistory(), completer=Names(session),
+        history=_history(), auto_suggest=AutoSuggestFromHistory(), completer=SessionCompleter(session),
         complete_while_typing=False)
     last = ""
     while not session.is_over:
         try:
             line = prompt.prompt(session.prompt).strip()
         except KeyboardInterrupt:
-            continue  # as a shell does: the line is dropped
+            continue  # like a shell, discard the line
         except EOFError:
             return
         line = line or (last if last.startswith(_REPEATED) else "")
         last = line
         session.refit()
         try:
-            session.take(line)
+            session.execute(line)
         except InputError as error:
             say(str(error))
         except KeyboardInterrupt:
@@ -69,7 +66,7 @@ def with_a_person(session: Session) -> None:
 
 
 def _history() -> History:
-    """The lines of former sessions, where there is a place to keep them."""
+    """Return the command history. It is kept only in memory if its file cannot be written."""
     file = Path(click.get_app_dir("fencepost")) / "debug-history"
     try:
         file.parent.mkdir(parents=True, exist_ok=True)
@@ -79,14 +76,13 @@ def _history() -> History:
     return FileHistory(str(file))
 
 
-class Names(Completer):
-    """Completes by what the session knows."""
+class SessionCompleter(Completer):
+    """Completes commands, nodes and partitions."""
 
     def __init__(self, session: Session) -> None:
         self._session = session
 
     def get_completions(self, document: Document, complete_event: CompleteEvent) -> Iterator[Completion]:
-        """See `Completer`."""
         *before, begun = document.text_before_cursor.split(" ")
         for name in self._session.completions([word for word in before if word]):
             if name.lower().startswith(begun.lower()):

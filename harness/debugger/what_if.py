@@ -1,7 +1,7 @@
-"""The same run from a moment on, but for one thing: without a fault, or with another setting.
+"""Continues a run from a given time with one change: without a fault, or with another setting.
 
-A setting counts from then on wherever the cluster looks it up. What a process took over when it started, as it does
-with some time-outs, stays until it starts again.
+A changed setting applies wherever the cluster reads it from then on. A value that a process read at startup, such as
+some timeouts, stays in effect until that process restarts.
 """
 
 from collections.abc import Sequence
@@ -19,11 +19,12 @@ from fencepost.histories.suggestions import did_you_mean
 from fencepost.model.configuration.known import modelled_fields
 
 
-class Outcome(NamedTuple):
-    """How it would have gone.
+class WhatIfResult(NamedTuple):
+    """The original run compared with the changed one.
 
-    was, now: the violations after that moment, as (rule, time_us, message). first: the first events that differ, that
-    of the stored run and the new one; None where a history has ended, or both where nothing differs.
+    was, now: the violations after the change in each run, as (rule, time_us, message).
+    first: the first events that differ, (original, changed). An element is None if that history has ended; both are
+    None if nothing differs.
     """
 
     was: list[tuple[str, int, str]]
@@ -31,25 +32,25 @@ class Outcome(NamedTuple):
     first: tuple[Event | None, Event | None]
 
 
-def without_fault(run: StoredRun, time_us: int, index: int, watch: ProgressListener) -> Outcome:
-    """Without a fault, by its index in the schedule, from a time on. Raises InputError if it is over by then."""
+def without_fault(run: StoredRun, time_us: int, index: int, watch: ProgressListener) -> WhatIfResult:
+    """Continue without the fault at this index of the schedule. Raises InputError if the fault has already ended."""
     copy = _copy(run, time_us)
     if not copy.injector.leave_out(index):
-        raise InputError(f"fault {index} is over by now; go back to before it, or to while it lasts")
-    return _gone_on(run, time_us, copy, copy.header, watch)
+        raise InputError(f"fault {index} has already ended; go back to a time before its end")
+    return _run_to_end(run, time_us, copy, copy.header, watch)
 
 
-def with_setting(run: StoredRun, time_us: int, name: str, value: str, watch: ProgressListener) -> Outcome:
-    """With another value of a property of Kafka's from a time on. Raises InputError for what is none."""
+def with_setting(run: StoredRun, time_us: int, name: str, value: str, watch: ProgressListener) -> WhatIfResult:
+    """Continue with another value of a Kafka property. Raises InputError for an unknown name or an invalid value."""
     if name not in modelled_fields():
-        raise InputError(f"{name}: the model knows no such property; "
+        raise InputError(f"{name}: the model has no such property; "
                          f"{did_you_mean(name, modelled_fields(), listed_by='docs/reference/configuration.md')}")
     spec = replace(run.spec, properties={**run.spec.properties, name: value})
     config, copy = config_of(spec), _copy(run, time_us)
     for old, new in ((copy.cluster.config, config.kafka), (copy.cluster.clients[0].config, config.client)):
         for each in fields(old):
             object.__setattr__(old, each.name, getattr(new, each.name))
-    return _gone_on(run, time_us, copy, {**copy.header, "properties": config.properties}, watch)
+    return _run_to_end(run, time_us, copy, {**copy.header, "properties": config.properties}, watch)
 
 
 def _copy(run: StoredRun, time_us: int) -> Execution:
@@ -58,11 +59,13 @@ def _copy(run: StoredRun, time_us: int) -> Execution:
     return copy
 
 
-def _gone_on(run: StoredRun, time_us: int, copy: Execution, header: dict[str, Any], watch: ProgressListener) -> Outcome:
+def _run_to_end(
+    run: StoredRun, time_us: int, copy: Execution, header: dict[str, Any], watch: ProgressListener
+) -> WhatIfResult:
     copy.with_progress(watch).run_to_end()
     events = copy.recorder.events
     found = [violation for result in check_events(header, events, watch) for violation in result.violations]
-    return Outcome(
+    return WhatIfResult(
         [(one["rule"], one["time_us"], one["message"]) for one in run.violations if one["time_us"] > time_us],
         [(one.rule, one.time_us, one.message) for one in sorted(found, key=lambda one: one.time_us)
          if one.time_us > time_us],
@@ -70,8 +73,8 @@ def _gone_on(run: StoredRun, time_us: int, copy: Execution, header: dict[str, An
 
 
 def _first_difference(stored: Sequence[Event], now: Sequence[Event]) -> tuple[Event | None, Event | None]:
-    """The first events that are not the same, besides faults."""
+    """Return the first events that differ, ignoring fault events."""
     one, other = ([event for event in events if event.type != FAULT] for events in (stored, now))
-    place = next((place for place, (was, becomes) in enumerate(zip(one, other, strict=False))
+    position = next((position for position, (was, becomes) in enumerate(zip(one, other, strict=False))
                   if was[1:] != becomes[1:]), min(len(one), len(other)))
-    return (one[place] if place < len(one) else None, other[place] if place < len(other) else None)
+    return (one[position] if position < len(one) else None, other[position] if position < len(other) else None)

@@ -1,5 +1,5 @@
-"""The report: one HTML page that shows a run or a history, and needs neither a network nor this program.
+"""The report: one self-contained HTML page that shows a run or a history.
 
-`picture` turns a history into what is drawn (plain data: lanes, spans, operations, arrows), `page` puts it into the
-page, `writing` writes the page beside a run. The scripts beside these modules draw it.
+`picture` turns a history into plain data (lanes, spans, operations, arrows). `page` embeds the data and the files of
+`web` in one HTML file. `writing` stores that file beside the run.
 """

@@ -1,9 +1,10 @@
-"""The picture of anybody's history: processes and their operations, the nemesis, and why no order explains them.
+"""The report for a history of any system: its processes, operations and nemesis, and the counterexample.
 
-Of a history that is not linearizable it has the first operation that cannot be placed and the orders of those before
-it; of anomalies the operations that show them, in the order of the cycle. The data is as in `picture.py`, and each
-violation has `orders` besides: {reason, positions, points: [time, ...], closed: whether the last leads back to the
-first}.
+For a non-linearizable history it shows the first operation that cannot be linearized, and the possible orders of the
+earlier ones. For an anomaly it shows the operations involved, in the order of the cycle.
+
+The data has the format of `picture.py`. In addition, each violation has `orders`: a list of {reason, positions, points:
+[time, ...], closed: whether the order is a cycle}.
 """
 
 import json
@@ -12,47 +13,47 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.report.page import packed, page
-from fencepost.harness.report.writing import MOST_BYTES, write_page
+from fencepost.harness.report.writing import MAX_BYTES, write_page
 from fencepost.harness.text.words import count
 from fencepost.histories.event import INVOKE
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.pairing import Call, pair
 
-#: Times above this are nanoseconds, as Jepsen writes them; below it they are shown as they are.
+#: A history with larger times is assumed to use nanoseconds, as Jepsen does. Other times are shown unchanged.
 _NANOSECONDS = 10_000_000
-#: What begins a fault -> what ends it, beside start-x and stop-x.
+#: The nemesis function that starts a fault -> the one that ends it. The pairs start-x and stop-x are also known.
 _ENDS = {"kill": "start", "pause": "resume", "start": "stop"}
 #: Columns of an event.
 _TIME, _TYPE, _F, _PROCESS, _VALUE = 1, 2, 3, 4, 7
-#: How many violations are shown, and orders of each.
+#: The maximum number of violations, and of orders for each.
 _SHOWN, _ORDERS = 20, 10
 
 
-def write_history_report(path: Path, operations: Iterable[HistoryOp], judgement: dict[str, Any]) -> Path:
-    """Write the report on a history that was judged by a contract.
+def write_history_report(path: Path, operations: Iterable[HistoryOp], checked: dict[str, Any]) -> Path:
+    """Write the report for a history that was checked against a model. Return the file.
 
-    operations: all lines of the history. judgement: as `judge` gives it. Raises HistoryError and StoreError, in one
-    line.
+    operations: all lines of the history. checked: the result of the check, as `fencepost check --json` prints it.
+    Raises HistoryError or StoreError.
     """
     lines = list(operations)
-    calls = pair(lines, judgement["history"])
+    calls = pair(lines, checked["history"])
     nemesis = [(place if line.time is None else line.time, line) for place, line in enumerate(lines)
                if line.process == NEMESIS]
-    told = judgement["violations"]
-    around = _time_of(told[0]) if told else 0
+    violations = checked["violations"]
+    around = _time_of(violations[0]) if violations else 0
     kept = calls
-    while len(drawn := packed(_picture(kept, nemesis, judgement))) > MOST_BYTES and len(kept) > 1:
+    while len(table := packed(_picture(kept, nemesis, checked))) > MAX_BYTES and len(kept) > 1:
         nearest = sorted(kept, key=lambda call: abs(call.clock.time(call.call) - around))
         kept = sorted(nearest[:len(kept) * 2 // 3], key=lambda call: call.call)
-    name = Path(judgement["history"]).name
-    notes = [*judgement["notes"]]
+    name = Path(checked["history"]).name
+    notes = [*checked["notes"]]
     if len(kept) < len(calls):
-        notes.append("The history is long: only what lies nearest to the first violation is shown here.")
-    facts = f"{name} · judged as {judgement['model']} · {count(judgement['operations'], 'operation')}"
-    title = f"{name}: {judgement['model']}"
+        notes.append("The history is long: only the operations around the first violation are shown.")
+    facts = f"{name} · checked against {checked['model']} · {count(checked['operations'], 'operation')}"
+    title = f"{name}: {checked['model']}"
     return write_page(path, page(f"{title} - Fencepost", {
-        "title": title, "verdict": judgement["verdict"],
-        "pictures": [{"name": "History", "packed": drawn, "facts": facts, "notes": notes}]}))
+        "title": title, "verdict": checked["verdict"],
+        "pictures": [{"name": "History", "packed": table, "facts": facts, "notes": notes}]}))
 
 
 def _time_of(violation: dict[str, Any]) -> int:
@@ -61,38 +62,38 @@ def _time_of(violation: dict[str, Any]) -> int:
 
 
 def _picture(
-    calls: Sequence[Call], nemesis: Sequence[tuple[int, HistoryOp]], judgement: dict[str, Any]
+    calls: Sequence[Call], nemesis: Sequence[tuple[int, HistoryOp]], checked: dict[str, Any]
 ) -> dict[str, Any]:
     scale = _Scale(calls, nemesis)
-    drawn = _Drawn(calls, nemesis, scale)
-    end = max((event[_TIME] for event in drawn.events), default=0)
+    table = _Rows(calls, nemesis, scale)
+    end = max((event[_TIME] for event in table.events), default=0)
     names = dict.fromkeys(str(call.process) for call in calls)
     return {
-        "own_time": not scale.in_seconds, "end_us": end, "events": drawn.events, "nodes": [], "partitions": [],
-        "arrows": [], "means": {}, "faults": _faults(drawn, end),
+        "own_time": not scale.in_seconds, "end_us": end, "events": table.events, "nodes": [], "partitions": [],
+        "arrows": [], "means": {}, "faults": _faults(table, end),
         "clients": [[name, name if " " in name else f"process {name}"] for name in names],
-        "operations": [[str(call.process), *pair_] for call, pair_ in zip(calls, drawn.pairs, strict=True)],
-        "violations": [_violation(one, drawn) for one in judgement["violations"][:_SHOWN]]}
+        "operations": [[str(call.process), *pair_] for call, pair_ in zip(calls, table.pairs, strict=True)],
+        "violations": [_violation(one, table) for one in checked["violations"][:_SHOWN]]}
 
 
 class _Scale:
-    """The history's times as microseconds, where they are nanoseconds; otherwise as they are."""
+    """Converts nanoseconds to microseconds, and leaves times of an unknown unit unchanged."""
 
     def __init__(self, calls: Sequence[Call], nemesis: Sequence[tuple[int, HistoryOp]]) -> None:
         times = [*(call.clock.time(call.call) for call in calls), *(time for time, _ in nemesis)]
         first, last = min(times, default=0), max(times, default=0)
         self.in_seconds = last > _NANOSECONDS
-        # A wall clock's times begin anew.
+        # Wall-clock times are shifted so that they start at zero.
         self._begin = first if self.in_seconds and first > last // 2 else 0
 
     def __call__(self, time: int) -> float:
         return (time - self._begin) / 1_000 if self.in_seconds else time
 
 
-class _Drawn:
-    """The history as the columns of events, which may hold other types than an `Event`'s.
+class _Rows:
+    """The history as rows with the columns of an `Event`. The values may have other types.
 
-    pairs: of each call the position of its invocation, and of its return or None.
+    pairs: for each call, the position of its invocation and of its completion (None if it has none).
     """
 
     def __init__(self, calls: Sequence[Call], nemesis: Sequence[tuple[int, HistoryOp]], scale: _Scale) -> None:
@@ -121,22 +122,22 @@ class _Drawn:
         self._by_index = {call.index: place for place, call in enumerate(calls)}
 
     def of(self, operation: dict[str, Any]) -> int | None:
-        """The call that a judged operation was, by its process and the time of its invocation."""
+        """Find the call for an operation in the checker's result, by process, invocation time and function."""
         return self._by_call.get((str(operation["process"]), operation["call"], operation["f"]))
 
     def at(self, index: int) -> int | None:
-        """The call that was invoked at this index of the history."""
+        """Find the call that was invoked at this index of the history."""
         return self._by_index.get(index)
 
     def span(self, positions: Iterable[int]) -> list[float]:
-        """From the earliest to the latest moment of the operations to which these lines belong."""
+        """Return the earliest and the latest time of the operations at these positions."""
         wanted = set(positions)
         times = [self.events[place][_TIME] for ends in self.pairs if wanted.intersection(ends)
                  for place in ends if place is not None]
         return [min(times), max(times)] if times else []
 
     def order(self, calls: Iterable[int | None], reason: str, closed: bool) -> dict[str, Any]:
-        """An order of calls, with the earliest time at which each may have taken effect."""
+        """Return an order of calls, with the earliest time at which each can have taken effect."""
         kept = [call for call in calls if call is not None]
         points: list[float] = []
         for call in kept:
@@ -146,35 +147,35 @@ class _Drawn:
                 "closed": closed}
 
 
-def _violation(violation: dict[str, Any], drawn: _Drawn) -> dict[str, Any]:
+def _violation(violation: dict[str, Any], table: _Rows) -> dict[str, Any]:
     because: list[list[Any]]
     if "operation" in violation:
-        judged = drawn.of(violation["operation"])
-        shown = [] if judged is None else [place for place in reversed(drawn.pairs[judged]) if place is not None]
+        failing = table.of(violation["operation"])
+        shown = [] if failing is None else [place for place in reversed(table.pairs[failing]) if place is not None]
         line = violation["linearization"]
         orders = [
-            drawn.order(map(drawn.of, [*line[:one["linearization"]["shared"]], *one["linearization"]["then"]]),
+            table.order(map(table.of, [*line[:one["linearization"]["shared"]], *one["linearization"]["then"]]),
                         f"{one['reason']} (state {one['state']!r})", False)
             for one in violation["frontier"][:_ORDERS]]
-        related = [drawn.of(one) for one in violation["related"]]
-        because = [[drawn.pairs[call][0], _told(drawn, call)] for call in related if call is not None]
-        headings = ["The first operation that cannot be placed", "These contradict each other"]
+        related = [table.of(one) for one in violation["related"]]
+        because = [[table.pairs[call][0], _call_words(table, call)] for call in related if call is not None]
+        headings = ["The first operation that cannot be linearized", "Conflicting operations"]
         rule, message, means = "not linearizable", violation["words"], (
             "Each operation takes effect at one moment between its invocation and its completion.")
     else:
-        cycle = [drawn.at(index) for index in violation["operations"]]
-        because = [[drawn.pairs[call][0], _told(drawn, call)] for call in cycle if call is not None]
+        cycle = [table.at(index) for index in violation["operations"]]
+        because = [[table.pairs[call][0], _call_words(table, call)] for call in cycle if call is not None]
         shown = [because[-1][0]] if because else []
-        orders = [drawn.order(cycle, "", "steps" in violation["data"])]
-        headings = ["What happened", "The operations that show it"]
+        orders = [table.order(cycle, "", "steps" in violation["data"])]
+        headings = ["Violation", "Operations involved"]
         rule, message, means = violation["kind"], violation["message"], None
-    return {"rule": rule, "message": message, "means": means, "time_us": drawn.events[shown[0]][_TIME] if shown else 0,
+    return {"rule": rule, "message": message, "means": means, "time_us": table.events[shown[0]][_TIME] if shown else 0,
             "node": None, "key": None, "events": shown, "because": because, "past": [], "orders": orders,
-            "headings": headings, "span": drawn.span([place for place, _ in because] + shown)}
+            "headings": headings, "span": table.span([place for place, _ in because] + shown)}
 
 
-def _told(drawn: _Drawn, call: int) -> str:
-    given, result = (None if place is None else drawn.events[place] for place in drawn.pairs[call])
+def _call_words(table: _Rows, call: int) -> str:
+    given, result = (None if place is None else table.events[place] for place in table.pairs[call])
     assert given is not None
     words = f"process {given[_PROCESS]}: {given[_F]}"
     words += "" if given[_VALUE] is None else f" {json.dumps(given[_VALUE])}"
@@ -182,11 +183,11 @@ def _told(drawn: _Drawn, call: int) -> str:
     return words if gave in (None, given[_VALUE]) else f"{words} -> {json.dumps(gave)}"
 
 
-def _faults(drawn: _Drawn, end: float) -> list[list[Any]]:
-    """What the nemesis did: [from, to, words, position]. What is never ended lasts to the end."""
+def _faults(table: _Rows, end: float) -> list[list[Any]]:
+    """Return the nemesis' faults as [from, to, text, position]. A fault that is never stopped lasts to the end."""
     faults: list[list[Any]] = []
     pending: dict[str, list[Any]] = {}
-    for position, event in enumerate(drawn.events):
+    for position, event in enumerate(table.events):
         if event[_PROCESS] != NEMESIS:
             continue
         f, time = str(event[_F]), event[_TIME]
@@ -196,7 +197,7 @@ def _faults(drawn: _Drawn, end: float) -> list[list[Any]]:
             continue
         ends = f"stop{f.removeprefix('start')}" if f.startswith("start-") else _ENDS.get(f)
         if ends is not None and ends in pending:
-            continue  # told again as it had been done
+            continue  # the completion of a fault that has already started
         fault = [time, end if ends else time, f"{f} {event[_VALUE] or ''}".strip(), position]
         if ends is not None:
             pending[ends] = fault

@@ -1,4 +1,4 @@
-"""What a node was, over time: its process (up, paused, down), what faults did to its links, its role and its epoch."""
+"""The timeline of each node: its process state (up, paused, down), its network faults, its role and its epoch."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -7,11 +7,11 @@ from fencepost.harness.analysis.describer import Describer, fault_nodes
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.fault_traits import Trait, kinds_with
 
-#: What a process is once one of these is observed.
+#: observation -> the process state after it
 _PROCESS = {"node-started": "up", "node-resumed": "up", "node-paused": "paused", "node-stopped": "down"}
 _CUTS = kinds_with(Trait.CUTS_LINKS | Trait.HOLDS_MESSAGES)
 _SLOWS = kinds_with(Trait.DELAYS_MESSAGES | Trait.LOSES_PACKETS | Trait.SLOWS_PROCESS | Trait.DELAYS_FSYNC)
-#: What replicas of the quorum and servers of the ensemble call their states.
+#: Raft or ZooKeeper state -> the role in the picture
 _ROLES = {
     "leader": "leads", "leading": "leads", "follower": "follows", "following": "follows", "candidate": "elects",
     "prospective": "elects", "looking": "elects", "unattached": "follows", "voted": "follows", "resigned": "follows",
@@ -19,10 +19,10 @@ _ROLES = {
 
 
 class NodeLane:
-    """One node, fed the events of the history that concern it.
+    """Builds the lane of one node from its events.
 
-    roles: [from_us, to_us, "leads" | "follows" | "elects", epoch], as the node itself believes.
-    conditions: [from_us, to_us, "paused" | "down" | "cut" | "slow"]; what is not told is up and connected.
+    roles: [from_us, to_us, "leads" | "follows" | "elects", epoch], in the node's own view.
+    conditions: [from_us, to_us, "paused" | "down" | "cut" | "slow"]. At all other times it is up and connected.
     """
 
     def __init__(self, node: int, name: str, kind: str) -> None:
@@ -33,43 +33,42 @@ class NodeLane:
         self._process = (0, "up")
 
     def feed(self, event: Event) -> None:
-        """An observation of this node."""
         state = _PROCESS.get(event.f)
         epochs = event.epochs or {}
         if state is not None:
-            self._become(event.time_us, state)
+            self._set_process(event.time_us, state)
             if event.f in ("node-started", "node-stopped"):
-                self._believe(event.time_us, None)
+                self._set_role(event.time_us, None)
         elif event.f == "raft-state":
-            self._believe(event.time_us, (_ROLES.get(event.value["state"], "follows"), epochs["leader_epoch"]))
+            self._set_role(event.time_us, (_ROLES.get(event.value["state"], "follows"), epochs["leader_epoch"]))
         elif event.f == "zk-state":
-            self._believe(event.time_us, (_ROLES.get(event.value["state"], "follows"), epochs["current_epoch"]))
+            self._set_role(event.time_us, (_ROLES.get(event.value["state"], "follows"), epochs["current_epoch"]))
         elif self.kind == "broker":
             self._feed_zk_broker(event, epochs)
 
-    def told(self, time_us: int, controller_epoch: int) -> None:
-        """A controller of ZooKeeper mode sends a request to this node, which may know of no controller yet."""
+    def on_control_request(self, time_us: int, controller_epoch: int) -> None:
+        """A ZooKeeper-mode controller sends this node a request. A node without a role becomes its follower."""
         if self._role is None and self._process[1] == "up":
-            self._believe(time_us, ("follows", controller_epoch))
+            self._set_role(time_us, ("follows", controller_epoch))
 
     def _feed_zk_broker(self, event: Event, epochs: dict[str, int]) -> None:
-        """Of the brokers one is the controller; what the others know of it they learn from its requests."""
+        """One broker is the controller. The others learn the controller epoch from its requests."""
         if event.f == "controller-claimed":
-            self._believe(event.time_us, ("leads", epochs["controller_epoch"]))
+            self._set_role(event.time_us, ("leads", epochs["controller_epoch"]))
         elif event.f == "controller-renounced":
-            self._believe(event.time_us, ("follows", epochs["controller_epoch"]))
+            self._set_role(event.time_us, ("follows", epochs["controller_epoch"]))
         elif event.f == "request-accepted" and "controller_epoch" in epochs:
             epoch = epochs["controller_epoch"]
             if self._role is None or (epoch > self._role[2] and self._role[1] != "leads"):
-                self._believe(event.time_us, ("follows", epoch))
+                self._set_role(event.time_us, ("follows", epoch))
 
-    def _become(self, time_us: int, state: str) -> None:
+    def _set_process(self, time_us: int, state: str) -> None:
         since_us, before = self._process
         if before != "up" and time_us > since_us:
             self.conditions.append([since_us, time_us, before])
         self._process = time_us, state
 
-    def _believe(self, time_us: int, role: tuple[str, int] | None) -> None:
+    def _set_role(self, time_us: int, role: tuple[str, int] | None) -> None:
         if self._role is not None:
             since_us, *held = self._role
             if role == tuple(held):
@@ -79,16 +78,16 @@ class NodeLane:
         self._role = None if role is None else (time_us, *role)
 
     def to_data(self, end_us: int) -> dict[str, Any]:
-        """The lane as plain data, once the history has ended."""
-        self._become(end_us, "up")
-        self._believe(end_us, None)
+        """Close the open spans, and return the lane as JSON data."""
+        self._set_process(end_us, "up")
+        self._set_role(end_us, None)
         return {"node": self.node, "name": self.name, "kind": self.kind, "roles": self.roles,
                 "conditions": sorted(self.conditions)}
 
 
 def node_lanes(header: dict[str, Any], events: Iterable[Event], describer: Describer, end_us: int) -> list[Any]:
-    """The lanes of all servers: controllers, brokers, ZooKeeper servers."""
-    # In ZooKeeper mode no quorum tells brokers of an epoch; their controllers do.
+    """Return the lanes of all controllers, brokers and ZooKeeper servers."""
+    # In ZooKeeper mode a broker learns the epoch from the controller's requests, not from a quorum.
     kinds = {node: "server" if header.get("controllers") else "broker" for node in header.get("brokers") or ()}
     kinds = {node: "server" for name in ("controllers", "zookeepers") for node in header.get(name) or ()} | kinds
     lanes = {node: NodeLane(node, describer.names(node), kind) for node, kind in kinds.items()}
@@ -99,7 +98,7 @@ def node_lanes(header: dict[str, Any], events: Iterable[Event], describer: Descr
         if lane is not None:
             lane.feed(event)
         if event.f == "control-request" and event.value["to"] in lanes:
-            lanes[event.value["to"]].told(event.time_us, (event.epochs or {})["controller_epoch"])
+            lanes[event.value["to"]].on_control_request(event.time_us, (event.epochs or {})["controller_epoch"])
     for fault in describer.faults:
         what = "cut" if fault.f in _CUTS else "slow" if fault.f in _SLOWS else None
         until_us = describer.end_us(fault)

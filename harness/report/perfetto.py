@@ -7,17 +7,17 @@ watermarks are counters, and messages are flows. Times are virtual microseconds.
 import json
 from typing import IO, Any
 
-from fencepost.harness.report.writing import CheckedRun, drawn
+from fencepost.harness.report.writing import CheckedRun, run_picture
 from fencepost.histories.event import OBSERVE
 
 _FAULTS, _NODES, _PARTITIONS, _CLIENTS = 1, 2, 3, 4
 _GROUPS = {_FAULTS: "faults", _NODES: "nodes", _PARTITIONS: "partitions", _CLIENTS: "clients"}
-_ROLES = {"leads": "leads", "follows": "follows", "elects": "asks for votes"}
+_ROLES = {"leads": "leads", "follows": "follows", "elects": "is a candidate"}
 
 
 def write_perfetto(run: CheckedRun, file: IO[str]) -> None:
-    """Write a run. Raises HistoryError where an event does not hold its facts."""
-    picture = drawn(run)
+    """Write a run as a trace. Raises HistoryError if an event lacks required fields."""
+    picture = run_picture(run)
     threads = _Threads()
     trace: list[dict[str, Any]] = [
         {"ph": "M", "name": "process_name", "pid": group, "args": {"name": name}} for group, name in _GROUPS.items()]
@@ -31,17 +31,17 @@ def write_perfetto(run: CheckedRun, file: IO[str]) -> None:
 
 
 class _Threads:
-    """Numbers the threads through all groups: Perfetto names a thread by its number alone."""
+    """Numbers threads uniquely across all groups, because Perfetto identifies a thread by its number alone."""
 
     def __init__(self) -> None:
         self._numbers: dict[tuple[int, Any], int] = {}
 
     def of(self, group: int, thing: Any) -> dict[str, int]:
-        """The fields that say on which thread an event is."""
+        """Return the fields that assign an event to a thread."""
         return {"pid": group, "tid": self._numbers.setdefault((group, thing), len(self._numbers) + len(_GROUPS) + 1)}
 
     def named(self, group: int, thing: Any, name: str) -> dict[str, Any]:
-        """The event that names a thread."""
+        """Return the metadata event that names a thread."""
         return {"ph": "M", "name": "thread_name", **self.of(group, thing), "args": {"name": name}}
 
 

@@ -1,7 +1,6 @@
-"""What a page draws of one history: plain data, in which events are named by their position.
+"""Turns a history into the JSON data that the page draws. The data refers to events by their position.
 
-`picture` is for histories with Fencepost's own observations, whole or torn; of a history that has only clients'
-operations there are the operations.
+The history may be complete or truncated. If it has no observations, only the client operations are shown.
 """
 
 from collections.abc import Sequence
@@ -15,54 +14,54 @@ from fencepost.harness.report.partition_lanes import partition_lanes
 from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.vocabulary import OBSERVATIONS
 
-#: How many events that led to a violation are marked, and to how many violations this is asked.
-_PAST, _ASKED = 40, 20
-_AWAY = {CONTROLLER: "no active controller", LEADER: "no leader that clients reach", WRITES: "no writes with acks=all",
+#: The maximum number of ancestors that are marked for a violation, and of violations that are shown.
+_MAX_ANCESTORS, _MAX_VIOLATIONS = 40, 20
+_OUTAGE_WORDS = {CONTROLLER: "no active controller", LEADER: "no reachable leader", WRITES: "no writes with acks=all",
          COORDINATOR: "no coordinator for its groups"}
 
 
 def picture(header: dict[str, Any], events: Sequence[Event], violations: Sequence[dict[str, Any]]) -> dict[str, Any]:
-    """The picture of a history and of what was found in it. violations: as in `results.json`.
+    """Return the picture of a history. violations: as in `results.json`.
 
-    Raises KeyError, TypeError, ValueError and the like where an event does not hold what the vocabulary says.
+    Raises KeyError, TypeError, ValueError or similar if an event does not match the vocabulary.
     """
     causes = Causes(header, events)
     describer = causes.describer
     end_us = max((event.time_us for event in events), default=0)
-    away = outages(header, events)
+    found = outages(header, events)
     positions = {event.index: position for position, event in enumerate(events)}
     return {
         "end_us": end_us,
         "events": events,
         "nodes": node_lanes(header, events, describer, end_us),
-        "partitions": _with_outages(partition_lanes(events, end_us), away),
-        "no_controller": [_away(outage) for outage in away if outage.what == CONTROLLER],
+        "partitions": _with_outages(partition_lanes(events, end_us), found),
+        "no_controller": [_outage_span(outage) for outage in found if outage.what == CONTROLLER],
         **_operations(header, events),
         "faults": _faults(describer, end_us, positions),
         "arrows": causes.messages,
         "violations": [
-            _violation(one, causes, positions) for one in violations[:_ASKED]],
+            _violation(one, causes, positions) for one in violations[:_MAX_VIOLATIONS]],
         "means": {f: OBSERVATIONS[f][-1] for f in sorted({event.f for event in events}) if f in OBSERVATIONS},
     }
 
 
-def _with_outages(lanes: list[dict[str, Any]], away: Sequence[Outage]) -> list[dict[str, Any]]:
-    """The partitions, each with the times at which clients could not use it."""
+def _with_outages(lanes: list[dict[str, Any]], found: Sequence[Outage]) -> list[dict[str, Any]]:
+    """Add to each partition's lane the intervals in which clients could not use it."""
     for lane in lanes:
-        lane["away"] = sorted(_away(outage) for outage in away if outage.key == lane["key"])
+        lane["away"] = sorted(_outage_span(outage) for outage in found if outage.key == lane["key"])
     return lanes
 
 
-def _away(outage: Outage) -> list[Any]:
-    """[from_us, to_us, what was away, in words with what began it]."""
-    words = _AWAY[outage.what] + (f", after {outage.fault}" if outage.fault else "")
+def _outage_span(outage: Outage) -> list[Any]:
+    """Return [from_us, to_us, service, description]."""
+    words = _OUTAGE_WORDS[outage.what] + (f", after {outage.fault}" if outage.fault else "")
     return [outage.from_us, outage.until_us, outage.what, words]
 
 
 def _violation(
     violation: dict[str, Any], causes: Causes, positions: dict[int, int]
 ) -> dict[str, Any]:
-    """A violation with the events that show it, those that explain it in words, and all that led to it."""
+    """Return a violation with its own events, its summary and its ancestors."""
     indexes = [index for index in violation.get("events") or () if index in positions]
     because = causes.summary(violation["time_us"], violation.get("node"), violation.get("key"), indexes)
     shown = [positions[index] for index in indexes]
@@ -70,11 +69,11 @@ def _violation(
         "rule": violation["rule"], "message": violation["message"], "time_us": violation["time_us"],
         "node": violation.get("node"), "key": violation.get("key"), "events": shown,
         "because": [[positions[cause.event], cause.words] for cause in because if cause.event is not None],
-        "past": causes.ancestors(shown, _PAST)}
+        "past": causes.ancestors(shown, _MAX_ANCESTORS)}
 
 
 def _faults(describer: Describer, end_us: int, positions: dict[int, int]) -> list[list[Any]]:
-    """[from_us, to_us, words, position of the event] of each fault that struck."""
+    """Return [from_us, to_us, description, position of the event] for each injected fault."""
     faults = []
     for fault in describer.faults:
         until_us = describer.end_us(fault)
@@ -84,9 +83,9 @@ def _faults(describer: Describer, end_us: int, positions: dict[int, int]) -> lis
 
 
 def _operations(header: dict[str, Any], events: Sequence[Event]) -> dict[str, Any]:
-    """The clients, and their operations: [client, position of the invocation, of the completion or None].
+    """Return the clients, and their operations as [client, position of the invocation, of the completion or None].
 
-    A process that left an operation in doubt is followed by one whose number is higher by the number of clients.
+    After an indeterminate operation, a client's process number grows by the number of clients, as in Jepsen.
     """
     clients = len(header.get("clients") or ())
     names = {index: f"client {index}" for index in range(clients)}

@@ -1,7 +1,7 @@
-"""Step by step what led to the violations of a run: what the debugger's `why` tells, for the report.
+"""The exact chain of causes for each violation, as the debugger's `why` prints it.
 
-This is exact, where the report's other causes are read out of the history, but it takes the run to be repeated. So only
-small runs have it, such as shrunk ones, and none that this version's model runs in another way.
+The chain needs a replay. So the report has it only for small runs, such as shrunk ones, and only if the current model
+reproduces the run.
 """
 
 from collections.abc import Sequence
@@ -12,18 +12,18 @@ from fencepost.harness.analysis.causes import Cause, Causes
 from fencepost.harness.debugger.stored_run import open_run
 from fencepost.histories.errors import FencepostError
 
-#: A run of so many events is repeated within a second.
-MOST_EVENTS = 5_000
-#: So many steps are told, the nearest to the violation.
+#: A run with this many events replays within a second.
+MAX_EVENTS = 5_000
+#: The number of steps that are shown, counted back from the violation.
 _STEPS = 8
 
 
 def steps_to_violations(run_directory: Path, events: int) -> Sequence[Sequence[Cause]]:
-    """For each violation the steps that led to it, the nearest first; nothing for a run that cannot be repeated.
+    """Return the steps that led to each violation, the latest first. Empty if the run is too long or does not replay.
 
-    events: how many the run has.
+    events: the number of events in the run.
     """
-    if events > MOST_EVENTS:
+    if events > MAX_EVENTS:
         return ()
     try:
         run = open_run(run_directory)

@@ -1,8 +1,7 @@
-"""A store as pages: its runs and campaigns, the report on each run, its history judged again.
+"""The HTTP server of `fencepost serve`: it lists a store's runs and campaigns, shows reports and rechecks histories.
 
-Nothing is written, and only whole runs that lie in the store itself are reached: a name in an address is looked up
-among them, never made into a path. To a server on this machine only this machine's names are answered, so that no page
-from elsewhere can read it.
+The server writes nothing and serves only complete runs inside the store. A name in a URL is looked up among these runs
+and never becomes a path. On a loopback address it accepts only loopback names as Host, which prevents DNS rebinding.
 """
 
 import json
@@ -26,7 +25,7 @@ LOOPBACK = ("127.0.0.1", "localhost", "::1")
 
 
 class StoreServer(ThreadingHTTPServer):
-    """Serves one store. Raises OSError where the address cannot be had."""
+    """Serves one store. Raises OSError if it cannot listen on the address."""
 
     daemon_threads = True
 
@@ -36,7 +35,7 @@ class StoreServer(ThreadingHTTPServer):
         super().__init__((host, port), _Handler)
 
     def runs(self) -> dict[str, Path]:
-        """The whole runs of the store by name, the one stored last first. Links that lead out of it are none."""
+        """Return the store's complete runs by name, newest first. Symbolic links that leave the store are ignored."""
         root = self.store.resolve()
         return {run.name: run for run in stored_runs(self.store) if run.resolve().parent == root}
 
@@ -46,10 +45,9 @@ class _Handler(BaseHTTPRequestHandler):
     server_version, sys_version = "fencepost", ""
 
     def do_GET(self) -> None:
-        """Answer with a page."""
         if self.server.names is not None and urlsplit(f"//{self.headers.get('Host', '')}").hostname not in (
                 self.server.names):
-            self.send_error(HTTPStatus.FORBIDDEN, "This server answers to the names of this machine only")
+            self.send_error(HTTPStatus.FORBIDDEN, "This server accepts only localhost as the host name")
             return
         parts = [unquote(part) for part in urlsplit(self.path).path.split("/")[1:]]
         run = self.server.runs().get(parts[1]) if len(parts) == 3 and parts[0] == "runs" else None
@@ -59,7 +57,7 @@ class _Handler(BaseHTTPRequestHandler):
             elif run is not None and parts[2] == "report":
                 self._answer(report_page(stored_run(run)), "text/html")
             elif run is not None and parts[2] == "check":
-                self._answer(json.dumps(_judged(run)), "application/json")
+                self._answer(json.dumps(_rechecked(run)), "application/json")
             else:
                 self.send_error(HTTPStatus.NOT_FOUND, "There is no such run in this store")
         except FencepostError as error:
@@ -75,27 +73,27 @@ class _Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def log_request(self, code: int | str = "-", size: int | str = "-") -> None:
-        """Say nothing of what was asked for."""
+        """Do not log requests."""
 
     def log_error(self, *args: Any) -> None:
-        """Say nothing of what was refused."""
+        """Do not log errors."""
 
 
-def _judged(run: Path) -> dict[str, Any]:
+def _rechecked(run: Path) -> dict[str, Any]:
     report = recheck(run)
     return {"verdict": report["verdict"], "rules": _rules(report)}
 
 
 def store_page(store: Path, runs: Mapping[str, Path]) -> str:
-    """The page about a whole store."""
+    """Return the page that lists a store."""
     return page(f"{store} - Fencepost", {
         "store": str(store), "runs": [_run_row(name, run) for name, run in runs.items()],
         "campaigns": [row for path in sorted(store.glob("campaign-*.json")) if (row := _campaign_row(path))]},
-        body="store.html", scripts=("words.js", "store.js"), asks=True)
+        body="store.html", scripts=("words.js", "store.js"), may_fetch=True)
 
 
 def _run_row(name: str, run: Path) -> dict[str, Any]:
-    """What the page tells of a run; of one that cannot be read, why."""
+    """Return a run's row in the table. If the run cannot be read, the row has the error."""
     row = {"name": name, "stored": _time(run / REPLAY), "replay": f"fencepost replay {run}"}
     try:
         results = stored_results(run)

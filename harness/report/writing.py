@@ -1,6 +1,6 @@
-"""The report of a stored run: read, drawn, written beside it as `report.html`.
+"""Reads a stored run and writes its report, `report.html`, into its directory.
 
-Of a failure that was shrunk, the page shows the shrunk run first and the original on demand, in the directory of each.
+If a failure was shrunk, both directories get a page that shows the shrunk run first and the original on demand.
 """
 
 import contextlib
@@ -28,20 +28,22 @@ from fencepost.histories.store import HISTORY, REPORT, history_file, run_file
 if TYPE_CHECKING:
     from fencepost.harness.runs.run import RunResult
 
-#: Ends the name of a shrunk run's directory.
+#: The suffix of a shrunk run's directory.
 SHRUNK = "-shrunk"
-#: A page is smaller than 3 MB: what a packed history may take, and an original beside a shrunk run.
-MOST_BYTES = 2_600_000
-#: Events that are left out first where a history is too long: nothing in the picture is drawn from them.
-_DULL = frozenset((
+#: The limit for the packed histories of one page, so that the page stays below 3 MB.
+MAX_BYTES = 2_600_000
+#: The events that are dropped first from a history that is too long. No lane depends on them.
+_ROUTINE = frozenset((
     "authorised", "zk-answered", "zk-apply", "zk-append", "zk-watch", "raft-fetch", "raft-append",
     "raft-high-watermark"))
 
 
 @dataclass(frozen=True, slots=True)
 class CheckedRun:
-    """A run and what was found in it. results: as `results.json` has them. notes: what is odd about the history.
-    steps: for each violation what led to it step by step, if that is known."""
+    """A run with the result of its check.
+
+    results: as in `results.json`. notes: warnings about the history. steps: the chain of each violation, if known.
+    """
 
     directory: Path
     results: dict[str, Any]
@@ -52,30 +54,30 @@ class CheckedRun:
 
 
 def stored_run(run_directory: Path) -> CheckedRun:
-    """A run as it is stored. Raises InputError or HistoryError, in one line."""
+    """Read a run with its stored results. Raises InputError or HistoryError."""
     if run_directory.name in ("", ".."):
-        run_directory = run_directory.resolve()  # the name tells which run it was shrunk from
+        run_directory = run_directory.resolve()  # the directory's name is needed to find the original or shrunk run
     results = stored_results(run_directory)
     history = read_history(run_file(run_directory, HISTORY))
     return CheckedRun(run_directory, results, history.header, history.events, history.notes)
 
 
 def read_with_results(history: Path, results: dict[str, Any]) -> CheckedRun:
-    """A history, or that of a run directory, with what was found in it now. Raises HistoryError."""
+    """Read a history file or a run directory, and attach the given results. Raises HistoryError."""
     read = read_history(history_file(history))
     return CheckedRun(history, results, read.header, read.events, read.notes)
 
 
 def write_report(run: CheckedRun, output: Path | None = None) -> Path:
-    """Write the report of a run; by default into its directory. Returns the file.
+    """Write a run's report, by default into its directory. Return the file.
 
-    Raises HistoryError where the history does not hold what one holds, StoreError where the page cannot be written.
+    Raises HistoryError if the history is malformed, and StoreError if the page cannot be written.
     """
     return write_page(output or run.directory / REPORT, report_page(run))
 
 
 def write_page(path: Path, text: str) -> Path:
-    """Write a page, so that it is there once it is whole. Returns the file; raises StoreError."""
+    """Write a page atomically. Return the file; raises StoreError."""
     unfinished = path.with_name(f".unfinished-{path.name}-{os.getpid()}")
     try:
         unfinished.write_text(text, encoding="utf-8")
@@ -89,9 +91,9 @@ def write_page(path: Path, text: str) -> Path:
 
 
 def report_failure(result: "RunResult", results: dict[str, Any]) -> str | None:
-    """Write the report of a run that was stored and broke a rule. Returns why there is none, in words, or None.
+    """Write the report of a stored run that is invalid. Return an error message if that fails, else None.
 
-    results: as `report` gives them.
+    results: as in `results.json`.
     """
     if result.run_directory is None or result.verdict != INVALID:
         return None
@@ -103,11 +105,11 @@ def report_failure(result: "RunResult", results: dict[str, Any]) -> str | None:
 
 
 def report_page(run: CheckedRun) -> str:
-    """The page about a run, and about what it was shrunk from or to, if that lies beside it."""
-    other = _other(run)
+    """Return the page for a run. It includes the shrunk or original run if that is in the same store."""
+    other = _counterpart(run)
     shrunk, original = (run, other) if run.directory.name.endswith(SHRUNK) else (other, run)
     pictures = []
-    room = MOST_BYTES
+    room = MAX_BYTES
     for name, one in (("Shrunk run", shrunk), ("Original run", original)):
         if one is not None:
             with_steps = replace(one, steps=steps_to_violations(one.directory, len(one.events)))
@@ -120,8 +122,8 @@ def report_page(run: CheckedRun) -> str:
     return page(f"{title} - Fencepost", {"title": title, "verdict": str(verdict), "pictures": pictures})
 
 
-def _other(run: CheckedRun) -> CheckedRun | None:
-    """The original of a shrunk run, or the shrunk run of an original; None where there is none to be read."""
+def _counterpart(run: CheckedRun) -> CheckedRun | None:
+    """Return the original of a shrunk run or the shrunk version of an original; None if it cannot be read."""
     directory = run.directory
     name = directory.name.removesuffix(SHRUNK) if directory.name.endswith(SHRUNK) else directory.name + SHRUNK
     if not directory.with_name(name).is_dir():
@@ -135,21 +137,21 @@ def _other(run: CheckedRun) -> CheckedRun | None:
 
 
 def _fitting(run: CheckedRun, room: int) -> tuple[str, list[str]]:
-    """The packed picture of as many events as there is room for, and what was left out, in words."""
+    """Return the packed picture of as many events as fit into `room` bytes, and a note if some were left out."""
     for events in _shorter_and_shorter(run):
-        text = packed(drawn(run, events))
+        text = packed(run_picture(run, events))
         if len(text) <= room:
             break
     missing = len(run.events) - len(events)
-    return text, [f"The history is long: {count(missing, 'event')} of {len(run.events):,} that lie farthest from the "
-                   "violation or say least are left out here."] if missing else []
+    return text, [f"The history is long, so {count(missing, 'event')} of {len(run.events):,} are left out here: "
+                  "routine events, and those farthest from the violation."] if missing else []
 
 
 def _shorter_and_shorter(run: CheckedRun) -> Iterator[Sequence[Event]]:
     yield run.events
     violations = run.results.get("violations", [])
     evidence = {index for violation in violations for index in violation.get("events") or ()}
-    events = [event for event in run.events if event.f not in _DULL or event.index in evidence]
+    events = [event for event in run.events if event.f not in _ROUTINE or event.index in evidence]
     yield events
     broken_us = violations[0]["time_us"] if violations else 0
     while len(events) > 1:
@@ -158,9 +160,9 @@ def _shorter_and_shorter(run: CheckedRun) -> Iterator[Sequence[Event]]:
         yield events
 
 
-def drawn(run: CheckedRun, events: Sequence[Event] | None = None) -> dict[str, Any]:
-    """The picture of a run, or of some of its events. Raises HistoryError where an event does not hold its facts."""
-    with facts_expected(run):
+def run_picture(run: CheckedRun, events: Sequence[Event] | None = None) -> dict[str, Any]:
+    """Return the picture of a run or of some of its events. Raises HistoryError if an event lacks required fields."""
+    with malformed_events_reported(run):
         data = picture(run.header, run.events if events is None else events, run.results.get("violations", []))
     for violation, reported in zip(data["violations"], run.results.get("violations", []), strict=False):
         violation["means"] = rule_words(violation["rule"], reported.get("checker"), run.header.get("mode"))
@@ -172,18 +174,18 @@ def drawn(run: CheckedRun, events: Sequence[Event] | None = None) -> dict[str, A
 
 
 @contextlib.contextmanager
-def facts_expected(run: CheckedRun) -> Iterator[None]:
-    """For code that takes facts out of events as the vocabulary has them. Raises HistoryError where one lacks them."""
+def malformed_events_reported(run: CheckedRun) -> Iterator[None]:
+    """Convert the errors that a malformed event causes inside the block into a HistoryError."""
     try:
         yield
     except (AssertionError, AttributeError, IndexError, KeyError, TypeError, ValueError) as error:
         raise HistoryError(
-            f"{run.directory}: its history cannot be drawn, for an event is not as docs/reference/history-format.md "
-            f"says ({type(error).__name__}: {error})") from None
+            f"{run.directory}: the history cannot be drawn, because an event does not match "
+            f"docs/reference/history-format.md ({type(error).__name__}: {error})") from None
 
 
 def _facts(run: CheckedRun) -> str:
-    """What the run was, in a line."""
+    """Return the line that summarises the run."""
     results, end_us = run.results, run.events[-1].time_us if run.events else 0
     bugs = results["bugs"] if isinstance(results.get("bugs"), list) else []
     return " · ".join([
@@ -194,17 +196,17 @@ def _facts(run: CheckedRun) -> str:
         f"fencepost {'check' if 'target' in run.header else 'replay'} {_shown(run.directory)}"])
 
 
-def _cluster_words(judged: Any) -> list[str]:
-    """The release, the nodes, and the settings that the seed drew; results of real clusters and old ones lack them."""
-    if not isinstance(judged, dict) or not isinstance(judged.get("drawn"), list | tuple):
+def _cluster_words(config: Any) -> list[str]:
+    """Return the release, the nodes and the generated settings. Old results and those of real clusters lack them."""
+    if not isinstance(config, dict) or not isinstance(config.get("drawn"), list | tuple):
         return []
-    settings = [str(words) for words in judged["drawn"] if "=" in str(words)]
-    return [f"Kafka {judged.get('release')}, {judged.get('nodes')}",
+    settings = [str(words) for words in config["drawn"] if "=" in str(words)]
+    return [f"Kafka {config.get('release')}, {config.get('nodes')}",
             *([f"{GENERATED}: {', '.join(settings)}"] if settings else [])]
 
 
 def _shown(directory: Path) -> str:
-    """A directory as seen from here, if it lies below: the page may be sent to others."""
+    """Return the path relative to the working directory if possible, because the page may be shared."""
     here = Path.cwd()
     return str(directory.relative_to(here) if directory.is_relative_to(here) else directory)
 

@@ -1,1 +1,1 @@
-"""How long a cluster was away: measured on a history, added up over runs, told by fault and setting."""
+"""Downtime: measured on a history, summed over runs, and attributed to a fault and a setting."""

@@ -11,40 +11,40 @@ from fencepost.histories.event import FAULT, Event
 from fencepost.histories.fault_traits import Trait, has_trait
 
 FOREVER_US = 1 << 62
-#: Fields of faults that leave the links which they touch open.
+#: A fault with one of these fields degrades its links but does not cut them.
 _OPEN = ("latency_us", "delay_us", "loss_per_mille", "period_us")
 
 
-class Reach:
-    """Takes a history's faults and what processes say of themselves.
+class Reachability:
+    """Tracks faults and process events.
 
-    next_end_us: when the next cut ends by itself; `end_cuts` is to be called then.
+    next_end_us: the time at which the next cut expires. The caller must call `end_cuts` then.
     """
 
     CONSUMES = ("node-started", "node-resumed", "node-stopped", "node-paused")
 
     def __init__(self) -> None:
         self.next_end_us = FOREVER_US
-        self._away: dict[int, None] = {}
-        #: directed link -> until when it is cut
+        self._unavailable: dict[int, None] = {}
+        #: directed link -> the end of its cut
         self._cuts: dict[tuple[int, int], int] = {}
-        #: directed link -> from when until when each `hold` stalls its connections
+        #: directed link -> (start, end) of each `hold`
         self._holds: dict[tuple[int, int], list[tuple[int, int]]] = {}
-        #: node -> the kinds of the faults that hit it, with their ends; the last one and those still active then
-        self._struck: dict[int, list[tuple[str, int]]] = {}
+        #: node -> (kind, end) of the last fault that hit it, and of the faults that were still active then
+        self._faults: dict[int, list[tuple[str, int]]] = {}
 
-    def take(self, event: Event) -> bool:
-        """Learn from an event; whether another node may answer now, or one less."""
+    def feed(self, event: Event) -> bool:
+        """Process an event. Return whether reachability may have changed."""
         if event.type == FAULT:
             return self._heal(event) if event.f == "heal" else self._fault(event)
         if event.node is not None and event.f in ("node-stopped", "node-paused"):
-            self._away[event.node] = None
+            self._unavailable[event.node] = None
         elif event.node is not None:
-            self._away.pop(event.node, None)
+            self._unavailable.pop(event.node, None)
         return True
 
     def end_cuts(self, now_us: int) -> None:
-        """Links heal on their own."""
+        """Remove the cuts and holds that have expired."""
         self._cuts = {link: until_us for link, until_us in self._cuts.items() if until_us > now_us}
         self._holds = {link: left for link, holds in self._holds.items()
                        if (left := [hold for hold in holds if hold[1] > now_us])}
@@ -66,27 +66,27 @@ class Reach:
         return (one, other) in self._cuts or (other, one) in self._cuts
 
     def runs(self, node: int | None) -> bool:
-        """Whether there is such a node, and it is neither down nor paused."""
-        return node is not None and node not in self._away
+        """Return whether the node is neither down nor paused. False for None."""
+        return node is not None and node not in self._unavailable
 
-    def answers(self, one: int, other: int) -> bool:
-        """Whether both run and hear each other."""
-        return one not in self._away and other not in self._away and not self.is_cut(one, other)
+    def connected(self, one: int, other: int) -> bool:
+        """Return whether both nodes run and can reach each other."""
+        return one not in self._unavailable and other not in self._unavailable and not self.is_cut(one, other)
 
-    def answers_most(self, node: int, others: Sequence[int], passed_us: int = FOREVER_US) -> bool:
-        """Whether more than half of the others answer it; it answers itself. True if there are no others.
+    def reaches_majority(self, node: int, others: Sequence[int], passed_us: int = FOREVER_US) -> bool:
+        """Return whether the node reaches a majority of `others`, which may include itself. True if there are none.
 
-        passed_us: as of `is_stalled`. By default no `hold` counts.
+        passed_us: as in `is_stalled`. By default holds are ignored.
         """
         return not others or len(others) < 2 * sum(
-            node == other or (self.answers(node, other) and not self.is_stalled(node, other, passed_us))
+            node == other or (self.connected(node, other) and not self.is_stalled(node, other, passed_us))
             for other in others)
 
     def fault_at(self, nodes: Iterable[int | None], now_us: int) -> str | None:
-        """The kind of fault that strikes one of the nodes, or took it away; the first node that has one counts."""
+        """Return the kind of the fault that is active at one of the nodes or has stopped it. Earlier nodes win."""
         for node in nodes:
-            for kind, until_us in reversed([] if node is None else self._struck.get(node, [])):
-                if until_us >= now_us or node in self._away:
+            for kind, until_us in reversed([] if node is None else self._faults.get(node, [])):
+                if until_us >= now_us or node in self._unavailable:
                     return kind
         return None
 
@@ -104,10 +104,10 @@ class Reach:
         links = [(one, other) for one, other in value.get("links") or ()]
         is_open = any(value.get(name) for name in _OPEN)
         for node in dict.fromkeys([*value.get("nodes", ()), *(end for link in links for end in link)]):
-            active = [fault for fault in self._struck.get(node, ()) if fault[1] >= event.time_us]
+            active = [fault for fault in self._faults.get(node, ()) if fault[1] >= event.time_us]
             # A fault that only delays is the cause where no other is active.
             active.insert(0 if is_open else len(active), (event.f, until_us))
-            self._struck[node] = active
+            self._faults[node] = active
         if not links or is_open or until_us <= event.time_us:
             return False
         for link in links:

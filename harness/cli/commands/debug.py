@@ -11,18 +11,18 @@ from fencepost.harness.cli.run_argument import chosen_run, run_argument, store_t
 @run_argument
 @store_to_look_in
 def debug(run_dir: Path | None, store: Path) -> int:
-    """Step through a stored run, the latest if none is named, forwards and back.
+    """Step forwards and back through a stored run (default: the latest).
 
-    Commands are read from the terminal, or from a pipe: `echo why | fencepost debug`. `help` lists them.
+    Commands are read from the terminal or from a pipe: `echo why | fencepost debug`. The command `help` lists them.
     """
     return open_session(chosen_run(run_dir, store))
 
 
 def open_session(run_dir: Path) -> int:
-    """Open the debugger on a stored run; returns the exit code."""
+    """Open the debugger on a stored run. Return the exit code."""
     from fencepost.harness.debugger.session import Session
     from fencepost.harness.debugger.stored_run import open_run
-    from fencepost.harness.debugger.terminal import talk
+    from fencepost.harness.debugger.terminal import run_session
     from fencepost.harness.terminal.progress import Progress
     from fencepost.harness.text.printer import Printer
 
@@ -30,4 +30,4 @@ def open_session(run_dir: Path) -> int:
         run = open_run(run_dir, watch)
     session = Session(run, Printer(), Progress)
     session.begin()
-    return talk(session)
+    return run_session(session)

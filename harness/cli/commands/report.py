@@ -11,26 +11,26 @@ from fencepost.harness.text.plain import say
 from fencepost.histories.errors import EXIT_VALID
 
 
-@click.command(short_help="Write a page that shows a run: what was broken, and what led to it.")
+@click.command(short_help="Write an HTML report of a run: the violation and its causes.")
 @run_argument
 @store_to_look_in
 @click.option("--output", "-o", type=path_type(), help="Where to write the page.  [default: report.html in RUN_DIR]")
 def report(run_dir: Path | None, store: Path, output: Path | None) -> int:
-    """Write one HTML file that shows a stored run, the latest if none is named.
+    """Write one HTML file that shows a stored run (default: the latest).
 
     \b
     fencepost report store/kraft-7
     fencepost report -o failure.html
 
-    It needs no network and can be sent to anybody: what was broken, the decision that was wrong, what led to it, and a
-    timeline of nodes, partitions, clients and faults.
+    It shows the rule, the violation, what led to it, and a timeline of nodes, partitions, clients and faults. The file
+    needs no network, so you can share it.
     """
     run_dir = chosen_run(run_dir, store)
     from fencepost.harness.report.writing import stored_run, write_report
     from fencepost.harness.terminal.progress import Progress
 
     with Progress() as watch:
-        watch.begin(f"drawing {run_dir}")
+        watch.begin(f"writing the report of {run_dir}")
         path = write_report(stored_run(run_dir), output)
     say(f"report   {shlex.quote(str(path))}")
     return EXIT_VALID

@@ -1,9 +1,9 @@
 "use strict";
-/* Charts: rate and latency of the clients' operations, on the picture's own time axis. */
+/* The rate and the latency of client operations, on the timeline's axis. */
 
 class RateRow {
   constructor(operations, events) {
-    this.label = "operations a second";
+    this.label = "operations per second";
     this.height = 56;
     this.done = operations
       .filter(each => each[2] !== null)
@@ -32,7 +32,7 @@ class RateRow {
     scaleLabel(view, clock.own ? `${most}` : `${Number(((most / step) * 1e6).toPrecision(2))}/s`, top);
   }
 
-  told() {
+  describe() {
     return "";
   }
 }

@@ -6,10 +6,10 @@ class ClientRow {
     this.label = name;
     this.client = client;
     this.operations = operations;
-    // A history without servers has room for what was read and written.
+    // A history without servers has room to show arguments and results.
     this.height = tall ? 26 : 16;
     this.events = events;
-    // The outcome's rank decides what is seen where many operations share a pixel.
+    // Where several operations share a pixel, the outcome with the highest rank is shown.
     this.spans = operations.map(([, begin, end]) => [
       events[begin][TIME],
       end === null ? Infinity : events[end][TIME],
@@ -42,7 +42,7 @@ class ClientRow {
       written(view, this.words(begin, end), left, width, top + height / 2);
   }
 
-  /** An operation with what it was given and what it gave. */
+  /** Describe an operation with its argument and its result. */
   words(begin, end) {
     const event = this.events[begin],
       given = event[VALUE] === null ? "" : ` ${plain(event[VALUE])}`;
@@ -50,7 +50,7 @@ class ClientRow {
     return `${event[F]}${given}${result === given || end === null ? "" : ` →${result}`}`;
   }
 
-  told(time) {
+  describe(time) {
     const at = this.spans.find(each => each[0] <= time && time <= each[1]);
     if (!at) return "";
     const [from, to, outcome, begin, end] = at,

@@ -1,10 +1,10 @@
 "use strict";
-/* Marks on the rows: what led to the violation, the messages, the event that was chosen, what was searched for. */
+/* Marks on top of the rows: causes, messages, the selected event and search results. */
 
 /** With more messages in view, only those that led to the violation are drawn. */
 const MANY_ARROWS = 150;
 
-/** A line at each event that was found. */
+/** Draw a line at each search result. */
 function drawSearch(timeline, view) {
   timeline.context.fillStyle = timeline.paint.epochs[1];
   timeline.context.globalAlpha = 0.35;
@@ -19,7 +19,7 @@ function drawSearch(timeline, view) {
   timeline.context.globalAlpha = 1;
 }
 
-/** Messages whose both ends are known: those that led to the violation, and the others once there are few in view. */
+/** Draw the messages that led to the violation, and the others if only a few are in view. */
 function drawArrows(timeline, view) {
   const {context, paint} = timeline,
     past = new Set(timeline.violation ? timeline.violation.past : []);
@@ -41,7 +41,7 @@ function drawArrows(timeline, view) {
   context.globalAlpha = 1;
 }
 
-/** The causal past as dots, what is told in words as numbers, and the moment of the violation as a line. */
+/** Draw the ancestors as dots, the summary's events as numbers, and the violation as a line. */
 function drawViolation(timeline, view) {
   const {context, paint, violation} = timeline;
   if (!violation) return;
@@ -62,7 +62,7 @@ function drawViolation(timeline, view) {
   const taken = [];
   const decisive = violation.events[violation.events.length - 1];
   if (decisive !== undefined) pin(timeline, view, "!", decisive, taken, paint.broken);
-  // The last first: where marks would lie on each other, the earlier ones move to the left.
+  // Draw the latest first, so that earlier marks move to the left where they overlap.
   for (let place = violation.because.length - 1; place >= 0; place--)
     pin(timeline, view, `${place + 1}`, violation.because[place][0], taken, paint.ink);
 }

@@ -1,8 +1,8 @@
 "use strict";
-/* An order of operations: how far they can be placed one after the other, or a cycle in which each comes before the
+/* An order of operations: either a partial linearization, or a cycle in which each operation must come before the
    next. */
 
-/** Points where each operation may have taken effect, in their order, with a line through them. */
+/** Draw a point where each operation can have taken effect, and connect the points in order. */
 function drawOrder(timeline, view, order) {
   if (!order) return;
   const {context, paint} = timeline;
@@ -18,7 +18,7 @@ function drawOrder(timeline, view, order) {
     if (Math.max(x, toX) >= view.left && Math.min(x, toX) <= view.right) arrow(context, x, y, toX, toY);
 }
 
-/** The orders that were tried, each with why it cannot go on; a click draws it. */
+/** List the orders that were tried, each with the reason why it fails. A click draws the order. */
 function orderWords(orders) {
   if (!orders.some(order => order.reason)) return [];
   const items = orders.map((order, place) =>
@@ -38,5 +38,5 @@ function orderWords(orders) {
       ),
     ),
   );
-  return [element("h2", {}, "How far the operations before it can be placed"), element("ol", {}, ...items)];
+  return [element("h2", {}, "Possible orders of the earlier operations"), element("ol", {}, ...items)];
 }

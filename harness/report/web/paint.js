@@ -1,9 +1,9 @@
 "use strict";
-/* Paint: colours by epoch and outcome, and textures, so that nothing is told by colour alone. */
+/* Colours for epochs and outcomes, and textures, so that no information depends on colour alone. */
 
 const EPOCH_COLOURS = 5;
 
-/** The colours of the page's present theme, and patterns in them. */
+/** The colours and patterns of the current theme. */
 class Paint {
   constructor(context) {
     const style = getComputedStyle(document.documentElement);
@@ -20,7 +20,7 @@ class Paint {
     this.outcomes = {ok: this.colour("ok"), fail: this.colour("fail"), info: this.colour("info")};
   }
 
-  /** The colour of an epoch; the next epochs have others. */
+  /** The colour of an epoch. Consecutive epochs have different colours. */
   epoch(number) {
     return this.epochs[((number % EPOCH_COLOURS) + EPOCH_COLOURS) % EPOCH_COLOURS];
   }
@@ -61,17 +61,17 @@ function tile(kind, colour) {
   return canvas;
 }
 
-/** What the colours and textures mean, each beside a sample. */
+/** Show the legend of colours and textures. */
 function legend(place, paint, servers) {
   const ofServers = [
     ["leads, in the colour of its epoch", [paint.epoch(1), 1]],
     ["follows", [paint.epoch(1), 0.28]],
-    ["asks for votes", [paint.epoch(1), 0.28], ["elects", paint.epoch(1)]],
+    ["is a candidate", [paint.epoch(1), 0.28], ["elects", paint.epoch(1)]],
     ["paused", [paint.panel, 1], ["paused", paint.ink]],
     ["cut off", [paint.panel, 1], ["cut", paint.ink]],
     ["slow", [paint.panel, 1], ["slow", paint.ink]],
     ["down, or not in the ISR", null],
-    ["no leader that clients reach", [paint.broken, 1]],
+    ["no reachable leader", [paint.broken, 1]],
     ["no writes with acks=all", [paint.paper, 1], ["paused", paint.broken]],
   ];
   const ofClients = [

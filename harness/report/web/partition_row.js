@@ -1,5 +1,5 @@
 "use strict";
-/* The row of a partition: a stripe a replica, the high watermark, and when clients could not use it. */
+/* The row of a partition: one stripe for each replica, the high watermark, and the outages. */
 
 class PartitionRow {
   constructor(lane) {
@@ -9,7 +9,7 @@ class PartitionRow {
     this.height = lane.replicas.length * STRIPE + 22;
   }
 
-  /** Where a replica's stripe begins below the row's top. */
+  /** The offset of a replica's stripe from the top of the row. */
   offset(node) {
     return (this.places.get(node) || 0) * STRIPE;
   }
@@ -44,7 +44,7 @@ class PartitionRow {
       }
     }
     this.drawWatermark(view, top + this.places.size * STRIPE);
-    drawAway(view, this.lane.away, top + this.places.size * STRIPE + 13, 4);
+    drawOutages(view, this.lane.away, top + this.places.size * STRIPE + 13, 4);
     for (const [time, node, end, before] of this.lane.cuts) {
       if (time < view.from || time > view.to) continue;
       const x = view.x(time),
@@ -60,7 +60,7 @@ class PartitionRow {
     context.restore();
   }
 
-  /** When a replica was not in the ISR: [from, to] in microseconds. */
+  /** The intervals in which a replica was not in the ISR: [from, to] in microseconds. */
   outside(node) {
     const {isr} = this.lane,
       spans = [];
@@ -98,26 +98,26 @@ class PartitionRow {
     context.stroke();
   }
 
-  told(time) {
+  describe(time) {
     const last = steps => steps.findLast(step => step[0] <= time);
     const leaders = this.lane.roles.filter(each => each[2] === "leads" && each[0] <= time && time <= each[1]);
-    const away = this.lane.away.filter(each => each[0] <= time && time <= each[1]).map(each => each[3]);
+    const outages = this.lane.away.filter(each => each[0] <= time && time <= each[1]).map(each => each[3]);
     const isr = last(this.lane.isr),
       mark = last(this.lane.watermarks);
     return [
-      leaders.length ? leaders.map(each => `${each[4]} leads in epoch ${each[3]}`).join(" and ") : "nobody leads",
+      leaders.length ? leaders.map(each => `${each[4]} leads in epoch ${each[3]}`).join(" and ") : "no leader",
       isr ? `ISR ${isr[1].join(", ")}` : null,
       mark ? `high watermark ${mark[1]}` : null,
-      ...away,
+      ...outages,
     ]
       .filter(each => each)
       .join("; ");
   }
 }
 
-/** What was away: without a leader full, else striped. */
-function drawAway(view, away, top, height) {
-  for (const [[, , what], left, width] of visible(away, view)) {
+/** Draw outages: solid if there was no leader, otherwise striped. */
+function drawOutages(view, outages, top, height) {
+  for (const [[, , what], left, width] of visible(outages, view)) {
     view.context.fillStyle =
       what === "writes" || what === "coordinator" ? view.paint.texture("paused", view.paint.broken) : view.paint.broken;
     view.context.fillRect(left, top, width, height);

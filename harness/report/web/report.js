@@ -1,11 +1,11 @@
 "use strict";
-/* The page: words at the top, the tools, the timeline, the event that was chosen.
+/* The report page: the summary, the toolbar, the timeline and the selected event.
    Its data: {title, verdict, pictures: [{name, facts, notes: [text, ...], packed}, ...]}; a picture is packed as
    gzipped JSON in base 64, and unpacked when it is looked at (`picture.py` says what it holds). */
 
 const KEYS =
   "Drag to move, Ctrl + wheel to zoom. Keys: ← → move, + − zoom, n and p next and previous step, v what led " +
-  "to it, m the moment, 0 whole run, / search.";
+  "to it, m violation, 0 whole run, / search.";
 
 const report = JSON.parse(document.getElementById("data").textContent);
 const places = Object.fromEntries(
@@ -20,14 +20,14 @@ async function unpack(text) {
   return new Response(new Blob([bytes]).stream().pipeThrough(new DecompressionStream("gzip"))).json();
 }
 
-/** What the address says is to be shown: picture, violation, event, from, to. */
+/** Parse the URL's fragment: picture, violation, event, from, to. */
 function address() {
   return Object.fromEntries(
     [...new URLSearchParams(location.hash.slice(1))].map(([name, value]) => [name, Number(value)]),
   );
 }
 
-/** The address of what is shown, to send to somebody. */
+/** Return a URL fragment for the current view, for sharing. */
 function link() {
   const {from, to} = timeline.view();
   const parts = {picture: shown, violation, from: Math.round(from), to: Math.round(to)};
@@ -59,14 +59,14 @@ async function open(number, wanted = {}) {
     : broken
       ? broken.events[broken.events.length - 1]
       : undefined;
-  fill(places.details, element("p", {}, "Click on an event to read it."));
+  fill(places.details, element("p", {}, "Click an event to see its details."));
   if (event !== undefined) choose(event, false);
   document.documentElement.dataset.ready = "yes";
 }
 
-/** Read an event, and mark it. */
+/** Select an event and show its details. */
 function choose(position, moves = true) {
-  if (position === undefined) return; // of a long history it may have been left out
+  if (position === undefined) return; // a long history may have dropped it
   const {picture} = timeline,
     event = picture.events[position];
   timeline.select(position, moves);
@@ -75,9 +75,9 @@ function choose(position, moves = true) {
     ["kind", event[TYPE]],
   ];
   const named = node => (picture.nodes.find(lane => lane.node === node) || {name: `node ${node}`}).name;
-  if (event[NODE] !== null) rows.push(["where", named(event[NODE])]);
+  if (event[NODE] !== null) rows.push(["node", named(event[NODE])]);
   if (event[PROCESS] !== null) rows.push(["process", event[PROCESS]]);
-  if (event[KEY] !== null) rows.push(["about", event[KEY]]);
+  if (event[KEY] !== null) rows.push(["key", event[KEY]]);
   if (event[ERROR] !== null) rows.push(["error", event[ERROR]]);
   if (event[EPOCHS]) rows.push(["epochs", epochWords(event[EPOCHS])]);
   if (event[VALUE] !== null && typeof event[VALUE] === "object" && !Array.isArray(event[VALUE]))
@@ -106,7 +106,7 @@ function choose(position, moves = true) {
   );
 }
 
-/** The rule, the decision that was wrong, what led to it. */
+/** Write the rule, the violation and what led to it. */
 function writeWords(picture) {
   const broken = picture.violations[violation],
     verdict = element("span", {class: report.verdict}, report.verdict.toUpperCase());
@@ -128,7 +128,7 @@ function writeWords(picture) {
     return;
   }
   const last = broken.events[broken.events.length - 1];
-  const [decision, cause] = broken.headings || ["The decision that was wrong", "What led to it"];
+  const [decision, cause] = broken.headings || ["Violation", "What led to it"];
   fill(
     places.words,
     element("h1", {}, verdict, ` ${broken.rule} at ${seconds(broken.time_us)}`),
@@ -145,9 +145,9 @@ function writeWords(picture) {
   );
 }
 
-/** What set off what, from the violation back, on demand. */
+/** Return the chain of causes as a collapsed list, the latest first. */
 function stepByStep(steps) {
-  const told = ([position, words]) =>
+  const describe = ([position, words]) =>
     position === null
       ? element("span", {class: "step"}, words)
       : element("button", {class: "step", onclick: () => choose(position)}, words);
@@ -155,8 +155,8 @@ function stepByStep(steps) {
     ? element(
         "details",
         {},
-        element("summary", {}, "Step by step, from the decision back"),
-        element("ol", {}, ...steps.map(each => element("li", {}, told(each)))),
+        element("summary", {}, "Step by step, latest first"),
+        element("ol", {}, ...steps.map(each => element("li", {}, describe(each)))),
       )
     : null;
 }

@@ -1,12 +1,12 @@
 "use strict";
-/* Rows: what lies above what in the picture, and how each row is drawn.
+/* The rows of the timeline, and how each is drawn.
    A row has a height, a label, and draw(view, top): view.x(time_us) is the place of a time, view.from and view.to
-   are the times shown. told(time_us) is what stands there, in words. */
+   are the times shown. describe(time_us) returns the text for the row at that time. */
 
 const MAX_FAULT_ROWS = 6,
   STRIPE = 11;
 
-/** Whether [from, to] is in view and not thinner than the eye sees; thin ones are drawn as one where they touch. */
+/** Yield the [from, to] spans in view, each with its left edge and width. Thin spans that touch are merged. */
 function* visible(spans, view) {
   let drawn = -1;
   for (const each of spans) {
@@ -20,7 +20,7 @@ function* visible(spans, view) {
   }
 }
 
-/** Who leads, follows and elects: full, pale and striped, in the colour of the epoch. */
+/** Draw a role in its epoch's colour: solid for a leader, pale for a follower, striped for a candidate. */
 function drawRole(view, role, epoch, left, top, width, height) {
   const {context, paint} = view;
   context.fillStyle = paint.paper;
@@ -35,7 +35,7 @@ function drawRole(view, role, epoch, left, top, width, height) {
   }
 }
 
-/** Text that begins at a place if there is room for it. */
+/** Draw text if it fits. */
 function fitted(view, text, left, width, middle, colour) {
   const {context} = view;
   if (width < 14 || context.measureText(text).width > width - 6) return false;
@@ -44,7 +44,7 @@ function fitted(view, text, left, width, middle, colour) {
   return true;
 }
 
-/** The same on any ground: with an edge around the letters. */
+/** Draw text with an outline, so that it is readable on any background. */
 function written(view, text, left, width, middle) {
   const {context, paint} = view;
   if (width < 14 || context.measureText(text).width > width - 6) return false;
@@ -85,7 +85,7 @@ class NodeRow {
     for (const [[, , role, epoch], left, width] of visible(this.lane.roles, view)) {
       const words = {
         leads: `leads, epoch ${epoch}`,
-        elects: `asks for votes, epoch ${epoch}`,
+        elects: `candidate, epoch ${epoch}`,
         follows: `epoch ${epoch}`,
       }[role];
       if (!written(view, words, left + 10, width - 10, top + height / 2))
@@ -93,12 +93,12 @@ class NodeRow {
     }
   }
 
-  /** What is at a time, in words. */
-  told(time) {
+  /** Describe the node's state at a time. */
+  describe(time) {
     const at = spans => spans.find(each => each[0] <= time && time <= each[1]);
     const role = at(this.lane.roles),
       states = this.lane.conditions.filter(each => each[0] <= time && time <= each[1]);
-    const words = {leads: "leads", follows: "follows", elects: "asks for votes"};
+    const words = {leads: "leads", follows: "follows", elects: "is a candidate"};
     return [role ? `${words[role[2]]} in epoch ${role[3]}` : null, ...states.map(each => each[2])]
       .filter(each => each)
       .join(", ");
@@ -134,7 +134,7 @@ class FaultRow {
     });
   }
 
-  told(time) {
+  describe(time) {
     return this.faults
       .filter(each => each[0] <= time && time <= each[1])
       .map(each => each[2])
@@ -142,7 +142,7 @@ class FaultRow {
   }
 }
 
-/** Faults in as few rows as none of them needs to share its time. */
+/** Pack the faults into as few rows as possible without overlaps. */
 function faultRows(faults) {
   const rows = [];
   for (const fault of faults) {
@@ -154,12 +154,12 @@ function faultRows(faults) {
   return rows.map((row, place) => new FaultRow(row, place ? "" : "faults"));
 }
 
-/** When there was no active controller that works. */
-function awayRows(away) {
-  return away.length
+/** The row of controller outages, if there were any. */
+function outageRows(outages) {
+  return outages.length
     ? [
         new FaultRow(
-          away.map(([from, to, , words]) => [from, to, words, null]),
+          outages.map(([from, to, , words]) => [from, to, words, null]),
           "no controller",
         ),
       ]

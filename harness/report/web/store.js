@@ -1,10 +1,10 @@
 "use strict";
-/* The store: tables of runs and campaigns, sorted by a click on a head, filtered by words.
+/* The store page: tables of runs and campaigns, which can be sorted and filtered.
    Its data: {store, runs: [{name, verdict, rules, faults, mode, seed, stored, replay}, ...], campaigns: [...]}. */
 
 const store = JSON.parse(document.getElementById("data").textContent);
 
-/** How many there are, in words. */
+/** Return a count with its noun. */
 function counted(rows, thing) {
   return `${rows.length} ${thing}${rows.length === 1 ? "" : "s"}`;
 }
@@ -14,28 +14,28 @@ function verdictCell(row) {
   return element("strong", {class: row.verdict}, row.verdict);
 }
 
-/** What can be done with a run: read its report, judge it again, copy the line that replays it. */
+/** The actions for a run: open its report, check it again, copy its replay command. */
 function actions(row) {
   const address = `/runs/${encodeURIComponent(row.name)}`;
-  const judge = element("button", {type: "button"}, "Judge again");
-  judge.addEventListener("click", async () => {
-    judge.disabled = true;
-    judge.textContent = "judging...";
+  const check = element("button", {type: "button"}, "Check again");
+  check.addEventListener("click", async () => {
+    check.disabled = true;
+    check.textContent = "checking...";
     const answer = await fetch(`${address}/check`);
     const now = answer.ok ? await answer.json() : {verdict: "unreadable", rules: ""};
-    judge.textContent = `now ${now.verdict} ${now.rules}`;
-    judge.disabled = false;
+    check.textContent = `now ${now.verdict} ${now.rules}`;
+    check.disabled = false;
   });
-  const copy = element("button", {type: "button", title: row.replay}, "Copy replay line");
+  const copy = element("button", {type: "button", title: row.replay}, "Copy replay command");
   copy.addEventListener("click", async () => {
     await navigator.clipboard.writeText(row.replay);
     copy.textContent = "Copied";
   });
-  return element("span", {class: "actions"}, element("a", {href: `${address}/report`}, "Report"), judge, copy);
+  return element("span", {class: "actions"}, element("a", {href: `${address}/report`}, "Report"), check, copy);
 }
 
-/** A table that its user sorts, below how many it shows.
-    columns: [head, how a row's cell is made, or null: the row's field of that name]. */
+/** A sortable table, with the number of visible rows above it.
+    columns: [heading, a function that makes a row's cell, or null for the row's field of that name]. */
 function table(rows, thing, columns) {
   const body = element("tbody"),
     title = element("h2");

@@ -7,13 +7,13 @@ const LABELS = 166,
   NEAR = 9;
 
 class Timeline {
-  /** picture: the unpacked data. chosen(position): an event was clicked. hovered(text): what the mouse is on. */
+  /** picture: the unpacked data. chosen(position) is called on a click, hovered(text) when the mouse moves. */
   constructor(canvas, picture, {chosen, hovered}) {
     Object.assign(this, {canvas, picture, chosen, hovered});
     this.context = canvas.getContext("2d");
     this.events = picture.events;
     this.end = picture.end_us * 1.01 || 1;
-    // What is the least to look at: microseconds, or as small a part of a foreign history's time.
+    // The limit of zooming: microseconds, or the same fraction of a history with another unit.
     this.grain = clock.own ? this.end / 5000 : 1;
     this.violation = picture.violations[0] || null;
     this.selected = null;
@@ -48,7 +48,7 @@ class Timeline {
     this.selection.on(".zoom", null);
   }
 
-  /** Build the rows that the filters leave, one group below the other. */
+  /** Build the rows that pass the filters, group by group. */
   arrange() {
     const {picture, filter} = this,
       {operations} = picture;
@@ -59,9 +59,9 @@ class Timeline {
     const partitions = picture.partitions
       .filter(lane => kept("partition", lane.key))
       .map(lane => new PartitionRow(lane));
-    // What the violation is about comes first, so that it is in view.
+    // The subject of the violation comes first, so that it is in view.
     const groups = [
-      [...faultRows(picture.faults), ...awayRows(picture.no_controller || [])],
+      [...faultRows(picture.faults), ...outageRows(picture.no_controller || [])],
       partitions.filter(row => this.isAbout(row)),
       picture.nodes.filter(lane => kept("node", lane.node)).map(lane => new NodeRow(lane)),
       partitions.filter(row => !this.isAbout(row)),
@@ -154,7 +154,7 @@ class Timeline {
     return this.show(from - margin / 2, to + margin);
   }
 
-  /** Show the moment at which it was broken, and the last steps towards it. */
+  /** Zoom to the violation and the last steps before it. */
   showMoment() {
     if (!this.violation) return;
     const time = this.violation.time_us,
@@ -194,7 +194,7 @@ class Timeline {
     return {context: this.context, paint: this.paint, x, from, to, left: LABELS, right: this.width - 8};
   }
 
-  /** The row and the height at which an event stands. */
+  /** Return the row of an event and its vertical position. */
   placeOf(position) {
     const event = this.events[position],
       key = String(event[KEY] || "").split("/")[0];
@@ -271,7 +271,7 @@ class Timeline {
     context.textAlign = "left";
   }
 
-  /** The event nearest to a point: one that explains the violation before any other. */
+  /** Return the event nearest to a point. Causes of the violation are preferred. */
   eventAt(x, y) {
     const view = this.view(),
       time = view.x.invert(x),
@@ -312,7 +312,7 @@ class Timeline {
   hover(event) {
     const row = this.rows.find(each => each.top <= event.offsetY && event.offsetY < each.top + each.height);
     const time = this.view().x.invert(event.offsetX);
-    this.hovered(row && event.offsetX > LABELS ? `${seconds(time)}  ${row.label}  ${row.told(time)}` : null);
+    this.hovered(row && event.offsetX > LABELS ? `${seconds(time)}  ${row.label}  ${row.describe(time)}` : null);
   }
 }
 
@@ -334,4 +334,4 @@ function shortened(context, text, width) {
   return shown;
 }
 
-/** A numbered mark on an event; marks that would lie on each other stand side by side. */
+/** Draw a numbered mark on an event. Overlapping marks are placed side by side. */

@@ -1,5 +1,5 @@
 "use strict";
-/* The tools above the picture: which run, which violation, zoom, filters, search; and the keys. */
+/* The toolbar (run, violation, zoom, filters, search) and the keyboard shortcuts. */
 
 function writeTools(picture) {
   const button = (words, pressed, attributes = {}) =>
@@ -64,7 +64,7 @@ function writeTools(picture) {
           )),
       violations,
       picture.violations.length ? button("What led to it", () => timeline.showViolation()) : null,
-      picture.violations.length ? button("The moment", () => timeline.showMoment()) : null,
+      picture.violations.length ? button("Violation", () => timeline.showMoment()) : null,
       button("Whole run", () => timeline.show(0, timeline.end)),
       button("+", () => timeline.closer(2), {"aria-label": "Zoom in"}),
       button("−", () => timeline.closer(0.5), {"aria-label": "Zoom out"}),
@@ -86,7 +86,7 @@ function writeTools(picture) {
   places.keys.textContent = KEYS;
 }
 
-/** Mark the events that hold all of the words; says how many do. */
+/** Mark the events that contain all the words, and return a text with their number. */
 function find(text) {
   const words = text
       .toLowerCase()
@@ -102,7 +102,7 @@ function find(text) {
   return words.length ? `${timeline.found.length} found; Enter goes to the next` : "";
 }
 
-/** Go on to the next of some events, or back. */
+/** Go to the next or the previous one of these events. */
 function next(positions, way) {
   if (!positions.length) return;
   const from = timeline.selected === null ? -1 : timeline.selected;

@@ -1,5 +1,5 @@
 "use strict";
-/* Words: elements whose content is text, times, names and events told in a line. */
+/* Text helpers: creating elements safely, and formatting times, names and events. */
 
 /** The columns of an event in the page's data. */
 const INDEX = 0,
@@ -13,7 +13,7 @@ const INDEX = 0,
   ERROR = 8,
   EPOCHS = 9;
 
-/** A new element. What it holds is text or other elements, and never read as markup. */
+/** Create an element. Its content is text or other elements, and is never parsed as markup. */
 function element(tag, attributes = {}, ...content) {
   const made = document.createElement(tag);
   for (const [name, value] of Object.entries(attributes)) {
@@ -24,22 +24,22 @@ function element(tag, attributes = {}, ...content) {
   return made;
 }
 
-/** Put other things into an element; nulls are left out. */
+/** Replace an element's content. Nulls are ignored. */
 function fill(place, ...content) {
   place.replaceChildren(...content.filter(each => each !== null));
 }
 
-/** Whether times are a foreign history's own numbers, of which nobody knows the unit. */
+/** own: the history's times have an unknown unit, and are shown unchanged. */
 const clock = {own: false};
 
-/** Microseconds in words, as exact as a step of that many microseconds needs. */
+/** Format microseconds as seconds, with enough digits to distinguish steps of step_us. */
 function seconds(time_us, step_us = 1000) {
   if (clock.own) return `${Number(time_us.toPrecision(12))}`;
   const places = step_us >= 1e6 ? 0 : step_us >= 1e5 ? 1 : step_us >= 1e4 ? 2 : step_us >= 1e3 ? 3 : 6;
   return `${(time_us / 1e6).toFixed(places)} s`;
 }
 
-/** How long something took, in a unit that suits it. */
+/** Format a duration in a suitable unit. */
 function span(time_us) {
   if (clock.own) return `${Number(time_us.toPrecision(3))}`;
   return time_us >= 1e6
@@ -60,12 +60,12 @@ function plain(value) {
   return String(value);
 }
 
-/** A field's name as people write it. */
+/** Format a field's name for display. */
 function spaced(name) {
   return name.replaceAll("_", " ");
 }
 
-/** Epochs in the words of the history: "controller epoch 3". */
+/** Format epochs: "controller epoch 3". */
 function epochWords(epochs) {
   return Object.entries(epochs || {})
     .map(([name, epoch]) => `${spaced(name)} ${epoch}`)

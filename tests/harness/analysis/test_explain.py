@@ -89,9 +89,9 @@ def test_coverage_in_words():
     reached = {"faults": {"pause": 3}, "controller_fail_overs": 1, "leader_changes": 2, "isr_changes": 1904,
                "errors": {"A": 1}, "observations": {"x": 2}}
     assert coverage_words(reached, ("pause", "kill"), ("A", "B"), ("x", "y")) == [
-        "1 of 2 kinds of fault, 1 controller fail-over, 2 leader changes, 1,904 ISR changes",
-        "1 of 2 branches of the protocol, 1 of 2 error codes",
-        "faults that never struck: kill", "branches never taken: y", "error codes never met: B"]
+        "1 of 2 kinds of fault, 1 controller failover, 2 leader changes, 1,904 ISR changes",
+        "1 of 2 protocol events, 1 of 2 error codes",
+        "faults never injected: kill", "protocol events never seen: y", "error codes never seen: B"]
 
 
 def test_what_was_never_reached_is_data_too():
@@ -133,8 +133,8 @@ def test_refused_orders_of_controllers_in_words():
     ):
         recorder.observe(1_000_000, "request-fenced", 2, None, {"request": request, "from": 1}, error, epochs)
     assert fenced_requests(HEADER, recorder.events) == [
-        "broker 2 refused broker 1's UpdateMetadata under controller epoch 2 at 1.000 s (STALE_CONTROLLER_EPOCH)",
-        "broker 2 refused broker 1's StopReplica under broker epoch 50 at 1.000 s (STALE_BROKER_EPOCH)"]
+        "broker 2 refused broker 1's UpdateMetadata with controller epoch 2 at 1.000 s (STALE_CONTROLLER_EPOCH)",
+        "broker 2 refused broker 1's StopReplica with broker epoch 50 at 1.000 s (STALE_BROKER_EPOCH)"]
 
 
 def test_a_session_that_ran_out_led_to_it():

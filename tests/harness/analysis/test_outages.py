@@ -145,8 +145,8 @@ def test_a_cluster_with_shortened_times_is_told_in_its_own(story: Story) -> None
     data = OutageStats.of(outages(short, story.recorder.events)).to_data()
     assert data["leader"]["worst_us"] == 900_000, "the run's own time"
     assert outage_lines(data, times=10) == [
-        "median / worst, in your cluster's own time: leaders 9 / 9 s, acks=all 9 / 9 s",
-        f"orders-0 took no writes with acks=all for 9 s (kill, {SESSION})"]
+        "median / worst, scaled to your cluster's timeouts: leaders 9 / 9 s, acks=all 9 / 9 s",
+        f"orders-0 could not commit acks=all writes for 9 s (kill, {SESSION})"]
 
 
 def test_in_a_migration_the_controller_is_that_of_the_side_that_decides(story: Story) -> None:

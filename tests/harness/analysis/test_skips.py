@@ -42,10 +42,10 @@ def test_what_was_skipped_is_told_with_what_never_began() -> None:
     skipped = skipped_faults(FAULTS, history().events, 4_000_000, ended=True)
     assert [skip_line(skip) for skip in skipped] == [
         "fault 2 kill at 3 s: node 1 is down already",
-        "fault 1 pause: it was due at 4.5 s, but everything healed at 4 s",
-        "fault 3 kill: broker.truncated was not passed 2 times by the node that 'first' struck from 1.5 s on before "
-        "the heal",
-        "fault 4 kill: broker.truncated was not passed before the heal"]
+        "fault 1 pause: it was due at 4.5 s, but the fault period ended at 4 s",
+        "fault 3 kill: broker.truncated was not hit 2 times by the target of 'first' from 1.5 s on in "
+        "the fault period",
+        "fault 4 kill: broker.truncated was not hit in the fault period"]
 
 
 def test_of_a_run_that_was_cut_short_nobody_knows_what_would_have_begun() -> None:
@@ -82,7 +82,7 @@ def test_a_run_and_a_campaign_tell_them(fencepost: Command, tmp_path: Path) -> N
     lines = [line for line in told.splitlines() if "fault " in line and ":" in line and "unknown" not in line]
     assert lines == [
         "skipped  fault 1 pause at 2.5 s: node 1 is down already",
-        "         fault 2 kill: broker.truncated was not passed 300 times from 2 s on before the heal"]
+        "         fault 2 kill: broker.truncated was not hit 300 times from 2 s on in the fault period"]
     _, told, _ = fencepost("run", "--seed", 1, *options, "--json")
     assert [(skip["fault"], skip["time_us"]) for skip in json.loads(told)["skipped"]] == [(1, 2_500_000), (2, None)]
     _, told, _ = fencepost("campaign", "--seeds", 1, "--first", 1, "--jobs", 1, *options)

@@ -53,18 +53,18 @@ def session_on(run: StoredRun, width: int | None = None) -> tuple[Session, Ask]:
         out.seek(0)
         out.truncate()
         for line in lines:
-            session.take(line)
+            session.execute(line)
         return out.getvalue()
 
     return session, ask
 
 
-def woken(run: StoredRun) -> str:
+def zombie_name(run: StoredRun) -> str:
     """The controller whose orders were obeyed though another one had taken its place: "broker 2"."""
     return f"broker {run.events[run.violations[0]['events'][-1]].value['from']}"
 
 
-def obeyed(run: StoredRun) -> str:
+def accepted_request(run: StoredRun) -> str:
     """The first of its orders that was obeyed: "LeaderAndIsr"."""
     return str(run.events[run.violations[0]["events"][-1]].value["request"])
 
@@ -74,12 +74,12 @@ def test_it_begins_at_the_violation_and_tells_why(zombie: StoredRun) -> None:
     session.begin()
     event = zombie.events[zombie.violations[0]["events"][-1]]
     assert session.prompt == f"{event.time_us / 1_000_000:.3f} s  {event.index + 1}/{len(zombie.events)}> "
-    in_short, steps = ask("why").split("  step by step, from here back\n")
-    assert f"    {woken(zombie)} was paused (a GC pause) from " in in_short
+    in_short, steps = ask("why").split("  step by step, latest first\n")
+    assert f"    {zombie_name(zombie)} was paused (a GC pause) from " in in_short
     first, second, *others = steps.splitlines()
-    assert f"{woken(zombie)} sent {obeyed(zombie)} to " in first
-    assert f"{woken(zombie)} resumed and handled work that its pause had delayed" in second
-    assert any(f"{woken(zombie)} became the active controller in epoch 2" in line for line in others)
+    assert f"{zombie_name(zombie)} sent {accepted_request(zombie)} to " in first
+    assert f"{zombie_name(zombie)} resumed and handled work that its pause had delayed" in second
+    assert any(f"{zombie_name(zombie)} became the active controller in epoch 2" in line for line in others)
 
 
 @pytest.mark.parametrize("kind", ["event", "message", "fault", "election", "partition"])
@@ -89,38 +89,38 @@ def test_back_undoes_next(zombie: StoredRun, kind: str) -> None:
     places = []
     for _ in range(3):
         ask(f"next {kind}")
-        places.append(session.place)
+        places.append(session.position)
     assert len(set(map(str, places))) == 3
-    assert [place.time_us for place in places] == sorted(place.time_us for place in places)
-    for place in reversed(places[:-1]):
+    assert [position.time_us for position in places] == sorted(position.time_us for position in places)
+    for position in reversed(places[:-1]):
         ask(f"back {kind}")
-        assert session.place == place
+        assert session.position == position
 
 
 def test_steps_are_chosen_by_words(zombie: StoredRun) -> None:
     _, ask = session_on(zombie)
-    zombie_node = woken(zombie)
+    zombie_node = zombie_name(zombie)
     assert f"{zombie_node} was paused (a GC pause) from " in ask("next fault pause")
-    told = ask(f"n message leaderandisrrequest {zombie_node.replace(' ', '-')}")
-    assert zombie_node in told
-    assert "LeaderAndIsrRequest: controller id" in told
+    output = ask(f"n message leaderandisrrequest {zombie_node.replace(' ', '-')}")
+    assert zombie_node in output
+    assert "LeaderAndIsrRequest: controller id" in output
     assert "orders-1" in ask("b partition orders-1")
 
 
 def test_beliefs_stand_beside_the_truth(zombie: StoredRun) -> None:
     _, ask = session_on(zombie)
-    node, controller = woken(zombie), zombie.at("violation").controller
+    node, controller = zombie_name(zombie), zombie.at("violation").controller
     shown = ask("goto violation", f"show {node}")
-    assert f"takes for controller  {node[-1]} (is {controller})" in shown
-    assert f"{obeyed(zombie)}Response" in shown.partition("on its way")[2]
+    assert f"its controller  {node[-1]} (actual {controller})" in shown
+    assert f"{accepted_request(zombie)}Response" in shown.partition("in flight")[2]
     assert "not synced  " in shown
-    assert "(is " in next(line for line in shown.splitlines() if line.startswith("  orders-1"))
+    assert "(actual " in next(line for line in shown.splitlines() if line.startswith("  orders-1"))
     rows = {line[2:10]: line for line in ask("show orders-1").splitlines()}
-    assert "(is " in rows[node]
-    assert "(is " not in rows[f"broker {zombie.at('violation').partition('orders-1').leader}"]
+    assert "(actual " in rows[node]
+    assert "(actual " not in rows[f"broker {zombie.at('violation').partition('orders-1').leader}"]
     assert "paused" in ask("goto 9s", f"show {node[-1]}")
     cluster = {line[2:10]: line for line in ask("show").splitlines()}
-    assert cluster[node].endswith(f"  {node[-1]} (is {controller})")
+    assert cluster[node].endswith(f"  {node[-1]} (actual {controller})")
     assert cluster["orders-1"].endswith(node[-1])
     assert "broker 3  down" in ask("goto 6s", "show broker-3")
     assert "broker 3 is down" in ask("show orders-0")
@@ -143,7 +143,7 @@ def test_kafkas_own_tools(zombie: StoredRun, quorum: StoredRun) -> None:
     assert re.match(r"Topic: orders  TopicId: \w{16}  PartitionCount: 2  ReplicationFactor: \d  Configs: ?$",
                     decided.splitlines()[-3])
     assert "  Configs: cleanup.policy=compact\n" in ask("kafka-topics --describe --topic __consumer_offsets")
-    believed = ask(f"kafka-topics --describe --topic=orders --bootstrap-server {woken(zombie)[-1]}")
+    believed = ask(f"kafka-topics --describe --topic=orders --bootstrap-server {zombie_name(zombie)[-1]}")
     assert believed.splitlines()[-1] != decided.splitlines()[-1]
     ask("goto 4.9s")
     heads, *rows = ask("kafka-consumer-groups --describe --all-groups").splitlines()
@@ -164,16 +164,16 @@ def test_kafkas_own_tools(zombie: StoredRun, quorum: StoredRun) -> None:
 
 def test_what_if(zombie: StoredRun) -> None:
     _, ask = session_on(zombie)
-    assert f"s  {woken(zombie)} was paused (a GC pause) from " in ask("faults").splitlines()[1]
-    told = ask("goto 7s", "what-if without 1")
-    assert "from 7.000 s on, without fault 1 (pause)" in told
-    assert "it was  INVALID  EpochFencing" in told
-    assert "it is   VALID" in told
-    assert f"is      7.000 s  {woken(zombie)} resumed after a pause" in told
-    told = ask("what-if min.insync.replicas=1")
-    assert "it is   INVALID  EpochFencing" in told
-    assert "min isr 2" in told
-    assert "min isr 1" in told
+    assert f"s  {zombie_name(zombie)} was paused (a GC pause) from " in ask("faults").splitlines()[1]
+    output = ask("goto 7s", "what-if without 1")
+    assert "from 7.000 s on, without fault 1 (pause)" in output
+    assert "original  INVALID  EpochFencing" in output
+    assert "changed   VALID" in output
+    assert f"changed    7.000 s  {zombie_name(zombie)} resumed after a pause" in output
+    output = ask("what-if min.insync.replicas=1")
+    assert "changed   INVALID  EpochFencing" in output
+    assert "min isr 2" in output
+    assert "min isr 1" in output
 
 
 def test_why_a_broker_leads(zombie: StoredRun, quorum: StoredRun) -> None:
@@ -185,7 +185,7 @@ def test_why_a_broker_leads(zombie: StoredRun, quorum: StoredRun) -> None:
 
 def test_a_fault_has_no_cause_in_the_run(zombie: StoredRun) -> None:
     _, ask = session_on(zombie)
-    assert "planned from the beginning" in ask("next fault", "why")
+    assert "scheduled before the run" in ask("next fault", "why")
 
 
 def test_a_run_in_which_the_model_crashed(tmp_path: Path) -> None:
@@ -214,23 +214,23 @@ def test_why_a_record_was_acknowledged(quorum: StoredRun) -> None:
 
 @pytest.mark.parametrize(("line", "words"), [
     ("jump 3", "jump: no such command"),
-    ("goto", "say where to"),
+    ("goto", "give a destination"),
     ("goto soon", "'soon' is not a duration"),
     ("goto #99999", "events are numbered from #0 to #"),
     ("goto 'x", "no closing quotation"),
-    ("why not", "it takes how many causes"),
+    ("why not", "give the number of causes"),
     ("show broker-9", "no such node or partition now"),
-    ("next fault comet", "there is no fault that says comet after this"),
+    ("next fault comet", "there is no fault matching comet after this"),
     ("back fault", "there is no fault before this"),
-    ("messages", "there is no such message before here"),
-    ("diff", "say since when"),
-    ("what-if without 99", "say without and the number of a fault"),
-    ("what-if min.insync=1", "the model knows no such property; did you mean min.insync.replicas"),
+    ("messages", "no matching message was sent up to this point"),
+    ("diff", "give a time"),
+    ("what-if without 99", "give `without` and a fault's number"),
+    ("what-if min.insync=1", "the model has no such property; did you mean min.insync.replicas"),
     ("what-if min.insync.replicas=many", "min.insync.replicas"),
-    ("kafka-topics --delete", "here it takes --describe, --topic, --bootstrap-server"),
+    ("kafka-topics --delete", "the debugger accepts --describe, --topic, --bootstrap-server"),
     ("kafka-topics --describe --topic nope", "does not exist"),
-    ("kafka-topics --bootstrap-server localhost:9092", "no such broker runs now"),
-    ("kafka-consumer-groups --describe --group nope", "nobody coordinates such a group"),
+    ("kafka-topics --bootstrap-server localhost:9092", "this is not a running broker"),
+    ("kafka-consumer-groups --describe --group nope", "no broker coordinates this group"),
     ("kafka-metadata-quorum describe", "has no quorum"),
 ])
 def test_what_cannot_be_is_told_in_one_line(zombie: StoredRun, line: str, words: str) -> None:
@@ -248,7 +248,7 @@ def test_lines_from_a_pipe(
     monkeypatch.setattr("sys.stdin", io.StringIO("# a comment\n\nwhy 1\nquit\nnonsense\n"))
     code, out, err = command("debug", zombie.run_directory)
     assert (code, err) == (0, "")
-    assert f"{woken(zombie)} sent {obeyed(zombie)} to " in out
+    assert f"{zombie_name(zombie)} sent {accepted_request(zombie)} to " in out
     monkeypatch.setattr("sys.stdin", io.StringIO("nonsense\ngoto 1s\n"))
     code, out, err = command("replay", "--interactive", zombie.run_directory)
     assert (code, err.splitlines()[0].partition(";")[0]) == (254, "fencepost: line 1: nonsense: no such command")
@@ -264,7 +264,7 @@ def typed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[
     def type_(session: Session, keys: str) -> None:
         with create_pipe_input() as keyboard, create_app_session(input=keyboard, output=DummyOutput()):
             keyboard.send_text(keys)
-            terminal.with_a_person(session)
+            terminal.run_interactive(session)
 
     return type_
 
@@ -275,16 +275,16 @@ def test_at_a_terminal(
     session, _ = session_on(zombie)
     typed(session, "goto violation\rnonsense\rnext\r\rquit\r")
     assert session.is_over
-    assert session.place.events == zombie.violations[0]["events"][-1] + 3
+    assert session.position.events == zombie.violations[0]["events"][-1] + 3
     assert "nonsense: no such command" in capsys.readouterr().out
     assert "+next" in (tmp_path / "settings" / "debug-history").read_text()
 
 
 def test_every_observation_has_a_sentence(zombie: StoredRun) -> None:
     describer = Describer(zombie.header, zombie.events)
-    told = {f: event_sentence(Event(0, 0, "observe", f, node=1, key="orders-0", value={"records": []}), describer)
+    output = {f: event_sentence(Event(0, 0, "observe", f, node=1, key="orders-0", value={"records": []}), describer)
             for f in OBSERVATIONS}
-    assert [f for f, sentence in told.items() if sentence == f"broker 1: {f.replace('-', ' ')}"] == []
+    assert [f for f, sentence in output.items() if sentence == f"broker 1: {f.replace('-', ' ')}"] == []
 
 
 def test_names_complete(zombie: StoredRun) -> None:
@@ -295,7 +295,7 @@ def test_names_complete(zombie: StoredRun) -> None:
     assert {"zookeeper-201", "client-0", "orders-1"} <= set(session.completions(["show"]))
     assert "--topic" in session.completions(["kafka-topics"])
     assert not list(session.completions(["nonsense"]))
-    completions = terminal.Names(session).get_completions(Document("goto vi"), CompleteEvent())
+    completions = terminal.SessionCompleter(session).get_completions(Document("goto vi"), CompleteEvent())
     assert [(one.text, one.start_position) for one in completions] == [("violation ", -2)]
 
 

@@ -56,14 +56,14 @@ def test_the_cluster_is_the_same_whether_one_looks_ahead_or_back(zombie: StoredR
 
 
 def test_what_is_decided_and_what_a_broker_believes(zombie: StoredRun) -> None:
-    state, woken = zombie.at("violation"), _zombie_node(zombie)
-    assert (state.controller != woken, state.nodes[woken]["controller"]["active"]) == (True, True)
+    state, zombie_name = zombie.at("violation"), _zombie_node(zombie)
+    assert (state.controller != zombie_name, state.nodes[zombie_name]["controller"]["active"]) == (True, True)
     partition = state.partition("orders-0")
     assert partition.leader in partition.isr
     assert set(partition.isr) <= set(partition.replicas) == {1, 2, 3}
     # It went on a moment ago, and takes the leadership of before its pause for the present one.
     epochs = {node: replica["leader_epoch"] for node, replica in partition.on.items()}
-    assert epochs[partition.leader] == partition.leader_epoch > epochs[woken]
+    assert epochs[partition.leader] == partition.leader_epoch > epochs[zombie_name]
 
 
 def test_in_a_quorum_too(small: Path) -> None:
@@ -84,7 +84,7 @@ def test_no_time(small: Path, when: str, words: str) -> None:
 
 
 def test_no_partition(zombie: StoredRun) -> None:
-    with pytest.raises(InputError, match=r"'order-0' is no topic-partition at 9 s; did you mean orders-0\?"):
+    with pytest.raises(InputError, match=r"'order-0' is not a topic-partition at 9 s; did you mean orders-0\?"):
         zombie.at("9s").partition("order-0")
 
 
@@ -97,7 +97,7 @@ def test_a_run_split_anywhere_is_the_same(small: Path) -> None:
 
 
 def test_copies_are_thinned_out(small: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(checkpoints, "MOST", 4)
+    monkeypatch.setattr(checkpoints, "MAX_CHECKPOINTS", 4)
     monkeypatch.setattr(checkpoints, "EVENTS_BETWEEN", 5)
     run = fencepost.open_run(small)
     assert run.at("violation").time_us == run.violations[0]["time_us"]
@@ -136,7 +136,7 @@ def test_a_run_of_another_model_that_went_another_way(small: Path, tmp_path: Pat
     directory = _changed(small, tmp_path, "spec.json", lambda text: text.replace('"seed": 1', '"seed": 2'))
     results = read_json(directory / "results.json")
     (directory / "results.json").write_text(json.dumps({**results, "written_by": {"model": "other"}}))
-    with pytest.raises(InputError, match="the model has changed since this run was stored, and from event"):
+    with pytest.raises(InputError, match="the model has changed since this run was stored, and the replay differs from event"):
         fencepost.open_run(directory)
 
 

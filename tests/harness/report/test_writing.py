@@ -20,8 +20,8 @@ from fencepost.harness.analysis.causes import Causes
 from fencepost.harness.report import writing
 from fencepost.harness.report.picture import picture
 from fencepost.harness.report.rule_words import rule_words
-from fencepost.harness.report.steps import MOST_EVENTS, steps_to_violations
-from fencepost.harness.report.writing import CheckedRun, drawn, report_page, stored_run, write_report
+from fencepost.harness.report.steps import MAX_EVENTS, steps_to_violations
+from fencepost.harness.report.writing import CheckedRun, report_page, run_picture, stored_run, write_report
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, OK, Event
 from fencepost.model.bugs.catalogue import all_bugs
@@ -77,12 +77,12 @@ def test_lanes_tell_what_each_node_believed() -> None:
 
 def test_of_a_small_run_that_repeats_it_is_told_what_set_off_what(tmp_path: Path) -> None:
     run = stored_run(zombie_run(tmp_path))
-    steps = steps_to_violations(run.directory, MOST_EVENTS)
+    steps = steps_to_violations(run.directory, MAX_EVENTS)
     assert len(steps) == len(run.results["violations"])
-    position, words = drawn(replace(run, steps=steps))["violations"][0]["steps"][0]
+    position, words = run_picture(replace(run, steps=steps))["violations"][0]["steps"][0]
     assert run.events[position].f == "control-request"
     assert " sent LeaderAndIsr to " in words
-    assert steps_to_violations(run.directory, MOST_EVENTS + 1) == (), "it would take too long"
+    assert steps_to_violations(run.directory, MAX_EVENTS + 1) == (), "it would take too long"
     assert steps_to_violations(FORMAT_1 / "zk-1", 1) == (), "another model's run goes another way"
 
 
@@ -129,8 +129,8 @@ def test_no_rule_is_stated_where_several_could_be_meant() -> None:
 def test_a_history_that_is_too_long_is_cut_to_what_matters(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     run = CheckedRun(tmp_path / "run", _results(), HEADER, _zombie())
     assert "left out here" not in report_page(run)
-    monkeypatch.setattr(writing, "MOST_BYTES", 1)
-    assert "10 events of 11 that lie farthest" in report_page(run)
+    monkeypatch.setattr(writing, "MAX_BYTES", 1)
+    assert "10 events of 11 are left out" in report_page(run)
 
 
 @pytest.mark.parametrize("name", sorted(path.name for path in FORMAT_1.iterdir() if path.is_dir()))

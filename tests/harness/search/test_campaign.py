@@ -245,7 +245,7 @@ def test_the_text_of_a_campaign(order, capsys):
     assert "UNKNOWN  seed 5: its worker process died (killed by SIGKILL)" in text
     assert "replay   fencepost run --mode kraft --seed 5\n" in text
     assert "1 worker died; new ones took over" in text
-    assert f"1 of {len(kinds_of('kraft'))} kinds of fault, 19 controller fail-overs" in text
+    assert f"1 of {len(kinds_of('kraft'))} kinds of fault, 19 controller failovers" in text
 
 
 def test_verbose_tells_what_never_was_and_each_excused_loss(order, capsys):
@@ -253,7 +253,7 @@ def test_verbose_tells_what_never_was_and_each_excused_loss(order, capsys):
     campaign_output.print_campaign(campaign, verbose=True)
     text = capsys.readouterr().out
     assert "excused  last-replica-standing: seed 4: 1 record\n" in text
-    assert "         faults that never struck: " in text
+    assert "         faults never injected: " in text
     assert f"digest   {campaign.digest}\nsummary  {campaign.summary}\n" in text
 
 

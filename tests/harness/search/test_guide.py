@@ -54,7 +54,7 @@ def test_states_tell_what_was_done() -> None:
                   "isr 1", "alter-partition FENCED_LEADER_EPOCH", "alter-partition behind in leader_epoch",
                   "produce info REQUEST_TIMED_OUT", "leader-start 2^2"):
         assert state in reached
-    assert "isr 2 without who tells of it" in states(story(1, 2, 0, [2, 3]).events)
+    assert "isr 2 without its leader" in states(story(1, 2, 0, [2, 3]).events)
 
 
 def test_states_tell_how_many_believe_to_lead() -> None:
