@@ -1,4 +1,4 @@
-"""The command line. `main` is the entry point; heavy imports wait until a command needs them."""
+"""The command line. `main` is the entry point. Slow imports are delayed until a command needs them."""
 
 from fencepost.harness.cli.entry import main
 

@@ -1,4 +1,4 @@
-"""The names that the shell completes by tab. Each function imports what it needs, for the shell waits for it."""
+"""Candidates for tab completion. Each function imports only what it needs, because the shell waits for it."""
 
 import contextlib
 from collections.abc import Iterable
@@ -10,7 +10,7 @@ from fencepost.histories.errors import InputError
 
 
 def bug_ids(context: click.Context) -> Iterable[str]:
-    """The known bugs, of the mode that was typed."""
+    """Return the known bugs of the chosen mode."""
     from fencepost.model.bugs.catalogue import all_bugs
 
     mode = context.params.get("mode")
@@ -18,7 +18,7 @@ def bug_ids(context: click.Context) -> Iterable[str]:
 
 
 def fault_kinds(context: click.Context) -> Iterable[str]:
-    """What schedules may be drawn from."""
+    """Return the values of --faults."""
     from fencepost.nemesis.generators.selection import ALL, CORE
     from fencepost.nemesis.schedule.reading import kinds_of
     from fencepost.nemesis.sequences.beyond import BEYOND
@@ -27,21 +27,21 @@ def fault_kinds(context: click.Context) -> Iterable[str]:
 
 
 def schedules(context: click.Context) -> Iterable[str]:
-    """The examples."""
+    """Return the names of the example schedules."""
     from fencepost.harness.schedules.example_schedules import examples
 
     return examples()
 
 
 def contracts(context: click.Context) -> Iterable[str]:
-    """What histories can be judged by."""
+    """Return the values of --model."""
     from fencepost.harness.checking.check import model_descriptions
 
     return [name for name, _ in model_descriptions()]
 
 
 def contract_options(context: click.Context) -> Iterable[str]:
-    """The options of the anomalies that are looked for."""
+    """Return the options of the chosen anomaly model."""
     from fencepost.checkers.anomaly_models import ANOMALY_MODELS
 
     model = ANOMALY_MODELS.get(str(context.params.get("model")))
@@ -49,14 +49,14 @@ def contract_options(context: click.Context) -> Iterable[str]:
 
 
 def formats(context: click.Context) -> Iterable[str]:
-    """The formats of histories."""
+    """Return the history formats."""
     from fencepost.histories.formats import FORMATS
 
     return FORMATS
 
 
 def topic_properties(context: click.Context) -> Iterable[str]:
-    """Kafka's properties of topics, of the release that the mode follows."""
+    """Return Kafka's topic properties, for the release that the chosen mode models."""
     from fencepost.model.configuration.known import RELEASE_OF_MODE, definitions
 
     release = RELEASE_OF_MODE[context.params.get("mode") or "kraft"]
@@ -64,14 +64,14 @@ def topic_properties(context: click.Context) -> Iterable[str]:
 
 
 def run_directories(context: click.Context) -> Iterable[str]:
-    """The stored runs, the latest first."""
+    """Return the stored runs, newest first."""
     from fencepost.harness.runs.latest_run import stored_runs
 
     return [str(run) for run in stored_runs(_store(context))]
 
 
 def broken_rules(context: click.Context) -> Iterable[str]:
-    """The rules that the run broke."""
+    """Return the rules that the chosen run violated."""
     from fencepost.harness.runs.latest_run import latest_run
     from fencepost.harness.runs.replay import stored_results
 

@@ -1,4 +1,4 @@
-"""What the options that name configuration files say: of nodes, their environment, the ensemble, and clients."""
+"""Read the configuration files that the options name: those of brokers, controllers, ZooKeeper and clients."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True)
 class Configuration:
-    """All that was given under Kafka's and ZooKeeper's names. source: what errors call the nodes' files."""
+    """All Kafka and ZooKeeper properties that the user gave. source: the name of the nodes' files in errors."""
 
     cluster: GivenCluster = field(default_factory=GivenCluster)
     ensemble: GivenZooKeeper = field(default_factory=GivenZooKeeper)
@@ -40,22 +40,22 @@ class Configuration:
 
     @property
     def without_effect(self) -> list[str]:
-        """The names that are accepted and not used."""
+        """The properties that are accepted but not modelled."""
         clients = (self.topics, self.old_consumers, self.producers, self.consumers)
         return [*self.cluster.given.without_effect, *self.ensemble.not_modelled,
                 *(name for given in clients for name in given.without_effect)]
 
     @property
     def remarks(self) -> list[str]:
-        """What the user should know, a line each."""
+        """Notes for the user, one line each."""
         return [remark for given in (self.cluster.given, self.ensemble, self.producers, self.consumers)
                 for remark in given.remarks]
 
 
 def describe_cluster(options: dict[str, Any]) -> Description:
-    """The cluster of --cluster-file, --server-properties and --env-file, or the one at --bootstrap-server.
+    """Read the cluster from --cluster-file, --server-properties and --env-file, or from --bootstrap-server.
 
-    Raises InputError, in one line, for what cannot be read.
+    Raises InputError if it cannot be read.
     """
     paths = [path for name in CLUSTER_FILES for path in options.get(name, ())]
     if options.get("bootstrap_server") is None:
@@ -63,8 +63,8 @@ def describe_cluster(options: dict[str, Any]) -> Description:
             raise InputError("--command-config: use it with --bootstrap-server")
         return read_cluster_files(paths)
     if paths:
-        raise InputError(f"{paths[0]}: cannot be used with --bootstrap-server, which reads all from the cluster; give "
-                         "one of them")
+        raise InputError(f"{paths[0]}: cannot be used with --bootstrap-server, which reads everything from the "
+                         "cluster; give one of them")
     return _running_cluster(options["bootstrap_server"], options["command_config"])
 
 
@@ -82,12 +82,12 @@ def _running_cluster(bootstrap_server: str, command_config: Path | None) -> Desc
 
 
 def node_files(options: dict[str, Any]) -> list[Node]:
-    """The nodes of `describe_cluster`: (what errors call it, its properties)."""
+    """Return the nodes of `describe_cluster`, each as (its name in errors, its properties)."""
     return describe_cluster(options).nodes
 
 
 def properties_of(path: Path, form: Form) -> list[Property]:
-    """The properties of a file of that form. Raises PropertyError, in one line, for a file of another form."""
+    """Return the properties of a file. Raises PropertyError if the file is not of the given form."""
     file = recognize(path)
     if file.form is not form:
         raise file.refusal(form.value)
@@ -95,7 +95,7 @@ def properties_of(path: Path, form: Form) -> list[Property]:
 
 
 def mode_of_nodes(nodes: Iterable[Node]) -> str | None:
-    """The mode that the nodes' files are for; None where none says. Raises PropertyError where they do not agree."""
+    """Return the mode that the nodes' files imply, or None. Raises PropertyError if they imply different modes."""
     modes = {mode: source for source, properties in nodes if (mode := mode_of(properties)) is not None}
     if len(modes) > 1:
         raise PropertyError(f"{modes['zk']}: a broker on ZooKeeper, but {modes['kraft']} has process.roles; "
@@ -104,7 +104,7 @@ def mode_of_nodes(nodes: Iterable[Node]) -> str | None:
 
 
 def read_configuration(options: dict[str, Any], description: Description, mode: str) -> Configuration:
-    """Read all files and properties. Raises PropertyError, a line for each thing that is wrong with any of them."""
+    """Read all files and properties. Raises PropertyError with one line for each problem."""
     wrong: list[str] = []
     release = RELEASE_OF_MODE[mode]
 
@@ -147,7 +147,7 @@ def read_configuration(options: dict[str, Any], description: Description, mode: 
 
 
 def named(texts: tuple[str, ...], option: str, example: str) -> list[Property]:
-    """The properties given one by one with an option."""
+    """Parse the name=value arguments of a repeated option. Raises InputError."""
     properties = []
     for text in texts:
         name, equals, value = text.partition("=")

@@ -1,4 +1,4 @@
-"""The entry point: the commands' group, and how every error becomes one line and an exit code."""
+"""The entry point. It registers the commands, and turns every error into one line and an exit code."""
 
 import contextlib
 import os
@@ -35,10 +35,9 @@ from fencepost.histories.errors import (
 
 
 class _InOrder(click.Group):
-    """Lists the commands in the order in which a newcomer meets them."""
+    """Lists the commands in the order in which they were added, which is the order a new user needs them in."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """The names in the order in which the commands were added."""
         return list(self.commands)
 
 
@@ -48,8 +47,8 @@ class _InOrder(click.Group):
 @click.version_option(__version__, prog_name="fencepost")
 @click.pass_context
 def cli(context: click.Context) -> None:
-    """Put Kafka's control plane on trial: drive a cluster through faults and check
-    what happened.
+    """Test Kafka by fault injection: simulate a cluster, inject faults, and check the
+    recorded history.
 
     \b
     fencepost campaign --seeds 24       24 runs, in parallel
@@ -75,21 +74,20 @@ real.add_command(kafka)
 def main() -> NoReturn:
     """Run the command line and exit."""
     if "_FENCEPOST_COMPLETE" in os.environ:
-        cli.main(prog_name="fencepost")  # click answers the shell, and exits
+        cli.main(prog_name="fencepost")  # click prints the completions and exits
     _show_whatever_the_encoding()
     try:
         code = _exit_code()
         sys.stdout.flush()
     except (BrokenPipeError, SystemExit):
-        # Whoever read our output has seen enough. click and rich turn a closed pipe into an exit with code 1, which
-        # would mean `invalid` here.
+        # The reader closed the pipe. click and rich turn that into exit code 1, which would mean `invalid` here.
         _drop_output()
         code = EXIT_CLOSED_PIPE
     sys.exit(code)
 
 
 def _exit_code() -> int:
-    """Run the command; tell an error in one line."""
+    """Run the command and return its exit code. Print any error as one line."""
     try:
         code = cli.main(prog_name="fencepost", standalone_mode=False)
         return code if isinstance(code, int) else 0
@@ -119,14 +117,14 @@ def _exit_code() -> int:
 
 
 def _show_whatever_the_encoding() -> None:
-    """What the output's encoding does not have is written with escapes: a verdict is never lost for a letter."""
+    """Escape characters that the output encoding lacks, so that an encoding error never hides a verdict."""
     for stream in (sys.stdout, sys.stderr):
         if hasattr(stream, "reconfigure"):
             stream.reconfigure(errors="backslashreplace")
 
 
 def _drop_output() -> None:
-    """Let what is still buffered go nowhere, so that nothing fails once more when Python ends."""
+    """Discard buffered output, so that flushing does not fail again when Python exits."""
     nowhere = os.open(os.devnull, os.O_WRONLY)
     for stream in (sys.__stdout__, sys.__stderr__):
         if stream is not None:
@@ -137,5 +135,5 @@ def _drop_output() -> None:
 
 
 def _say(message: str) -> None:
-    """One line on stderr."""
+    """Print the message as one line on stderr."""
     say(f"fencepost: {' '.join(message.split())}", err=True)

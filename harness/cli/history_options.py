@@ -1,4 +1,4 @@
-"""What `fencepost check` and `fencepost convert` share in reading a history."""
+"""Options and error handling that `fencepost check` and `fencepost convert` share."""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -15,17 +15,17 @@ Command = TypeVar("Command", bound=Callable[..., Any])
 def name_options(command: Command) -> Command:
     """Add `--field` and `--function`."""
     field = click.option("--field", metavar="THEIRS=OURS", multiple=True,
-                         help="Read a field as another, such as Payload=value, or leave it out with Shard=ignore.")
+                         help="Rename a field of the input (Payload=value), or ignore it (Shard=ignore).")
     function = click.option("--function", metavar="THEIRS=OURS", multiple=True,
-                            help="Read a function as another, such as save=write, or leave it out with stats=ignore.")
+                            help="Rename a function of the input (save=write), or ignore it (stats=ignore).")
     return field(function(command))
 
 
 @contextmanager
 def refusing_without_memory(history: Path) -> Iterator[None]:
-    """Turn a MemoryError into a refusal of the history."""
+    """Turn a MemoryError into an InputError that says the history is too large."""
     try:
         yield
     except MemoryError as error:
-        error.__traceback__ = None  # its frames hold what was read
+        error.__traceback__ = None  # the traceback's frames keep the history in memory
         raise InputError(f"{history}: too large for the memory that the system allows this process") from None

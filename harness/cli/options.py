@@ -1,4 +1,4 @@
-"""The options that `run` and `campaign` share, and how they become a spec."""
+"""The options that `run`, `campaign` and `advise` share, and the spec that is built from them."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -21,70 +21,72 @@ if TYPE_CHECKING:
     from fencepost.model.configuration.migration import Precondition
 
 PROFILES = ("campaign", "kafka-defaults")
-#: The options that take the files of a cluster. Each takes every form.
+#: The options that take cluster files. Each accepts every file format.
 CLUSTER_FILES = ("cluster_file", "server_properties", "env_file")
 _CLIENTS = 6
 
 
 def path_type() -> Any:
-    """A path; whether it is there is said by whoever opens it."""
+    """Return a path type that does not check existence. The code that opens the file reports that."""
     return click.Path(path_type=Path)
 
 
 _SPEC_OPTIONS = (
     click.option("--mode", type=Choice(["kraft", "zk", "migration"]),
-                 help="What keeps the metadata: a quorum of controllers, ZooKeeper, or first one, then the other.  "
-                 "[default: the schedule's, or kraft]"),
-    click.option("--controllers", type=IntRange(1, 3), help="How many controllers, 1 to 7.  [default: 3]"),
+                 help="Where the metadata is stored: a KRaft quorum, ZooKeeper, or a migration from ZooKeeper to "
+                 "KRaft.  [default: the schedule's, or kraft]"),
+    click.option("--controllers", type=IntRange(1, 3), help="Number of controllers, 1 to 7.  [default: 3]"),
     click.option("--zookeepers", type=IntRange(1, 3),
-                 help="How many ZooKeeper servers, 1 to 7, with --mode zk or migration.  [default: 3]"),
+                 help="Number of ZooKeeper servers, 1 to 7, with --mode zk or migration.  [default: 3]"),
     click.option("--brokers", type=IntRange(1, 3),
-                 help="How many brokers.  [default: 3 to 6, by the seed; 3 with a schedule or any option about the "
-                 "cluster]"),
-    click.option("--clients", type=IntRange(1, 6), default=_CLIENTS, show_default=True, help="How many clients."),
-    click.option("--combined", is_flag=True, help="Each controller is a broker too."),
+                 help="Number of brokers.  [default: 3 to 6, chosen by the seed; 3 with a schedule or any option that "
+                 "describes the cluster]"),
+    click.option("--clients", type=IntRange(1, 6), default=_CLIENTS, show_default=True, help="Number of clients."),
+    click.option("--combined", is_flag=True, help="Make each controller a broker too."),
     click.option("--duration", type=TIME,
-                 help="Virtual time in which faults strike; the quiet phase comes on top.  [default: 15s; 30s with a "
-                 "schedule, for a migration, and with Kafka's own time-outs]"),
+                 help="Virtual time during which faults are injected. A recovery period follows.  [default: 15s; 30s "
+                 "with a schedule, for a migration, and with Kafka's own timeouts]"),
     click.option("--profile", type=Choice(PROFILES),
-                 help="Time-outs a tenth of Kafka's, or Kafka's own.  [default: campaign; with nodes' files Kafka's "
-                 "defaults with all times a tenth]"),
+                 help="campaign: timeouts are a tenth of Kafka's. kafka-defaults: Kafka's own timeouts.  [default: "
+                 "campaign; with cluster files, Kafka's defaults with all times divided by 10]"),
     click.option("--bug", "bugs", type=Name("id", completion.bug_ids, "KAFKA-1211"), multiple=True,
-                 help="Switch a known bug on (see `fencepost bugs`)."),
+                 help="Switch on a known bug (see `fencepost bugs`)."),
     click.option("--faults", type=Name("kinds", completion.fault_kinds, "kill,pause", many=True), default="all",
                  show_default=True, metavar="all|core|beyond|KIND,...",
-                 help="The kinds of fault that schedules are drawn from (see `fencepost faults`). `beyond`: what no "
-                 "cluster survives; what must hold even so is judged."),
+                 help="The kinds of fault to generate (see `fencepost faults`). `beyond` generates faults that no "
+                 "cluster survives, and checks the rules that must still hold."),
     click.option("--schedule", type=FileOrName(completion.schedules), metavar="FILE|EXAMPLE",
-                 help="A JSON file with the faults, an example by its name (see `fencepost faults examples`), or the "
+                 help="A JSON file with the faults, the name of an example (see `fencepost faults examples`), or the "
                  "spec.json of a stored run, which repeats that run."),
     click.option("--cluster-file", type=path_type(), multiple=True,
                  help="A file or folder that describes your cluster: server.properties, a container's environment, "
                  "Docker Compose, Strimzi, Bitnami's Helm values, or the output of kafka-topics or kafka-configs "
-                 "--describe. The form is recognized by the content. Repeat it to combine files."),
+                 "--describe. The format is detected from the content. Repeat the option to combine files."),
     click.option("--server-properties", type=path_type(), multiple=True,
-                 help="A server.properties file, as Kafka reads it; again for each other node, or a folder of them. "
-                 "It also takes the other forms of --cluster-file."),
+                 help="A server.properties file, or a folder of them. Repeat the option for each node. It also "
+                 "accepts the other formats of --cluster-file."),
     click.option("--env-file", type=path_type(), multiple=True,
                  help="The environment of a Kafka container (KAFKA_..., or KAFKA_CFG_...), as NAME=value lines. It "
-                 "also takes the other forms of --cluster-file."),
+                 "also accepts the other formats of --cluster-file."),
     click.option("--zookeeper-properties", type=path_type(),
-                 help="A zookeeper.properties (zoo.cfg) file, as ZooKeeper reads it."),
+                 help="A zookeeper.properties (zoo.cfg) file."),
     click.option("--producer-properties", type=path_type(),
-                 help="The properties of producers (Java or librdkafka), or Spring's application.properties or .yml."),
-    click.option("--consumer-properties", type=path_type(), help="The same for consumers."),
+                 help="Producer properties (Java or librdkafka), or Spring's application.properties or .yml."),
+    click.option("--consumer-properties", type=path_type(), help="Consumer properties, in the same formats."),
     click.option("--client-library", type=Choice(["java", "librdkafka"]),
-                 help="Whose names and defaults the clients' files have.  [default: librdkafka if a file has a name "
-                 "that only it knows, else java]"),
+                 help="The library whose property names and defaults the client files use.  [default: librdkafka if a "
+                 "file has a property that only librdkafka knows, otherwise java]"),
     click.option("--spring-profile", multiple=True, metavar="NAME",
-                 help="An active profile of Spring's configuration.  [default: spring.profiles.active]"),
+                 help="An active Spring profile.  [default: spring.profiles.active]"),
     click.option("--topic-config", type=Name("name=value", completion.topic_properties, "min.insync.replicas=2"),
-                 multiple=True, help="A property of the topics."),
+                 multiple=True, help="Set a property of all topics."),
     click.option("--consumer-property", multiple=True, metavar="NAME=VALUE",
-                 help="A property of consumers before Kafka 0.9, with --mode zk (offsets.storage=zookeeper)."),
-    click.option("--no-excuses", is_flag=True, help="Losses that Kafka as configured can have are violations."),
-    click.option("--store", type=path_type(), default="store", show_default=True, help="Where runs are kept."),
-    click.option("--verbose", is_flag=True, help="Tell more: what never happened, each excused loss, the digest."),
+                 help="Set a property of the consumers of Kafka before 0.9, with --mode zk "
+                 "(offsets.storage=zookeeper)."),
+    click.option("--strict", "--no-excuses", "no_excuses", is_flag=True,
+                 help="Report every loss as a violation, even one that is expected with this configuration."),
+    click.option("--store", type=path_type(), default="store", show_default=True, help="Directory for stored runs."),
+    click.option("--verbose", is_flag=True, help="Also print coverage gaps, each expected loss, and the digest."),
     click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text."),
 )
 
@@ -100,23 +102,26 @@ def live_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add the options with which `build_spec` reads a running cluster instead of files."""
     address = click.option(
         "--bootstrap-server", metavar="HOST:PORT,...",
-        help="Read brokers, racks, the quorum, settings and topics from this running cluster. It only gets read "
-        "requests.")
+        help="Read brokers, racks, the quorum, settings and topics from this running cluster. Only read requests are "
+        "sent.")
     security = click.option(
         "--command-config", type=path_type(),
-        help="With --bootstrap-server: the properties for TLS and SASL, as Kafka's own tools take them.")
+        help="With --bootstrap-server: a file of TLS and SASL properties, as for Kafka's own tools.")
     return address(security(command))
 
 
 class RunOptions(NamedTuple):
-    """What the options ask for.
+    """The spec that the options describe, and what else the user's files say.
 
-    not_modelled: the properties given that have no effect. may_decide: those of them that might change the verdict if
-    they were modelled -> what they do. plugins: those of them that Kafka itself does not know.
-    topics: the user's topics, without Kafka's internal ones. weak_partitions: those worse off than their topic's
-    settings suggest. release: the user's Kafka release, such as "3.7" or "3.7.1", if the input shows it.
-    auto_offset_reset: of the user's consumers, if their file is given. notes: what was assumed or left out.
-    preconditions: what the brokers do not meet for a migration. is_ephemeral: some nodes have no persistent volume.
+    not_modelled: the given properties that have no effect.
+    may_decide: those of them that could change the verdict if they were modelled -> their effect in Kafka.
+    plugins: those of them that Kafka itself does not know.
+    topics: the user's topics, without Kafka's internal ones.
+    weak_partitions: the partitions that are less safe than their topic's settings suggest.
+    release: the user's Kafka release, such as "3.7" or "3.7.1", if the input shows it.
+    auto_offset_reset: the consumers' setting, if their file is given. notes: what was assumed or left out.
+    preconditions: the preconditions of a migration that the brokers do not meet.
+    is_ephemeral: some nodes have no persistent volume.
     """
 
     spec: "RunSpec"
@@ -136,13 +141,12 @@ def build_spec(
     seed: int, options: dict[str, Any], has_seed: bool = True, each_topic: bool = False,
     lists_preconditions: bool = False,
 ) -> RunOptions:
-    """The spec that the options ask for, and what of them has no effect.
+    """Build the spec from the options.
 
-    has_seed: False if the seed is only a default, so that the seed of a stored run comes first.
-    each_topic: the caller simulates each of `RunOptions.topics` itself; otherwise the spec has the weakest
-    one's settings.
-    lists_preconditions: the caller lists them itself; otherwise a migration that Kafka refuses is refused.
-    Raises InputError, in one line, for anything that cannot be.
+    has_seed: False if the seed is only a default; the seed of a stored run then takes precedence.
+    each_topic: the caller simulates each of `RunOptions.topics`; otherwise the spec gets the weakest topic's settings.
+    lists_preconditions: the caller prints unmet preconditions; otherwise one that blocks the migration is an error.
+    Raises InputError for invalid or contradictory options.
     """
     from fencepost.harness.cli.configuration_files import describe_cluster, read_configuration
     from fencepost.harness.schedules.example_schedules import schedule_file
@@ -157,8 +161,8 @@ def build_spec(
         schedule, source = read_json(path), str(path)
     description = describe_cluster(options)
     options = {**options, "mode": mode_for(schedule, _mode(options, description.nodes), source)}
-    keeper = "zk" if options["mode"] == "migration" else options["mode"]
-    configuration = read_configuration(options, description, keeper)
+    metadata_mode = "zk" if options["mode"] == "migration" else options["mode"]
+    configuration = read_configuration(options, description, metadata_mode)
     cluster, producers = configuration.cluster, configuration.producers
     shape = _with_racks(_shape(options, configuration), configuration, description)
     check_shape(shape, "options")
@@ -182,7 +186,7 @@ def build_spec(
         draws_cluster=faults is None and not _describes_cluster(options),
     )
     spec, differences = _with_stored(spec, schedule, source, options, has_seed)
-    answer = _answer(spec, configuration, description, options)
+    answer = _run_options(spec, configuration, description, options)
     if spec.mode == "migration":
         answer = _with_preconditions(answer, cluster.preconditions, lists_preconditions)
     with_weakest = _with_weakest_topic(answer)
@@ -194,10 +198,10 @@ def build_spec(
     return answer
 
 
-def _answer(
+def _run_options(
     spec: "RunSpec", configuration: "Configuration", description: "Description", options: dict[str, Any]
 ) -> RunOptions:
-    """The spec with all else that the files and the cluster said."""
+    """Combine the spec with the rest of the information from the files or the running cluster."""
     from fencepost.harness.cluster_files.fitted import real_racks
     from fencepost.harness.cluster_files.placement import weak_partitions
     from fencepost.harness.cluster_files.topics import INTERNAL_TOPICS, MIN_ISR
@@ -218,7 +222,7 @@ def _answer(
 
 
 def _with_preconditions(asked: RunOptions, preconditions: "tuple[Precondition, ...]", are_listed: bool) -> RunOptions:
-    """Raises InputError for a setting that blocks the migration, unless the caller lists it."""
+    """Add the unmet preconditions. Raises InputError for one that blocks the migration, unless `are_listed`."""
     from fencepost.model.configuration.properties_file import PropertyError
 
     if are_listed:
@@ -229,7 +233,7 @@ def _with_preconditions(asked: RunOptions, preconditions: "tuple[Precondition, .
 
 
 def _with_weakest_topic(asked: RunOptions) -> RunOptions:
-    """A run has one setting for all its topics."""
+    """Apply the settings of the weakest topic, because all topics of a run share their settings."""
     from fencepost.harness.cluster_files.topics import weakest, with_topic
 
     if not asked.topics:
@@ -244,7 +248,7 @@ def _with_weakest_topic(asked: RunOptions) -> RunOptions:
 def _with_stored(
     spec: "RunSpec", schedule: Any, source: str, options: dict[str, Any], has_seed: bool
 ) -> "tuple[RunSpec, list[str]]":
-    """The spec with the rest of the run that its schedule comes from, and a line for each way in which it differs."""
+    """If the schedule comes from a stored run, restore the rest of that run. Also return a line for each difference."""
     from fencepost.harness.schedules.schedule_file import is_spec
     from fencepost.harness.schedules.stored_schedule import is_generated, with_generated_faults, with_stored_run
 
@@ -260,30 +264,30 @@ def _with_stored(
 
 
 def _describes_cluster(options: dict[str, Any]) -> bool:
-    """Whether the user says what cluster it is: then the seed generates nothing of it."""
+    """Return whether any option describes the cluster. If so, the seed does not generate one."""
     return any(options.get(name) for name in (
         "controllers", "zookeepers", "brokers", "combined", "profile", *CLUSTER_FILES, "bootstrap_server",
         "zookeeper_properties", "producer_properties", "consumer_properties", "topic_config", "consumer_property"))
 
 
 def _mode(options: dict[str, Any], nodes: list[Any]) -> str | None:
-    """The mode that was asked for, or else the one that the files are for."""
+    """Return the mode from --mode, or else from the files. Raises InputError if they contradict each other."""
     from fencepost.harness.cli.configuration_files import mode_of_nodes
 
-    asked, said = options["mode"], mode_of_nodes(nodes)
-    if (asked, said) == ("migration", "zk"):
+    asked, files = options["mode"], mode_of_nodes(nodes)
+    if (asked, files) == ("migration", "zk"):
         return "migration"
-    if (asked, said) == ("migration", "kraft"):
+    if (asked, files) == ("migration", "kraft"):
         raise InputError(f"{nodes[0][0]}: process.roles is for KRaft, so there is nothing to migrate; give the file "
                          "that a broker on ZooKeeper reads, or leave the migration out")
-    if None not in (asked, said) and asked != said:
-        why = "process.roles is for KRaft" if said == "kraft" else "zookeeper.connect is for brokers on ZooKeeper"
-        raise InputError(f"{nodes[0][0]}: {why}; leave --mode {asked} out, or use --mode {said}")
-    return asked or said or ("zk" if options["zookeeper_properties"] is not None else None)
+    if None not in (asked, files) and asked != files:
+        why = "process.roles is for KRaft" if files == "kraft" else "zookeeper.connect is for brokers on ZooKeeper"
+        raise InputError(f"{nodes[0][0]}: {why}; leave --mode {asked} out, or use --mode {files}")
+    return asked or files or ("zk" if options["zookeeper_properties"] is not None else None)
 
 
 def _profile(options: dict[str, Any]) -> str:
-    """A cluster by the user's own files is that cluster, unless the campaign's values are asked for."""
+    """Choose the profile. A cluster from files keeps its own settings, unless --profile campaign is given."""
     from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED
 
     if not any(options.get(name) for name in (*CLUSTER_FILES, "bootstrap_server", "zookeeper_properties")):
@@ -292,7 +296,7 @@ def _profile(options: dict[str, Any]) -> str:
 
 
 def _check_selection(options: dict[str, Any]) -> None:
-    """Kinds to draw from must be known, and of use."""
+    """Raise InputError if --faults names an unknown kind or is combined with --schedule."""
     from fencepost.nemesis.core.fields import FaultError
     from fencepost.nemesis.generators.selection import ALL, selected_kinds
 
@@ -301,49 +305,49 @@ def _check_selection(options: dict[str, Any]) -> None:
     except FaultError as error:
         raise InputError(f"--faults: {error}") from None
     if options["faults"] != ALL and options["schedule"] is not None:
-        raise InputError("--faults: cannot be used with --schedule, which says all faults; use one of them")
+        raise InputError("--faults: cannot be used with --schedule, which lists all faults; use one of them")
 
 
 def _shape(options: dict[str, Any], configuration: "Configuration") -> Any:
-    """The options' numbers, or else what the files say; they must not contradict each other."""
+    """Return the node counts from the options, or else from the files. Raises InputError if they disagree."""
     from fencepost.model.configuration.shape import Shape
 
-    said, source, ensemble = configuration.cluster, configuration.source, configuration.ensemble
-    if None not in (options["brokers"], said.brokers) and options["brokers"] != said.brokers:
-        raise InputError(f"--brokers {options['brokers']}: the files are those of {said.brokers} brokers; "
+    files, source, ensemble = configuration.cluster, configuration.source, configuration.ensemble
+    if None not in (options["brokers"], files.brokers) and options["brokers"] != files.brokers:
+        raise InputError(f"--brokers {options['brokers']}: the files describe {files.brokers} brokers; "
                          "leave --brokers out")
     if options["mode"] in ("zk", "migration"):
         for name in ("controllers", "combined") if options["mode"] == "zk" else ("combined",):
             if options[name]:
                 raise InputError(f"--{name}: use it with --mode kraft; with ZooKeeper the brokers are the controllers")
         if None not in (options["zookeepers"], ensemble.servers) and options["zookeepers"] != ensemble.servers:
-            raise InputError(f"{ensemble.source}: it names {ensemble.servers} servers that vote, but --zookeepers is "
+            raise InputError(f"{ensemble.source}: it names {ensemble.servers} voting servers, but --zookeepers is "
                              f"{options['zookeepers']}; leave --zookeepers out")
         return Shape(
-            options["controllers"] or 3, _first_given(options["brokers"], said.brokers, max(3, said.replicas)),
-            options["clients"], own_broker_ids=said.broker_ids,
-            zookeepers=_first_given(options["zookeepers"], ensemble.servers, said.zookeepers, 3))
+            options["controllers"] or 3, _first_given(options["brokers"], files.brokers, max(3, files.replicas)),
+            options["clients"], own_broker_ids=files.broker_ids,
+            zookeepers=_first_given(options["zookeepers"], ensemble.servers, files.zookeepers, 3))
     for name in ("zookeepers", "zookeeper_properties"):
         if options[name] is not None:
             raise InputError(f"--{name.replace('_', '-')}: use it with --mode zk")
-    combined = options["combined"] or bool(said.combined)
-    if options["combined"] and said.combined is False:
+    combined = options["combined"] or bool(files.combined)
+    if options["combined"] and files.combined is False:
         raise InputError(f"{source}: process.roles has one role; --combined needs broker,controller")
-    if None not in (options["controllers"], said.controllers) and options["controllers"] != said.controllers:
-        raise InputError(f"{source}: the quorum has {said.controllers}, but --controllers is "
+    if None not in (options["controllers"], files.controllers) and options["controllers"] != files.controllers:
+        raise InputError(f"{source}: the quorum has {files.controllers}, but --controllers is "
                          f"{options['controllers']}; leave --controllers out")
-    controllers = _first_given(options["controllers"], said.controllers, 3)
-    brokers = _first_given(options["brokers"], said.brokers, max(controllers if combined else 3, said.replicas))
-    return Shape(controllers, brokers, options["clients"], combined, own_broker_ids=said.broker_ids,
-                 own_controller_ids=said.controller_ids)
+    controllers = _first_given(options["controllers"], files.controllers, 3)
+    brokers = _first_given(options["brokers"], files.brokers, max(controllers if combined else 3, files.replicas))
+    return Shape(controllers, brokers, options["clients"], combined, own_broker_ids=files.broker_ids,
+                 own_controller_ids=files.controller_ids)
 
 
 def _with_racks(shape: Any, configuration: "Configuration", description: "Description") -> Any:
-    """The shape with the racks of its nodes. Where zones are assumed, ZooKeeper's servers are spread over them, too."""
-    said = configuration.cluster
-    zones = sorted({rack for rack in said.racks if rack}) if description.has_assumed_racks and said.zookeepers else []
+    """Add the nodes' racks. If the zones were assumed, the ZooKeeper servers are spread over them too."""
+    files = configuration.cluster
+    zones = sorted({rack for rack in files.racks if rack}) if description.has_assumed_racks and files.zookeepers else []
     return replace(
-        shape, racks=said.racks, controller_racks=said.controller_racks,
+        shape, racks=files.racks, controller_racks=files.controller_racks,
         zookeeper_racks=tuple(zones[index % len(zones)] for index in range(shape.zookeepers)) if zones else ())
 
 

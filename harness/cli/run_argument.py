@@ -1,4 +1,4 @@
-"""The argument RUN_DIR: a stored run, or the latest one where none is named."""
+"""The RUN_DIR argument: a stored run, by default the latest."""
 
 from pathlib import Path
 
@@ -14,11 +14,11 @@ run_argument = click.argument(
     "run_dir", metavar="[RUN_DIR]", type=FileOrName(completion.run_directories), required=False)
 store_to_look_in = click.option(
     "--store", type=click.Path(path_type=Path), default=DEFAULT_STORE, show_default=True,
-    help="Where the latest run is looked for, if none is named.")
+    help="Where to look for the latest run if RUN_DIR is not given.")
 
 
 def chosen_run(given: Path | None, store: Path) -> Path:
-    """The run that was named, or else the latest of the store; then says which. Raises InputError."""
+    """Return the given run, or else the store's latest, whose name is printed on stderr. Raises InputError."""
     if given is not None:
         return given
     from fencepost.harness.runs.latest_run import latest_run

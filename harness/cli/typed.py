@@ -1,4 +1,4 @@
-"""The options that the user typed, for lines that are to be typed again."""
+"""Repeat the user's options in the commands that the output suggests."""
 
 import shlex
 from collections.abc import Collection
@@ -10,7 +10,7 @@ from fencepost.histories.durations import duration
 
 
 def typed_options(names: Collection[str]) -> str:
-    """Those of these options that the command under way was given, each with a blank before it."""
+    """Return those of the named options that the current command was given, each with a leading space."""
     context = click.get_current_context(silent=True)
     if context is None:
         return ""

@@ -1,4 +1,4 @@
-"""What may stand behind options: durations, sizes, whole numbers and names. Names complete by tab."""
+"""Types of option values: durations, sizes, whole numbers, and names with tab completion."""
 
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -12,12 +12,12 @@ from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
 
-#: Gives the names that complete a value, from what else was typed.
+#: Returns the completion candidates, given the options typed so far.
 Names = Callable[[click.Context], Iterable[str]]
 
 
-class _Value(click.ParamType):  # type: ignore[type-arg]  # nor does this
-    """A value with an example, for whoever leaves it out."""
+class _Value(click.ParamType):  # type: ignore[type-arg]  # not generic in older versions of click
+    """A value with an example, which is shown when the value is missing."""
 
     def __init__(self, name: str, example: str) -> None:
         self.name = name
@@ -32,7 +32,7 @@ class _Measured(_Value):
         self._read = read
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        """In microseconds, or bytes."""
+        """Return microseconds or bytes."""
         try:
             return value if isinstance(value, int) else self._read(value)
         except InputError as error:
@@ -40,37 +40,36 @@ class _Measured(_Value):
 
 
 class IntRange(_Value):
-    """A whole number, `low` or more."""
+    """A whole number of at least `low`."""
 
     def __init__(self, low: int, example: int, name: str = "n") -> None:
         super().__init__(name, str(example))
         self._low = low
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        """The number; `1_000` is none, nor are the digits of other scripts."""
+        """Accept ASCII digits only: no `1_000`, and no digits of other scripts."""
         text = str(value).strip()
         if not (text.isascii() and text.isdigit() and len(text) < 20 and int(text) >= self._low):
             self.fail(f"{text!r} must be a whole number from {self._low}, such as {self.example}", param, ctx)
         return int(text)
 
 
-class Choice(click.Choice):  # type: ignore[type-arg]  # before click 8.2 it takes no type
-    """One of a few words."""
+class Choice(click.Choice):  # type: ignore[type-arg]  # not generic before click 8.2
+    """One of a few words. The error for another word suggests the nearest."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
-        """The word."""
         if value not in self.choices:
             hint = did_you_mean(value, self.choices, other_words=_MODE_WORDS)
             self.fail(f"{value!r} is not known; {hint}", param, ctx)
         return str(value)
 
 
-#: What people call the modes.
+#: Other common names of the modes.
 _MODE_WORDS = {"zookeeper": ("zk",), "raft": ("kraft",), "kip-500": ("kraft",)}
 
 
 class Name(_Value):
-    """A name, checked by whoever looks it up. many: several may stand there, with commas between."""
+    """A name with tab completion; the code that uses it validates it. many: a comma-separated list is allowed."""
 
     def __init__(self, name: str, names: Names, example: str, many: bool = False) -> None:
         super().__init__(name, example)
@@ -78,29 +77,28 @@ class Name(_Value):
         self._many = many
 
     def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
-        """The names that begin so."""
         before, comma, begun = incomplete.rpartition(",") if self._many else ("", "", incomplete)
         return [CompletionItem(before + comma + name) for name in self._names(ctx)
                 if name.lower().startswith(begun.lower())]
 
 
 class FileOrName(click.Path):
-    """A file, or one of some names; whether it is there is said by whoever opens it."""
+    """A file or one of several names. The code that opens the file checks that it exists."""
 
     def __init__(self, names: Names) -> None:
         super().__init__(path_type=Path)
         self._names = names
 
     def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
-        """The names that begin so; where there are none, the shell's own files."""
+        """Complete the names, or file names if no name matches."""
         found = [CompletionItem(name) for name in self._names(ctx) if name.startswith(incomplete)]
         return found or super().shell_complete(ctx, param, incomplete)
 
 
 def example_for(error: click.UsageError, program: click.Group) -> str:
-    """The end of a message about an option without its value: ", such as --duration 30s"; else nothing."""
+    """Return a suffix such as ", such as --duration 30s" if an option lacks its value, otherwise an empty text."""
     if isinstance(error, click.BadOptionUsage):
-        # The error does not say which command it is; an option of one name takes the same in all of them.
+        # The error does not name the command, but an option has the same type in all commands.
         for parameter in (parameter for command in program.commands.values() for parameter in command.params):
             if error.option_name in parameter.opts and isinstance(parameter.type, _Value):
                 return f", such as {error.option_name} {parameter.type.example}"

@@ -1,7 +1,6 @@
-"""What is judged, said before anything is: the release, the nodes, and the settings that decide about losses.
+"""Describe the cluster under test: its release, its nodes, and the settings that affect data loss.
 
-A cluster by the user's own files is told setting by setting, each with where its value comes from. One of Fencepost's
-own takes a line.
+For a cluster from the user's files, each setting is listed with its source. A default cluster takes one line.
 """
 
 from collections.abc import Iterable
@@ -22,12 +21,14 @@ _MODE_WORDS = {"kraft": "KRaft", "zk": "ZooKeeper", "migration": "from ZooKeeper
 
 @dataclass(frozen=True, slots=True)
 class ClusterUnderTest:
-    """What a run or a campaign judges.
+    """The configuration of a run or a campaign. The field names are those of `judged` in the JSON output.
 
-    is_own: the user set something of the cluster, its topics or its producers.
-    times_divided_by: 1, or by how much every time is shortened. surprises: what the settings do together, a line each.
-    drawn: what a seed has drawn of the cluster, in words. varies: each seed generates its own cluster, and `settings`
-    are those of a seed that changes none. racks: rack -> the ids of its nodes.
+    is_own: the user configured the cluster, its topics or its producers.
+    times_divided_by: the factor by which all times are shortened; 1 if they are not.
+    surprises: unexpected effects of combinations of settings, one line each.
+    drawn: descriptions of the parts of the cluster that the seed generated.
+    varies: each seed generates its own cluster; `settings` are then the values before the seed changes any.
+    racks: rack -> the ids of its nodes.
     """
 
     mode: str
@@ -42,33 +43,32 @@ class ClusterUnderTest:
     racks: dict[str, tuple[int, ...]] = field(default_factory=dict)
 
     def to_data(self) -> dict[str, Any]:
-        """As plain data."""
         return {**asdict(self), "settings": [setting._asdict() for setting in self.settings]}
 
     def lines(self) -> list[str]:
-        """In words, a line for each source of settings."""
+        """Return the description, with one line for each source of settings."""
         cluster = f"Kafka {self.release} ({_MODE_WORDS[self.mode]})"
         members = [f"{name} ({', '.join(map(str, nodes))})" for name, nodes in self.racks.items()]
         racks = [f"racks: {', '.join(members)}"] if members else []
         if not self.is_own:
             values = {setting.name: setting.value for setting in self.settings}
-            least = values["min.insync.replicas"]
+            min_isr = values["min.insync.replicas"]
             replicas = REPLICAS_WORDS if self.varies else f"{values['default.replication.factor']} replicas"
-            return [f"{cluster}, {replicas}, min.insync.replicas={least}",
+            return [f"{cluster}, {replicas}, min.insync.replicas={min_isr}",
                     *([f"{GENERATED}: {', '.join(self.drawn)}"] if self.drawn else []), *racks]
         shortened = f"; all times divided by {self.times_divided_by}" if self.times_divided_by > 1 else ""
         return [f"{cluster}, {self.nodes}{shortened}", *racks, *_by_source(self.settings)]
 
 
 def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
-    """What a spec judges. Raises InputError where its configuration contradicts itself."""
+    """Describe the cluster of a spec. Raises InputError if its configuration contradicts itself."""
     config = config_of(spec)
     settings = key_settings(
         config, spec.profile, spec.properties, spec.sources, spec.topic_config, spec.producer_properties)
     drawn = [f"{name}={value}" for name, value in spec.properties.items() if spec.sources.get(name) == GENERATED]
     is_own = spec.profile in (AS_CONFIGURED, SHORTENED) or len(spec.sources) > len(drawn) or bool(spec.topic_config)
     if drawn or spec.draws_cluster:
-        drawn.insert(0, f"{BROKERS_WORDS}, and some time-outs and features" if spec.draws_cluster else
+        drawn.insert(0, f"{BROKERS_WORDS}, and some timeouts and features" if spec.draws_cluster else
                      f"{spec.shape.brokers} brokers")
     nodes = BROKERS_WORDS if spec.draws_cluster else shape_words(spec.mode, spec.shape)
     return ClusterUnderTest(
@@ -85,4 +85,4 @@ def _by_source(settings: Iterable[Setting]) -> list[str]:
         source = PurePath(setting.source.partition(" line ")[0]).name
         value = "never" if setting.value in ("", str(NEVER)) else setting.value
         groups.setdefault(source, []).append(f"{setting.name}={value}")
-    return [f"{source}: {', '.join(told)}" for source, told in groups.items()]
+    return [f"{source}: {', '.join(pairs)}" for source, pairs in groups.items()]

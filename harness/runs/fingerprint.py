@@ -1,7 +1,7 @@
-"""Which state of the model a run was made by: a fingerprint of the sources that decide how a run goes.
+"""The model's fingerprint: a hash of the source files that determine a run.
 
-It is the same on every platform, in checkouts with other line ends, and in installed packages. Runs of one fingerprint
-and one spec are the same; where fingerprints differ they may still be, for any change of the sources gives another one.
+It is the same on every platform, with any line endings, and in installed packages. The same fingerprint and spec give
+the same run. Different fingerprints may also give the same run, because any edit of the sources changes the hash.
 """
 
 import hashlib
@@ -10,7 +10,7 @@ from pathlib import Path
 
 import fencepost
 
-#: Folders and files of the package, by their path in it.
+#: The folders and files that are hashed, relative to the package.
 SOURCES = (
     "harness/simulation", "histories/event.py", "histories/fault_traits.py", "histories/recorder.py", "model",
     "nemesis")
@@ -18,12 +18,12 @@ SOURCES = (
 
 @cache
 def written_by() -> dict[str, str]:
-    """What stored results say of their writer: the version, and the state of the model. Costs milliseconds, once."""
+    """Return the version and the model's fingerprint, as stored in results. The first call takes milliseconds."""
     return {"fencepost": fencepost.__version__, "model": fingerprint(Path(fencepost.__file__).parent)}
 
 
 def fingerprint(package: Path) -> str:
-    """Of the sources in a package's folder."""
+    """Hash `SOURCES` in the folder of a package."""
     hasher = hashlib.sha256()
     for source in SOURCES:
         path = package / source

@@ -1,4 +1,4 @@
-"""The run that is meant where none is named: the one that was stored last."""
+"""Find the most recently stored run, which commands use by default."""
 
 from pathlib import Path
 
@@ -7,17 +7,17 @@ from fencepost.histories.store import REPLAY, SPEC, UNFINISHED
 
 
 def stored_runs(store: Path) -> list[Path]:
-    """The directories of whole runs, the one stored last first; none where there is no store."""
-    # The replay line is written last of all, as the run is made visible.
+    """Return the directories of complete runs, newest first. The list is empty if the store does not exist."""
+    # The replay file is written last, just before the run becomes visible.
     runs = [line.parent for line in store.glob(f"*/{REPLAY}")
             if not line.parent.name.startswith(UNFINISHED) and (line.parent / SPEC).is_file()]
     return sorted(runs, key=lambda run: ((run / REPLAY).stat().st_mtime_ns, run.name), reverse=True)
 
 
 def latest_run(store: Path) -> Path:
-    """The run that was stored last, whatever its verdict. Raises InputError, in one line, when there is none."""
+    """Return the most recently stored run, whatever its verdict. Raises InputError if there is none."""
     runs = stored_runs(store)
     if not runs:
         what = "there is no run in it" if store.is_dir() else "there is no such store"
-        raise InputError(f"{store}: {what}; run one with `fencepost run`, or say with --store where runs are kept")
+        raise InputError(f"{store}: {what}; run one with `fencepost run`, or name another store with --store")
     return runs[0]

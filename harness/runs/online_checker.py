@@ -1,4 +1,4 @@
-"""Judging a run while it goes on, to end it once a rule is broken."""
+"""Check a run while it executes, and stop it when a rule is violated."""
 
 from collections.abc import Collection
 
@@ -9,9 +9,9 @@ from fencepost.histories.event import Event
 
 
 class OnlineChecker:
-    """Feeds the checkers and stops the run at the first violation (of one of the rules, if any).
+    """Feeds the checkers and stops the run at the first violation of one of `rules` (of any rule, if it is empty).
 
-    batch_events: how many events are gathered before the checkers get them.
+    batch_events: how many events are buffered before the checkers get them.
     """
 
     def __init__(self, execution: Execution, rules: Collection[str], batch_events: int = 1) -> None:
@@ -24,7 +24,7 @@ class OnlineChecker:
         execution.recorder.subscribe(self._gather)
 
     def results(self) -> list[Result]:
-        """What each checker has found, once the run is over."""
+        """Return the result of each checker. Call it after the run has ended."""
         self._feed()
         return self._checkers.finish()
 

@@ -1,4 +1,4 @@
-"""Judging a stored history again: nothing is run, the checkers see only what is in the file."""
+"""Check a stored history again. Nothing is simulated: the checkers see only the file."""
 
 from pathlib import Path
 from typing import Any
@@ -12,10 +12,10 @@ from fencepost.histories.store import history_file
 
 
 def recheck(path: Path, excuses: bool | None = None, watch: ProgressListener = NO_PROGRESS) -> dict[str, Any]:
-    """The report on a history file or the history of a run directory.
+    """Return the report on a history file, or on the history in a run directory.
 
-    excuses: overrides the header's, unless it is None. watch: told how far the work is.
-    Raises InputError, in one line, when it cannot be read. An unfinished or edited history is never `valid`.
+    excuses: whether expected losses are tolerated; None keeps the setting in the history's header.
+    Raises InputError if the history cannot be read. An unfinished or edited history is never `valid`.
     """
     watch.begin(f"reading {path}")
     history = read_history(history_file(path))
@@ -28,7 +28,7 @@ def recheck(path: Path, excuses: bool | None = None, watch: ProgressListener = N
 
 
 def _gaps(history: History) -> list[str]:
-    """What shows that the file is not the whole history of a run."""
+    """Return the signs that the file is not the complete history of a run."""
     events, gaps = history.events, []
     is_recorded = "profile" in history.header or "target" in history.header
     if not history.finished:

@@ -1,7 +1,7 @@
-"""Running a stored spec again: is it the same run, event by event, and how did the cluster look at a moment of it?
+"""Replay a stored run: compare it event by event, or show the cluster at one moment.
 
-The model changes from version to version, and a run with it. What was stored then stands for itself: its violations and
-its history are shown, and the difference is no failure of determinism.
+The model changes between versions, and runs change with it. Such a difference is not a failure of determinism, so the
+stored violations and history are shown instead.
 """
 
 import contextlib
@@ -21,26 +21,27 @@ from fencepost.histories.history import read_history
 from fencepost.histories.recorder import digest, event_line
 from fencepost.histories.store import HISTORY, RESULTS, SPEC, read_json, run_file
 
-#: How many events are shown before a moment, or of those that broke a rule.
+#: How many events are shown before a moment, or for a violation.
 LAST_EVENTS = 5
-#: Whether the state of the model that wrote a run is the present one. Unknown: runs from before it was noted.
+#: How the model that wrote a run compares with the current one. Unknown: the run has no fingerprint.
 SAME, CHANGED, UNKNOWN_MODEL = "same", "changed", "unknown"
-#: Why a run may go another way, by whether the state of the model is the same.
+#: Why a replay may differ from the stored run.
 SINCE = {
     CHANGED: "the model has changed since this run was stored",
-    UNKNOWN_MODEL: "this run does not say which state of the model wrote it",
+    UNKNOWN_MODEL: "this run does not record which version of the model wrote it",
 }
 
 
 @dataclass(frozen=True, slots=True)
 class Replay:
-    """What a replay gave.
+    """The result of a replay.
 
-    spec: that of the run, complete, or None where this version's model refuses it.
-    difference: the index of the first event that differs, or None; then `stored` and `replayed` are the two lines, and
-    None where one history has ended. notes: what is odd about the stored history, in words.
-    model: `same`, `changed` or `unknown`. refused: why this version's model cannot run the spec, or None; nothing was
-    replayed then. header, results: of the stored run. breaking: its events that broke the first rule.
+    spec: the complete spec, or None if the current model rejects it.
+    difference: the index of the first event that differs, or None.
+    stored, replayed: the two events at that index, as lines; None where a history has ended.
+    notes: irregularities in the stored history. model: `same`, `changed` or `unknown`.
+    refused: why the current model cannot run the spec, or None. If it is set, nothing was replayed.
+    header, results: those of the stored run. breaking: the stored events of the first violation.
     """
 
     spec: RunSpec | None
@@ -59,7 +60,7 @@ class Replay:
 
     @property
     def verdict(self) -> str:
-        """`valid` if the run is the same, `invalid` if it differs though the model is the same, otherwise `unknown`."""
+        """`valid` if the runs are identical, `invalid` if they differ with the same model, otherwise `unknown`."""
         if self.difference is None and self.refused is None:
             return VALID
         return INVALID if self.model == SAME else UNKNOWN
@@ -67,9 +68,10 @@ class Replay:
 
 @dataclass(frozen=True, slots=True)
 class Moment:
-    """The cluster at one moment of a run: what it is, in words, and the state of every node as plain data.
+    """The state of every node at one moment of a run.
 
-    is_replayed: False where the run goes another way now; the state is then what the stored history tells.
+    why: a description of the moment.
+    is_replayed: False if the replay differs from the stored run; the state then comes from the stored history.
     """
 
     time_us: int
@@ -81,44 +83,44 @@ class Moment:
 
 
 def stored_spec(run_directory: Path) -> RunSpec:
-    """The spec of a stored run. Raises InputError, in one line."""
+    """Read the spec of a stored run. Raises InputError."""
     return spec_from_data(*_spec_data(run_directory))
 
 
 def _spec_data(run_directory: Path) -> tuple[Any, str]:
-    """What a spec is read from, and where it stands."""
+    """Return the JSON of the stored spec, and its path for error messages."""
     path = run_file(run_directory, SPEC)
     return read_json(path), str(path)
 
 
 def stored_results(run_directory: Path) -> dict[str, Any]:
-    """What was found in a stored run. Raises InputError, in one line, where it is not what was written."""
+    """Read the results of a stored run. Raises InputError if they are malformed."""
     path = run_file(run_directory, RESULTS)
     results = read_json(path)
     if not isinstance(results, dict):
         raise InputError(f"{path}: a run's results are a JSON object, not {type(results).__name__}")
     stopped_at, violations = results.get("stopped_at"), results.get("violations", [])
-    if stopped_at is not None and not _is_whole(stopped_at):
+    if stopped_at is not None and not _is_count(stopped_at):
         raise InputError(f"{path}: stopped_at is {stopped_at!r:.60}; it must be a whole number from 0, or null")
     if not isinstance(violations, list):
         raise InputError(f"{path}: violations is {violations!r:.60}; it must be a list")
     for number, one in enumerate(violations):
         if not (isinstance(one, dict) and isinstance(one.get("rule"), str) and isinstance(one.get("message"), str)
-                and _is_whole(one.get("time_us"))):
+                and _is_count(one.get("time_us"))):
             raise InputError(f"{path}: violation {number} must be an object with a rule, a message and a time_us")
         events = one.get("events") or []
-        if not (isinstance(events, list) and all(map(_is_whole, events))):
+        if not (isinstance(events, list) and all(map(_is_count, events))):
             raise InputError(f"{path}: the events of violation {number} are {events!r:.60}; they must be a list of "
                              "whole numbers")
     return results
 
 
-def _is_whole(value: Any) -> bool:
+def _is_count(value: Any) -> bool:
     return isinstance(value, int) and not isinstance(value, bool) and value >= 0
 
 
 def model_of(results: dict[str, Any]) -> str:
-    """Whether stored results were written by the present state of the model: `same`, `changed` or `unknown`."""
+    """Compare the model that wrote the results with the current one: `same`, `changed` or `unknown`."""
     writer = results.get("written_by")
     model = writer.get("model") if isinstance(writer, dict) else None
     if model is None:
@@ -127,10 +129,7 @@ def model_of(results: dict[str, Any]) -> str:
 
 
 def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS) -> Replay:
-    """Run a stored spec again and compare. watch: told how far it is.
-
-    Raises InputError when the directory holds no whole run.
-    """
+    """Run a stored spec again and compare the histories. Raises InputError if the directory has no complete run."""
     spec_data = _spec_data(run_directory)
     watch.begin(f"reading {run_directory}")
     history = read_history(run_file(run_directory, HISTORY))
@@ -159,7 +158,7 @@ def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS) -> Replay
 
 
 def first_difference(stored: list[Event], replayed: list[Event]) -> int | None:
-    """The position of the first event that is not the same in both histories, or None."""
+    """Return the position of the first event that differs between the histories, or None."""
     for position, (one, other) in enumerate(zip(stored, replayed, strict=False)):
         if one != other and event_line(one) != event_line(other):
             return position
@@ -167,12 +166,11 @@ def first_difference(stored: list[Event], replayed: list[Event]) -> int | None:
 
 
 def moment(run_directory: Path, at: str, time_us: int | None, watch: ProgressListener = NO_PROGRESS) -> Moment:
-    """Run a stored spec up to a moment and look at every node.
+    """Run a stored spec up to a moment, and return the state of every node.
 
-    at: "violation" for the first violation that was found, otherwise how `time_us` was written.
-    Where the model has changed since and the run goes another way, the stored history tells of the moment.
-    watch: told how far it is.
-    Raises InputError when the run has no violation, or no whole run is there.
+    time_us: the moment; None means the first violation. at: the moment as the user wrote it.
+    If the model has changed and the replay differs, the state comes from the stored history.
+    Raises InputError if the directory has no complete run, or if `time_us` is None and the run has no violation.
     """
     spec_data, results = _spec_data(run_directory), stored_results(run_directory)
     why = f"at {at}"
@@ -185,7 +183,7 @@ def moment(run_directory: Path, at: str, time_us: int | None, watch: ProgressLis
     if model_of(results) == SAME:
         return _replayed_moment(Execution(spec_from_data(*spec_data)).with_progress(watch, time_us), time_us, why)
     history = read_history(run_file(run_directory, HISTORY))
-    with contextlib.suppress(Exception):  # what another model's run cannot be is no matter here
+    with contextlib.suppress(Exception):  # the current model may be unable to run this spec
         execution = Execution(spec_from_data(*spec_data)).with_progress(watch, time_us)
         replayed = _replayed_moment(execution, time_us, why)
         pairs = zip(history.events, execution.recorder.events, strict=False)
@@ -204,14 +202,14 @@ def _replayed_moment(execution: Execution, time_us: int, why: str) -> Moment:
 
 
 def stop_as_stored(execution: Execution, results: dict[str, Any]) -> None:
-    """Let a run that was stopped early stop there again."""
+    """If the stored run was stopped early, make the execution stop at the same event."""
     stop_at = results.get("stopped_at")
     if stop_at is not None:
         execution.recorder.subscribe(_Stop(execution, int(stop_at)).feed)
 
 
 def _run(execution: Execution, results: dict[str, Any]) -> list[Event]:
-    """Run to where the stored run ended; a run that crashed or was stopped early does so again."""
+    """Run up to the point where the stored run ended, also if it crashed or was stopped early."""
     events = execution.recorder.events
     stop_as_stored(execution, results)
     try:
@@ -223,14 +221,13 @@ def _run(execution: Execution, results: dict[str, Any]) -> list[Event]:
 
 
 class _Stop:
-    """Ends an execution after so many events."""
+    """Stops an execution after a number of events."""
 
     def __init__(self, execution: Execution, events: int) -> None:
         self._execution = execution
         self._events = events
 
     def feed(self, event: Event) -> None:
-        """Called with every event."""
         if event.index + 1 >= self._events:
             self._execution.stop()
 

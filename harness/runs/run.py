@@ -1,4 +1,4 @@
-"""One run, left to right: spec, cluster, events, history, checkers, verdict. A pure function of the spec."""
+"""One run: spec -> cluster -> history -> checkers -> verdict. The result is a pure function of the spec."""
 
 import traceback
 from dataclasses import dataclass, field
@@ -32,15 +32,15 @@ if TYPE_CHECKING:
     from fencepost.harness.simulation.spec import RunSpec
     from fencepost.histories.event import Event
 
-#: Model and checkers are both slower where they take turns at every event.
-_SEEKING_BATCH_EVENTS = 512
-#: How often `injects_no_fault` looks at the history.
-_LOOK_US = 500_000
+#: The checkers get events in batches, because switching between model and checkers at every event slows both.
+_SEARCH_BATCH_EVENTS = 512
+#: The interval, in virtual time, at which `injects_no_fault` inspects the history.
+_STEP_US = 500_000
 
 
 @dataclass(frozen=True, slots=True)
 class Crash:
-    """The model itself failed: what, where, and when in virtual time. The run's verdict is `unknown`."""
+    """An exception in the model itself, with its location and virtual time. The run's verdict is `unknown`."""
 
     error: str
     where: str
@@ -48,12 +48,12 @@ class Crash:
     details: str
 
     def words(self) -> str:
-        """In one line."""
+        """Describe the crash in one line."""
         return f"the model crashed at {seconds(self.time_us)}: {self.error} in {self.where}"
 
 
 class HistoryDigest:
-    """The digest of a result's history, worked out when it is first asked for: many runs never are."""
+    """A descriptor that computes the history's digest on first use, because many runs never need it."""
 
     def __get__(self, result: "RunResult | None", _: type | None = None) -> str:
         if result is None:
@@ -68,12 +68,13 @@ class HistoryDigest:
 
 @dataclass
 class RunResult:
-    """What a run gave.
+    """The result of a run.
 
-    spec: the complete one. digest: of the history. kernel_events: callbacks that the scheduler ran.
-    stopped_at: the number of events after which `until_failure` ended the run, or None when it ran to its end.
-    away: for how long what clients need was not there.
-    evidence: what was checked and left out, and in `reasons` why the verdict cannot be `valid`.
+    spec: the complete spec, with the generated faults and workload. digest: the hash of the history.
+    kernel_events: the number of callbacks that the scheduler ran.
+    stopped_at: the number of events after which `until_failure` stopped the run, or None if it ran to its end.
+    away: the downtime of the services that clients need.
+    evidence: what was checked and what was left out; its `reasons` say why the verdict cannot be `valid`.
     """
 
     spec: "RunSpec"
@@ -93,7 +94,7 @@ class RunResult:
     evidence: Evidence = field(default_factory=Evidence)
 
     def under_test(self) -> dict[str, Any]:
-        """The cluster that was judged, as plain data."""
+        """Return the configuration of the cluster under test, as JSON data."""
         return cluster_under_test(self.spec).to_data()
 
 
@@ -101,47 +102,47 @@ def run(
     spec: "RunSpec", *, until_failure: bool = False, until_rules: "Collection[str]" = (),
         watch: ProgressListener = NO_PROGRESS
 ) -> RunResult:
-    """Run a spec and judge its history.
+    """Run a spec and check its history.
 
-    until_failure: end the run at the first violation that a checker can tell then and there.
-    until_rules: the same, for a violation of one of these rules only. watch: told how far the run is.
-    Raises InputError when the spec cannot be run. A failure of the model itself is a result (`crash`), not an error.
+    until_failure: stop at the first violation that a checker detects during the run.
+    until_rules: stop only at a violation of one of these rules. watch: receives progress reports.
+    Raises InputError if the spec cannot be run. An exception in the model is returned in `crash`, not raised.
     """
     with infrequent_gc():
         return _run(spec, until_failure, until_rules, watch)
 
 
 def run_seeking(spec: "RunSpec", rules: "Collection[str]") -> RunResult:
-    """As `run` with `until_rules`, for runs of which few break them: it is faster, and ends a little later."""
+    """A faster `run(until_rules=rules)` for searches in which few runs fail. It stops a little after the violation."""
     with infrequent_gc():
         execution = Execution(spec)
-        stopper = OnlineChecker(execution, rules, _SEEKING_BATCH_EVENTS)
+        checker = OnlineChecker(execution, rules, _SEARCH_BATCH_EVENTS)
         crash = _drive(execution)
-        return _result(execution, stopper.results(), crash, stopper)
+        return _result(execution, checker.results(), crash, checker)
 
 
 def run_until_broken(spec: "RunSpec", rule: str, until_us: int | None = None) -> RunResult | None:
-    """Run a spec up to where it breaks the rule; None if it does not, or the model itself fails.
+    """Run a spec until it violates the rule. Return None if it does not, or if the model crashes.
 
-    until_us: virtual time at which to give up. A rule that is told at the end of runs only needs None.
-    Raises InputError when the spec cannot be run.
+    until_us: the virtual time at which to give up. Use None for a rule that is checked only at the end of a run.
+    Raises InputError if the spec cannot be run.
     """
     with infrequent_gc():
         execution = Execution(spec)
-        stopper = OnlineChecker(execution, (rule,))
+        checker = OnlineChecker(execution, (rule,))
         crash = _drive(execution, until_us)
-        if crash is not None or not (stopper.failed or execution.finished):
+        if crash is not None or not (checker.failed or execution.finished):
             return None
-        results = stopper.results()
+        results = checker.results()
         if not any(violation.rule == rule for result in results for violation in result.violations):
             return None
-        return _result(execution, results, None, stopper)
+        return _result(execution, results, None, checker)
 
 
 def injects_no_fault(spec: "RunSpec") -> bool:
-    """Whether every fault of a spec is skipped. It is run up to its first fault. False if the model crashes."""
+    """Return whether every fault of the spec is skipped; False if the model crashes. Runs up to the first fault."""
     execution = Execution(spec)
-    for until_us in range(_LOOK_US, execution.phases.heal_us + _LOOK_US, _LOOK_US):
+    for until_us in range(_STEP_US, execution.phases.heal_us + _STEP_US, _STEP_US):
         if _drive(execution, until_us) is not None or injected_faults(execution.recorder.events):
             return False
     return True
@@ -149,28 +150,28 @@ def injects_no_fault(spec: "RunSpec") -> bool:
 
 def _run(spec: "RunSpec", until_failure: bool, until_rules: "Collection[str]", watch: ProgressListener) -> RunResult:
     execution = Execution(spec).with_progress(watch)
-    stopper = OnlineChecker(execution, until_rules) if until_failure or until_rules else None
+    checker = OnlineChecker(execution, until_rules) if until_failure or until_rules else None
     crash = _drive(execution)
-    results = check_events(execution.header, execution.recorder.events, watch) if stopper is None else stopper.results()
-    return _result(execution, results, crash, stopper)
+    results = check_events(execution.header, execution.recorder.events, watch) if checker is None else checker.results()
+    return _result(execution, results, crash, checker)
 
 
 def check_events(header: dict[str, Any], events: "Sequence[Event]", watch: ProgressListener) -> list[Result]:
-    """What every checker finds in a whole history."""
-    return run_checkers(header, _told(events, watch))
+    """Run all checkers over a complete history."""
+    return run_checkers(header, _with_progress(events, watch))
 
 
-def _told(events: "Sequence[Event]", watch: ProgressListener) -> "Iterator[Event]":
+def _with_progress(events: "Sequence[Event]", watch: ProgressListener) -> "Iterator[Event]":
     if watch is NO_PROGRESS:
         yield from events
         return
-    watch.begin("judging", "events", len(events))
+    watch.begin("checking", "events", len(events))
     yield from watch.each(events)
-    watch.begin("judging what clients saw")
+    watch.begin("checking the clients' operations")
 
 
 def _drive(execution: Execution, until_us: int | None = None) -> Crash | None:
-    """Drive a run to its end or to a moment; what the model itself failed with."""
+    """Run to the end or to `until_us`. Return the crash if the model raised an exception."""
     try:
         execution.run_to_end() if until_us is None else execution.run_until(until_us)
     except Exception as error:
@@ -179,7 +180,7 @@ def _drive(execution: Execution, until_us: int | None = None) -> Crash | None:
 
 
 def _result(execution: Execution, results: list[Result], crash: Crash | None,
-    stopper: OnlineChecker | None) -> RunResult:
+    checker: OnlineChecker | None) -> RunResult:
     events = execution.recorder.events
     gaps = [] if crash is None else [crash.words()]
     if crash is None and not execution.finished and not any(result.violations for result in results):
@@ -188,7 +189,7 @@ def _result(execution: Execution, results: list[Result], crash: Crash | None,
     return RunResult(
         execution.spec, execution.header, events, results, verdict,
         coverage(events), execution.cluster.simulation.scheduler.events, execution.cluster.now_us,
-        crash, len(events) if stopper is not None and stopper.failed else None,
+        crash, len(events) if checker is not None and checker.failed else None,
         away=OutageStats.of(outages(execution.header, events)), evidence=evidence,
     )
 
@@ -197,11 +198,11 @@ def store_run(
     result: RunResult, store: Path, not_modelled: "Sequence[str]" = (), name: str | None = None,
     test: str | None = None, shrunk_from: str | None = None,
 ) -> Path:
-    """Write a run into the store, under its spec's name or another, and return its directory.
+    """Write a run into the store and return its directory. The default name is that of the spec.
 
-    test: the test that the run is of; it replaces what the same test stored before, instead of what the same spec did.
+    test: the id of the test that made the run. The run then replaces the earlier run of this test, not of this spec.
     shrunk_from: the digest of the run that this one was shrunk from.
-    Raises StoreError, in one line.
+    Raises StoreError.
     """
     def is_of_test(directory: Path) -> bool:
         try:
@@ -224,7 +225,7 @@ def store_run(
 
 
 def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, Any]:
-    """The verdict and everything that led to it, as plain data: `results.json`, and what `--json` prints."""
+    """Return the verdict with its evidence, as written to `results.json` and printed by `--json`."""
     conclusion = Conclusion(result.verdict, result.evidence)
     data = verdict_report(conclusion, result.digest, result.header, result.events, result.results)
     data = {
@@ -254,7 +255,7 @@ def verdict_report(
     conclusion: Conclusion, digest_: str, header: dict[str, Any], events: "Sequence[Event]",
     results: "Sequence[Result]",
 ) -> dict[str, Any]:
-    """What can be said of any history: verdict, violations with their explanation, excused losses, checkers' notes."""
+    """Return the part of a report that any history has: verdict, violations, expected losses and checkers' notes."""
     causes = Causes(header, events)
     violations = [
         {

@@ -1,23 +1,23 @@
-"""Python's cycle collector, told to take its time while a run goes on.
+"""Run Python's cycle collector less often during a simulation.
 
-A run allocates fast and keeps nearly all of it, its history, until it ends: the collector's default of a look at every
-700 new objects finds nothing and takes a seventh of a run's time.
+A run allocates fast and keeps nearly everything in its history. By default the collector runs after every 700 new
+objects, finds nothing, and takes a seventh of the run's time.
 """
 
 import gc
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-#: New objects between two looks: more than an ordinary run makes, so that one look after it finds all that it left.
-#: Of longer runs at most some hundred megabytes of garbage wait for the next look.
-_LOOK_EVERY_OBJECTS = 1_000_000
+#: New objects between two collections. An ordinary run allocates fewer, so one collection after it is enough. In longer
+#: runs, at most a few hundred megabytes of garbage wait for the next collection.
+_THRESHOLD_OBJECTS = 1_000_000
 
 
 @contextmanager
 def infrequent_gc() -> Iterator[None]:
-    """Look for garbage cycles less often inside the block; afterwards as before."""
+    """Raise the collector's threshold inside the block."""
     before = gc.get_threshold()
-    gc.set_threshold(max(before[0], _LOOK_EVERY_OBJECTS), *before[1:])
+    gc.set_threshold(max(before[0], _THRESHOLD_OBJECTS), *before[1:])
     try:
         yield
     finally:

@@ -1,8 +1,8 @@
-"""Worker processes that outlive each other's deaths.
+"""A pool of worker processes that survives the death of a worker.
 
-Each worker holds one item at a time, so when one dies it is known which item took it along: that item's outcome says
-so, and a new worker takes the place. Workers are spawned, not forked, so they start the same on every system, and they
-ignore Ctrl-C: the parent decides when to end.
+Each worker has one item at a time. When a worker dies, the result of its item reports that, and a new worker replaces
+it. Workers are spawned, not forked, so they start the same way on every system. They ignore Ctrl-C: the parent decides
+when to stop.
 """
 
 import contextlib
@@ -18,19 +18,19 @@ from typing import Any
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.histories.errors import FencepostError
 
-#: So many deaths in a row without any result between them are no accident.
+#: The pool gives up after this many worker deaths without a result between them.
 MAX_DEATHS = 5
 
 
-#: Where this process, if it is a worker, answers.
-_answers: list[Connection] = []
+#: In a worker process, the connection to the parent.
+_parent_connections: list[Connection] = []
 
 
 @dataclass(frozen=True, slots=True)
 class TaskResult:
-    """What became of an item: a value, or an error that the task raised, or the death of its worker, in words.
+    """The result for one item: a value, the error that the task raised, or how its worker died.
 
-    is_part: the value was reported on the way; more of the item is to come.
+    is_part: the value is an intermediate result (see `report`); more results for this item follow.
     """
 
     item: Any
@@ -41,7 +41,7 @@ class TaskResult:
 
 
 class NotYet:
-    """What the items give instead of an item while that depends on outcomes that are still to come."""
+    """A placeholder that the item iterator yields while the next item depends on pending results."""
 
 
 @dataclass(slots=True)
@@ -53,7 +53,7 @@ class _Worker:
 
 
 class Pool:
-    """Runs `task(item)` in `jobs` processes. The task is a module's function; items and values must pickle."""
+    """Runs `task(item)` in `jobs` processes. The task is a module-level function; items and values must pickle."""
 
     def __init__(self, jobs: int, task: Callable[[Any], Any]) -> None:
         self._jobs = jobs
@@ -64,7 +64,7 @@ class Pool:
         self.deaths = 0
 
     def run(self, items: Iterator[Any]) -> Iterator[TaskResult]:
-        """Outcomes as they come, in no order. Close the generator to end early; `busy` then says what was under way."""
+        """Yield results in the order of completion. Close the generator to stop early."""
         try:
             self._fill(items)
             while self._workers:
@@ -74,13 +74,13 @@ class Pool:
             self.end()
 
     def busy(self) -> list[Any]:
-        """The items under way."""
+        """Return the items that workers are processing."""
         return [worker.item for worker in self._workers if worker.busy]
 
     def _fill(self, items: Iterator[Any]) -> None:
-        """Give every idle worker an item, start workers while there are items, end those without any.
+        """Give every idle worker an item. Start workers as needed, and stop idle ones when no items are left.
 
-        With `NotYet` for an item some worker is busy with what it waits for: the rest go on when that is done.
+        `NotYet` means that a busy worker has the result that the next item needs. Idle workers wait for that result.
         """
         idle = [worker for worker in self._workers if not worker.busy]
         while idle or len(self._workers) < self._jobs:
@@ -88,11 +88,11 @@ class Pool:
                 item = next(items)
             except StopIteration:
                 for worker in idle:
-                    self._dismiss(worker)
+                    self._stop_worker(worker)
                 return
             if isinstance(item, NotYet):
                 return
-            worker = idle.pop() if idle else self._hire()
+            worker = idle.pop() if idle else self._start_worker()
             worker.item, worker.busy = item, True
             # A worker that has just died is noticed when its connection is read.
             with contextlib.suppress(OSError):
@@ -105,23 +105,23 @@ class Pool:
             try:
                 value, error, is_part = worker.connection.recv()
             except (EOFError, OSError):
-                yield self._bury(worker)
+                yield self._handle_death(worker)
                 continue
             self._deaths_in_a_row = 0
             worker.busy = is_part
             yield TaskResult(worker.item, value, error, is_part=is_part)
 
-    def _bury(self, worker: _Worker) -> TaskResult:
+    def _handle_death(self, worker: _Worker) -> TaskResult:
         self._workers.remove(worker)
         worker.connection.close()
         worker.process.join(5)
         self.deaths += 1
         self._deaths_in_a_row += 1
         if self._deaths_in_a_row >= MAX_DEATHS:
-            raise FencepostError(f"{MAX_DEATHS} worker processes died one after the other ({_how(worker.process)})")
-        return TaskResult(worker.item, death=_how(worker.process))
+            raise FencepostError(f"{MAX_DEATHS} worker processes died in a row ({_cause_of_death(worker.process)})")
+        return TaskResult(worker.item, death=_cause_of_death(worker.process))
 
-    def _hire(self) -> _Worker:
+    def _start_worker(self) -> _Worker:
         ours, theirs = self._context.Pipe()
         process = self._context.Process(target=_work, args=(theirs, self._task), daemon=True)
         with _interrupts_ignored():
@@ -131,13 +131,13 @@ class Pool:
         self._workers.append(worker)
         return worker
 
-    def _dismiss(self, worker: _Worker) -> None:
+    def _stop_worker(self, worker: _Worker) -> None:
         self._workers.remove(worker)
         worker.connection.close()
         worker.process.join(5)
 
     def end(self) -> None:
-        """End all workers, whatever they do."""
+        """Terminate all workers, including busy ones."""
         for worker in self._workers:
             worker.process.terminate()
         for worker in self._workers:
@@ -146,9 +146,9 @@ class Pool:
 
 
 def _work(connection: Connection, task: Callable[[Any], Any]) -> None:
-    """A worker's life: items in, (value, error) out, until the parent closes the connection."""
+    """A worker's main loop: receive items and send results until the parent closes the connection."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    _answers.append(connection)
+    _parent_connections.append(connection)
     with infrequent_gc(), contextlib.suppress(EOFError, OSError):
         while True:
             item = connection.recv()
@@ -160,14 +160,14 @@ def _work(connection: Connection, task: Callable[[Any], Any]) -> None:
 
 
 def report(part: Any) -> None:
-    """Let the parent have a part of what the present item comes to; does nothing in a process that is no worker."""
-    for connection in _answers:
+    """Send the parent an intermediate result for the current item. Does nothing outside a worker process."""
+    for connection in _parent_connections:
         connection.send((part, None, True))
 
 
 @contextlib.contextmanager
 def _interrupts_ignored() -> Iterator[None]:
-    """A process that is started meanwhile ignores Ctrl-C from its first moment."""
+    """Ignore Ctrl-C inside the block. A process that is started there inherits this from its first moment."""
     if threading.current_thread() is not threading.main_thread():
         yield
         return
@@ -178,7 +178,7 @@ def _interrupts_ignored() -> Iterator[None]:
         signal.signal(signal.SIGINT, before)
 
 
-def _how(process: BaseProcess) -> str:
+def _cause_of_death(process: BaseProcess) -> str:
     code = process.exitcode
     if code is not None and code < 0:
         try:

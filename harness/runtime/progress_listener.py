@@ -1,4 +1,4 @@
-"""How far long work is: told by who does it, shown by whoever wants to know."""
+"""The interface through which long work reports its progress."""
 
 from collections.abc import Iterable, Iterator
 from typing import TypeVar
@@ -7,20 +7,20 @@ T = TypeVar("T")
 
 
 class ProgressListener:
-    """Told how far work is. This one tells nobody."""
+    """Receives progress reports. This base class ignores them."""
 
     def begin(self, what: str, unit: str = "", total: float | None = None, limit_s: float | None = None) -> None:
-        """A part of the work begins.
+        """Start a new phase of the work.
 
-        total: how much there is to do, in units; None: nobody knows.
-        limit_s: the wall-clock seconds after which it ends in any case, or None.
+        total: the amount of work in `unit`, or None if it is unknown.
+        limit_s: the time limit of the phase in wall-clock seconds, or None.
         """
 
     def at(self, done: float, also: str = "") -> None:
-        """So much of the part is done, in units; `also` is what else there is to say. Called often."""
+        """Report the amount done, in the phase's unit. also: extra text to show. Called often."""
 
     def each(self, items: Iterable[T]) -> Iterator[T]:
-        """The items of a part that was begun, each told."""
+        """Yield the items, and report progress for each."""
         for number, item in enumerate(items):
             self.at(number)
             yield item

@@ -1,7 +1,7 @@
-"""A task done for many items, in this process or in several, with the results in the items' order.
+"""An ordered parallel map on top of `Pool`.
 
-The order decides, not the clock: the number of processes does not change what comes of it. Unlike a `Pool`, which ends
-with its items, the processes wait for more.
+Results come in the order of the items, so they do not depend on the number of processes. The processes stay alive
+between calls of `Workers.run`.
 """
 
 from collections import deque
@@ -18,7 +18,8 @@ Result = TypeVar("Result")
 
 
 class Workers(Generic[Item, Result]):
-    """Does `task`, a module's function, in this process, or with `jobs` above 1 in so many others. For a `with`."""
+    """A context manager that runs `task`, a module-level function, in `jobs` processes; for one job, in this process.
+    """
 
     def __init__(self, task: Callable[[Item], Result], jobs: int = 1) -> None:
         self._task = task
@@ -38,9 +39,9 @@ class Workers(Generic[Item, Result]):
             self._pool.end()
 
     def run(self, items: Iterable[Item]) -> Iterator[Result | None]:
-        """What comes of each item, in their order; some are begun ahead. To be left as soon as no more is wanted.
+        """Yield the result of each item in order, or None if its worker died.
 
-        None where the worker died.
+        Some items are started ahead. The caller may stop iterating at any time.
         """
         if self._pool is None:
             yield from map(self._task, items)
@@ -60,7 +61,7 @@ class Workers(Generic[Item, Result]):
             self._waiting.clear()
 
     def _next(self) -> dict[int, Result | None]:
-        """The next outcome, maybe one of those that nobody wants any more. Raises what the task refused."""
+        """Wait for the next result, which may belong to an abandoned `run`. Raises the error that the task raised."""
         assert self._pool is not None
         if self._outcomes is None:
             self._outcomes = self._pool.run(self._items())
@@ -75,5 +76,5 @@ class Workers(Generic[Item, Result]):
 
 
 def _numbered(task: Callable[[Any], Any], item: tuple[int, Any]) -> tuple[int, Any]:
-    """The task of the processes."""
+    """Run the task in a worker, and return the result with the item's number."""
     return item[0], task(item[1])

@@ -1,1 +1,1 @@
-"""Searching for failures with many seeds, and shrinking them."""
+"""Search for failures with many seeds, and shrink them."""

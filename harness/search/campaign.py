@@ -1,9 +1,9 @@
-"""Many seeds of one spec, in parallel: what each gave, and what they add up to.
+"""A campaign: many seeds of one spec, run in parallel.
 
-Seeds are independent and a run is a pure function of its spec, so neither the number of workers nor the order in
-which they finish changes what a campaign finds. With `until_failure` it ends at the lowest failing seed: seeds below
-the first failure found are still waited for. Where known bugs are hunted, it ends at the lowest seed that breaks one of
-the rules which must catch them; other failures on the way are reported too.
+Seeds are independent and a run is a pure function of its spec. So the result depends neither on the number of workers
+nor on the order in which they finish. With `until_failure` the campaign ends at the lowest failing seed: it waits for
+all seeds below the first failure. With known bugs switched on, it ends at the lowest seed that breaks one of the rules
+that must catch them; other failures are reported too.
 """
 
 import hashlib
@@ -30,14 +30,14 @@ from fencepost.nemesis.kinds import KINDS
 
 @dataclass(frozen=True, slots=True)
 class CampaignConfig:
-    """A campaign as ordered.
+    """The parameters of a campaign.
 
-    spec: what every seed runs; its own seed is not looked at. keep: "failures" or "all" run directories.
-    sought: the rules of which `until_failure` waits for one; empty: any.
-    guided: seeds are given schedules near to those that reached rare states, too (see `guide`).
-    not_modelled, may_decide: the user's properties that have no effect, and what those do that might matter.
-    search_only: nothing is asked but which seed breaks a rule that is sought. That run ends there. Valid runs get no
-        digest, failures no page, and the campaign no summary.
+    spec: what every seed runs; its own seed is ignored. keep: which runs are stored, "failures" or "all".
+    sought: `until_failure` waits for a violation of one of these rules; empty means any rule.
+    guided: use coverage-guided search (see `guide`).
+    not_modelled, may_decide: the user's properties that have no effect, as in `RunOptions`.
+    search_only: only find a seed that breaks a sought rule, and stop that run at the violation. Valid runs get no
+    digest, failures no HTML report, and the campaign no summary.
     """
 
     spec: RunSpec
@@ -54,17 +54,18 @@ class CampaignConfig:
     search_only: bool = False
 
 
-#: What a worker runs: a seed of an order, with this schedule if a guide has planned it.
+#: A worker's task: the campaign, the seed, and the schedule if guided search planned one.
 Item = tuple[CampaignConfig, int, list[dict[str, Any]] | None]
 
 
 @dataclass(slots=True)
 class SeedOutcome:
-    """What one seed gave; everything in it travels between processes.
+    """The result of one seed. It is pickled and sent from the worker to the parent.
 
-    faults, states: what a guide learns from, where there is one.
-    unstored: why its run, or the report on it, could not be stored, or None. spec: then that of a failure, written
-        out, to go on with.
+    trouble: why the verdict cannot be `valid`, or None.
+    faults, states: the schedule and the states that it reached; set only for guided search.
+    unstored: why the run or its report could not be stored, or None.
+    spec: the complete spec of a failure that could not be stored, so that it can still be shrunk.
     """
 
     seed: int
@@ -87,11 +88,11 @@ class SeedOutcome:
 
 @dataclass(slots=True)
 class Campaign:
-    """A campaign under way or done.
+    """A running or finished campaign.
 
-    outcomes: by seed. started, ended: monotonic wall-clock seconds. stopped: why it ended early, in words, or None.
-    summary: the file that has every seed, or None where it could not be stored.
-    unwritten: which files are missing and why, in words; but for the runs', of which the outcomes tell.
+    outcomes: by seed. started, ended: monotonic wall-clock seconds. stopped: why it ended early, or None.
+    summary: the path of the summary file, or None if it could not be stored.
+    unwritten: which files could not be stored and why. The outcomes have the same for the runs' own files.
     """
 
     config: CampaignConfig
@@ -105,20 +106,19 @@ class Campaign:
     unwritten: list[str] = field(default_factory=list)
 
     def sorted_outcomes(self) -> list[SeedOutcome]:
-        """The outcomes in the order of their seeds."""
         return [self.outcomes[seed] for seed in sorted(self.outcomes)]
 
     def count(self, verdict: str) -> int:
-        """How many seeds gave that verdict."""
+        """Return the number of seeds with that verdict."""
         return sum(outcome.verdict == verdict for outcome in self.outcomes.values())
 
     @property
     def verdict(self) -> str:
-        """invalid if a run is; otherwise valid only if `evidence` supports it."""
+        """`invalid` if any run is invalid; otherwise `valid` only if the evidence supports it."""
         return decide(self.count("invalid") > 0, self.evidence())
 
     def evidence(self) -> Evidence:
-        """What the runs show together. A generated run in which no fault was injected is left out."""
+        """Return the evidence of all runs. A generated run in which no fault was injected is left out."""
         spec, evidence = self.config.spec, Evidence()
         for outcome in self.sorted_outcomes():
             if outcome.verdict != "unknown":
@@ -140,7 +140,7 @@ class Campaign:
 
     @property
     def digest(self) -> str:
-        """Of all seeds' digests, in their order."""
+        """The hash of all seeds' digests, in seed order."""
         hasher = hashlib.sha256()
         for outcome in self.sorted_outcomes():
             hasher.update(f"{outcome.seed} {outcome.digest}\n".encode())
@@ -148,26 +148,26 @@ class Campaign:
 
     @property
     def unstored(self) -> list[str]:
-        """What could not be stored and why, a line each."""
+        """Which files could not be stored and why, one line each."""
         reasons = Counter(outcome.unstored for outcome in self.outcomes.values() if outcome.unstored is not None)
         return [*(f"{why} ({count(runs, 'run')})" for why, runs in reasons.items()), *self.unwritten]
 
     def coverage(self) -> Coverage:
-        """Everything that the seeds reached together."""
+        """Return the combined coverage of all seeds."""
         total = Coverage()
         for outcome in self.sorted_outcomes():
             total.add(outcome.coverage)
         return total
 
     def away(self) -> OutageStats:
-        """For how long all these clusters were away."""
+        """Return the combined downtime of all seeds."""
         total = OutageStats()
         for outcome in self.sorted_outcomes():
             total.add(outcome.away)
         return total
 
     def failures_by_rule(self) -> dict[str, list[SeedOutcome]]:
-        """Failing seeds under the rule that each broke first; those that broke a rule which is sought come first."""
+        """Group the failing seeds by the rule that each broke first. Seeds that broke a sought rule come first."""
         groups: dict[str, list[SeedOutcome]] = {}
         outcomes = self.sorted_outcomes()
         for outcome in sorted(outcomes, key=lambda outcome: not self.sought_rules(outcome)):
@@ -176,18 +176,18 @@ class Campaign:
         return groups
 
     def sought_rules(self, outcome: SeedOutcome) -> list[str]:
-        """The rules that are sought among those that a seed broke."""
+        """Return the sought rules that a seed broke."""
         broken = dict.fromkeys(violation["rule"] for violation in outcome.violations)
         return [rule for rule in broken if rule in self.config.sought]
 
     def found(self) -> list[SeedOutcome]:
-        """The seeds that `until_failure` waits for: that broke a rule which is sought, or failed where none is."""
+        """Return the seeds that broke a sought rule, or all failing seeds if no rule is sought."""
         return [
             outcome for outcome in self.sorted_outcomes() if outcome.verdict == "invalid"
             and (not self.config.sought or self.sought_rules(outcome))]
 
     def excused_by_reason(self) -> dict[str, list[tuple[int, dict[str, Any]]]]:
-        """(seed, excused loss) by the reason of the excuse."""
+        """Return the expected losses as (seed, loss), grouped by reason."""
         groups: dict[str, list[tuple[int, dict[str, Any]]]] = {}
         for outcome in self.sorted_outcomes():
             for excuse in outcome.excused:
@@ -199,16 +199,17 @@ Progress = Callable[[Campaign], None]
 
 
 def available_cpus() -> int:
-    """How many processors this process may use."""
+    """Return the number of CPUs that this process may use."""
     return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 
 
 def run_campaign(config: CampaignConfig, progress: Progress, deadline: float | None = None) -> Campaign:
-    """Run a campaign; `progress` is called after every seed. Ctrl-C ends it with what it has, and so does the deadline
-    (in seconds of the monotonic clock), or an error once there is an outcome.
+    """Run a campaign, and call `progress` after every seed.
 
-    Raises StoreError when the store cannot be written to begin with, InputError when the spec cannot be run. What
-    cannot be stored later on costs the files only: the campaign says so in `unstored`.
+    The campaign ends early, with its results so far, on Ctrl-C, at the deadline (in monotonic seconds), or on an error
+    after the first result.
+    Raises StoreError if the store is not writable at the start, and InputError if the spec cannot be run. A later
+    failure to store a file is only noted in `unstored`.
     """
     campaign = Campaign(config, started=time.monotonic())
     check_store(config.store)
@@ -225,7 +226,7 @@ def run_campaign(config: CampaignConfig, progress: Progress, deadline: float | N
             if _is_over(campaign, pool):
                 break
             if deadline is not None and time.monotonic() > deadline:
-                campaign.stopped = "the time was up"
+                campaign.stopped = "the time limit was reached"
                 break
     except KeyboardInterrupt:
         campaign.interrupted = True
@@ -260,7 +261,7 @@ def _seeds(config: CampaignConfig) -> range:
 
 
 def _planned(campaign: Campaign) -> Iterator[tuple[int, list[dict[str, Any]] | None] | NotYet]:
-    """The seeds, each with its schedule if it is not to draw one; waits for the outcomes that a plan depends on."""
+    """Yield each seed with its guided schedule, or `NotYet` while a result that the plan needs is missing."""
     from fencepost.harness.search.guide import LAG, Guide
 
     guide = Guide(campaign.config.spec)
@@ -277,7 +278,7 @@ def _planned(campaign: Campaign) -> Iterator[tuple[int, list[dict[str, Any]] | N
 
 
 def _is_over(campaign: Campaign, pool: Pool) -> bool:
-    """Whether a failure was found and every lower seed is done; drops what higher seeds gave meanwhile."""
+    """Return whether a failure was found and all lower seeds are done. If so, drop the results of higher seeds."""
     found = campaign.found() if campaign.config.until_failure else []
     if not found:
         return False
@@ -299,7 +300,7 @@ def _seed_outcome(outcome: TaskResult) -> SeedOutcome:
 
 
 def run_seed(item: Item) -> SeedOutcome:
-    """Run one seed of an order; the workers' task. Raises what `run` and the store refuse."""
+    """Run one seed in a worker. Raises FencepostError; any other exception becomes an `unknown` result."""
     try:
         return _run_seed(*item)
     except FencepostError:
@@ -340,7 +341,7 @@ def _run_seed(config: CampaignConfig, seed: int, faults: list[dict[str, Any]] | 
 
 
 def check_store(store: Path) -> None:
-    """Refuse a store that cannot be written before anything is run. Raises StoreError."""
+    """Raise StoreError if the store is not writable. Call it before anything is run."""
     try:
         store.mkdir(parents=True, exist_ok=True)
         probe = store / f".probe-{os.getpid()}"
@@ -353,6 +354,6 @@ def check_store(store: Path) -> None:
 
 
 def raise_if_nothing(campaign: Campaign) -> None:
-    """An interrupted campaign without any outcome has nothing to say."""
+    """Raise FencepostError if the campaign was interrupted before any seed finished."""
     if not campaign.outcomes:
         raise FencepostError("interrupted before the first seed was done")

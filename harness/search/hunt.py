@@ -1,8 +1,8 @@
-"""Hunting known bugs: how many seeds of the default campaign it takes to find each, and how small the failure becomes.
+"""Measure how many seeds of the default campaign it takes to find each known bug, and how far it shrinks.
 
-The campaign is the one that everybody runs: it does not look at which bug is on, but for kinds of fault that strike
-only where they are named. It goes on, seed after seed, until a rule breaks that must catch the bug; then that failure
-is shrunk. From several first seeds there are as many searches, and the median one counts (of two, the shorter).
+The campaign is the one that users run. It does not know which bug is on, except that it adds the opt-in kinds of fault
+that the bug needs. It runs until a rule that must catch the bug is broken, and then shrinks that failure. With several
+first seeds there is one search for each, and the median counts (of two, the shorter).
 """
 
 import math
@@ -20,18 +20,18 @@ from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.nemesis.generators.selection import ALL
 
-#: More seeds than any budget has time for.
+#: More seeds than any time limit allows.
 _MAX_SEEDS = 1_000_000
 
 
 @dataclass(frozen=True, slots=True)
 class Hunted:
-    """What became of one bug. rule, shrunk: None if no rule that must catch it broke in time.
+    """The result of the search for one bug.
 
-    runs: the seeds that were run, up to the one that found it. cpu_seconds: of the workers, for these runs.
-    interrupted: Ctrl-C ended the search for it, or the shrinking of what was found.
-    unstored: what could not be stored and why, a line each.
-    searches: the runs from each first seed, None where it was not found; all else is of the median search.
+    rule, shrunk: None if no rule that must catch the bug was broken in time.
+    runs: the number of seeds up to the one that found the bug. cpu_seconds: the workers' time for these runs.
+    interrupted: Ctrl-C ended the search or the shrinking. unstored: which files could not be stored and why.
+    searches: the runs needed from each first seed, or None if not found. All other fields describe the median search.
     """
 
     bug: KnownBug
@@ -45,7 +45,7 @@ class Hunted:
     searches: tuple[int | None, ...] = ()
 
     def to_data(self) -> dict[str, Any]:
-        """As plain data, for `--json`."""
+        """Return the object that `--json` prints."""
         return {
             "bug": self.bug.bug_id, "mode": self.mode, "found": self.rule is not None, "rule": self.rule,
             "runs": self.runs, "cpu_seconds": round(self.cpu_seconds, 3), "interrupted": self.interrupted,
@@ -58,10 +58,11 @@ def hunt(
     shrinking: Callable[[Shrinker], None], *, guided: bool = False, mode: str = "kraft",
     first_seeds: Sequence[int] = (0,), most_runs: int | None = None, shrinks: bool = True,
 ) -> Iterator[Hunted]:
-    """Hunt one bug after the other; gives what became of each as soon as it is known. Ctrl-C ends all of it.
+    """Search for each bug in turn, and yield its result. Ctrl-C ends all searches.
 
-    budget_seconds: wall-clock time for each search. searching, shrinking: told of every run. guided: as of campaigns.
-    mode: in which the bugs of any mode are hunted. most_runs: of each search.
+    budget_seconds: the wall-clock limit of each search. searching, shrinking: progress callbacks.
+    guided: use coverage-guided search. mode: the mode for bugs that exist in every mode.
+    most_runs: the maximum number of runs of each search.
     """
     for bug in bugs:
         spec = RunSpec(seed=0, mode=mode if bug.mode == "any" else bug.mode, bugs=(bug.bug_id,),
@@ -108,7 +109,7 @@ def _hunted(
 
 
 def medians(hunted: Sequence[Hunted]) -> dict[str, float | None] | None:
-    """Over the bugs that were found: runs and CPU time, and the size of what was shrunk; None without any."""
+    """Return the medians of runs, CPU time and shrunk size over the bugs that were found; None if none was found."""
     found = [one for one in hunted if one.rule is not None]
     sizes = [one.shrunk.after for one in found if one.shrunk is not None]
     figures: dict[str, list[float]] = {

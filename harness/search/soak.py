@@ -1,11 +1,12 @@
-"""A campaign over many sittings: a ledger says which seeds were run on which state of the project, and what came of it.
+"""A soak: a campaign that can be stopped and resumed. A log (the ledger) records which seeds ran on which commit.
 
-The ledger is a file of JSON lines, one for each stretch of seeds: `commit`, `mode`, `first`, `seeds`, `verdicts`,
-`failing` (the seeds that were not valid), `excused` (how many losses, by the reason), `digest`, `duration_us` (for how
-long faults strike; 30 s where a line does not say). This is format 1; a later one will say so in `format`, and later
-fields of this one are left alone. A later sitting goes on behind the highest seed that was ever run in that mode, so
-every sitting tries what nobody has seen before. A stretch that was interrupted leaves no line, and one whose line was
-not written to its end has none: it is run again.
+The log has one JSON line for each batch of seeds, with the fields `commit`, `mode`, `first`, `seeds`, `verdicts`,
+`failing` (the seeds that were not valid), `excused` (the number of expected losses by reason), `digest` and
+`duration_us` (how long faults are injected; 30 s if absent). This is format 1. A later format will have a `format`
+field, and unknown fields are ignored.
+
+A soak continues after the highest seed of its mode in the log, so it always tries new seeds. A batch that was
+interrupted, or whose line is incomplete, is run again.
 """
 
 import json
@@ -20,17 +21,17 @@ from fencepost.harness.search.campaign import Campaign, CampaignConfig, Progress
 from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, MODES, RunSpec
 from fencepost.histories.errors import InputError, StoreError
 
-#: The version of the ledger's format.
+#: The version of the log's format.
 FORMAT = 1
-#: Seeds in one stretch: what an interruption may cost.
+#: The number of seeds in a batch, which is the most that an interruption can lose.
 BATCH_SEEDS = 100
-#: Seeds below are other campaigns', tests' and documents'.
+#: Lower seeds are used by other campaigns, the tests and the manual.
 FIRST_SEED = 100_000
 
 
 @dataclass(frozen=True, slots=True)
 class SeedRange:
-    """One line of the ledger. excused: None in lines from before it was noted."""
+    """One line of the log. excused: None in old lines that lack the field."""
 
     commit: str
     mode: str
@@ -45,7 +46,7 @@ class SeedRange:
 
 @dataclass(frozen=True, slots=True)
 class Ledger:
-    """What is known of earlier sittings. torn: where a last line stands that was not written to its end, or None."""
+    """The contents of the log. torn: the file and line number of an incomplete last line, or None."""
 
     batches: list[SeedRange]
     torn: str | None = None
@@ -53,9 +54,9 @@ class Ledger:
 
 @dataclass(slots=True)
 class Total:
-    """Of one mode, commit and duration: how many seeds gave which verdict, and what was excused, by the reason.
+    """The totals for one mode, commit and duration: seeds by verdict, and expected losses by reason.
 
-    unnoted: of how many of the seeds the ledger does not say what was excused.
+    unnoted: the number of seeds whose expected losses the log does not record.
     """
 
     verdicts: dict[str, int] = field(default_factory=lambda: {"valid": 0, "invalid": 0, "unknown": 0})
@@ -64,13 +65,13 @@ class Total:
 
 
 def read_ledger(path: Path) -> Ledger:
-    """The ledger; empty when there is no such file. Raises InputError for a line that is none of a ledger's."""
+    """Read the log; it is empty if the file does not exist. Raises InputError for an invalid line."""
     try:
         lines = path.read_text(encoding="utf-8-sig").split("\n")
     except FileNotFoundError:
         return Ledger([])
     except (OSError, UnicodeDecodeError) as error:
-        raise InputError(f"{path}: the ledger cannot be read: {error}") from None
+        raise InputError(f"{path}: the soak log cannot be read: {error}") from None
     last, torn = lines.pop(), None
     if last and _is_torn(last):
         torn = f"{path} line {len(lines) + 1}"
@@ -80,7 +81,7 @@ def read_ledger(path: Path) -> Ledger:
 
 
 def _is_torn(last: str) -> bool:
-    """Whether a last line without a line's end is a part of one."""
+    """Return whether a last line without a newline is incomplete."""
     try:
         json.loads(last)
     except ValueError:
@@ -94,8 +95,7 @@ def _read_batch(line: str, where: str) -> SeedRange:
         written = data.get("format", FORMAT)
         batch = SeedRange(**{name: value for name, value in data.items() if name in SeedRange.__slots__})
     except (ValueError, TypeError, AttributeError):
-        raise InputError(f"{where}: this is not a line of a soak's ledger; move the file away to "
-                         "begin a new one") from None
+        raise InputError(f"{where}: this is not a line of a soak log; move the file away to start a new one") from None
     if written != FORMAT:
         raise InputError(f"{where}: format {written!r:.60} cannot be read; this Fencepost reads format {FORMAT}")
     for name, (is_allowed, allowed) in _ALLOWED.items():
@@ -117,7 +117,7 @@ def _is_text(value: Any) -> bool:
     return isinstance(value, str)
 
 
-#: What may stand in a field of a line, and the same in words.
+#: For each field of a line: a test of its value, and a description of the allowed values.
 _ALLOWED: dict[str, tuple[Callable[[Any], bool], str]] = {
     "commit": (_is_text, "a text"),
     "mode": (lambda value: value in MODES, " or ".join(MODES)),
@@ -132,7 +132,7 @@ _ALLOWED: dict[str, tuple[Callable[[Any], bool], str]] = {
 
 
 def next_seed(ledger: Ledger, mode: str) -> int:
-    """The first seed that was never run in that mode."""
+    """Return the seed after the highest that was run in that mode."""
     return max(
         (batch.first + batch.seeds for batch in ledger.batches if batch.mode == mode), default=FIRST_SEED)
 
@@ -141,11 +141,11 @@ def soak(
     path: Path, mode: str, seeds: int, jobs: int, store: Path, progress: Progress,
     duration_us: int = DEFAULT_DURATION_US,
 ) -> Iterator[tuple[Campaign, SeedRange, bool]]:
-    """Run the next seeds, stretch by stretch; gives each, and whether it is in the ledger. It is before the next one
-    begins. Ctrl-C ends the soak, and so does a ledger that cannot be written: the campaign says so in `unstored`. The
-    last stretch is then what was seen of one that is not in the ledger; its seeds are run again by the next sitting.
+    """Run the next seeds in batches. Yield each campaign, its batch, and whether the batch was written to the log.
 
-    Raises InputError for a ledger that cannot be read.
+    A batch is written before the next one starts. The soak ends on Ctrl-C, or if the log cannot be written (see the
+    campaign's `unstored`). The last batch is then not in the log, and the next soak runs its seeds again.
+    Raises InputError if the log cannot be read.
     """
     commit = current_commit()
     first = next_seed(read_ledger(path), mode)
@@ -176,7 +176,7 @@ def _batch_of(campaign: Campaign, commit: str) -> SeedRange:
 
 
 def _append(path: Path, batch: SeedRange) -> None:
-    """Add a line. A torn last line goes, one that only lacks its end is given it."""
+    """Append a line. First remove an incomplete last line, or add a missing newline."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         with path.open("a+b") as file:
@@ -188,30 +188,30 @@ def _append(path: Path, batch: SeedRange) -> None:
                 file.write(b"\n")
             file.write(json.dumps(asdict(batch)).encode() + b"\n")
     except OSError as error:
-        raise StoreError(f"{path}: the ledger cannot be written: {error.strerror or error}") from None
+        raise StoreError(f"{path}: the soak log cannot be written: {error.strerror or error}") from None
 
 
 def current_commit() -> str:
-    """The project's commit, with a + when something was changed since; the version where it is no checkout."""
+    """Return Fencepost's commit, with a + if there are uncommitted changes. Outside a checkout, return the version."""
     here = Path(__file__).resolve().parent
     top = _git(here, "rev-parse", "--show-toplevel")
-    # An install may lie in a repository that is its user's.
+    # An installed package may lie inside the user's own repository.
     if top is None or Path(top).resolve() != here.parents[1]:
         return __version__
     return _git(here, "describe", "--always", "--abbrev=12", "--dirty=+") or __version__
 
 
 def _git(folder: Path, *arguments: str) -> str | None:
-    """What git says of a folder, or None."""
+    """Run git in a folder and return its output, or None if it fails."""
     try:
-        said = subprocess.run(["git", "-C", str(folder), *arguments], capture_output=True, text=True, check=True)
+        result = subprocess.run(["git", "-C", str(folder), *arguments], capture_output=True, text=True, check=True)
     except (OSError, subprocess.CalledProcessError):
         return None
-    return said.stdout.strip()
+    return result.stdout.strip()
 
 
 def totals(batches: list[SeedRange]) -> dict[tuple[str, str, int], Total]:
-    """By (mode, commit, duration), in the order of the ledger."""
+    """Return the totals by (mode, commit, duration), in the order of the log."""
     sums: dict[tuple[str, str, int], Total] = {}
     for batch in batches:
         total = sums.setdefault((batch.mode, batch.commit, batch.duration_us), Total())

@@ -1,7 +1,7 @@
-"""A campaign's summary: of every seed the verdict, the digest and the coverage, as a JSON file in the store.
+"""A campaign's summary: a JSON file in the store with its options and each seed's verdict, digest and coverage.
 
-It says which options it was made with. The same campaign replaces its own summary; another one of the same seeds gets a
-file beside it, and so does one that ended earlier, for it knows less.
+The same campaign replaces its earlier summary. A different campaign over the same seeds gets a new file. So does a
+repetition that ended earlier, because it has fewer results.
 """
 
 from pathlib import Path
@@ -14,7 +14,7 @@ from fencepost.histories.store import read_json, store_summary
 if TYPE_CHECKING:
     from fencepost.harness.search.campaign import Campaign, CampaignConfig
 
-#: The version of the format, in the summary's `format`.
+#: The value of the summary's `format` field.
 FORMAT = 1
 
 
@@ -44,7 +44,7 @@ def store_campaign(campaign: "Campaign") -> Path:
 
 
 def options(config: "CampaignConfig") -> dict[str, Any]:
-    """All that decides what a campaign gives and keeps: the spec without its seed, and which seeds are run how."""
+    """Return everything that determines a campaign's results: the spec without its seed, the seeds, and the options."""
     spec = config.spec.to_data()
     del spec["seed"]
     return {

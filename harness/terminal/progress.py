@@ -1,4 +1,4 @@
-"""Progress of whatever takes longer than a second, on stderr: a live line on a terminal, else a line now and then."""
+"""Show the progress of long work on stderr: one live line on a terminal, otherwise a new line at intervals."""
 
 import sys
 import threading
@@ -15,14 +15,14 @@ from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.histories.durations import clock
 from fencepost.histories.escaping import printable
 
-#: Wall-clock seconds: work shorter than the first shows nothing; afterwards the line is renewed so often.
+#: Wall-clock seconds before progress is first shown, and between updates.
 TERMINAL_S = (1.0, 0.2)
-#: The same where stderr is no terminal, and each line stays.
+#: The two intervals when stderr is not a terminal.
 PLAIN_S = (10.0, 10.0)
 
 
 class Part(NamedTuple):
-    """A part of the work (see `ProgressListener.begin`); began: monotonic seconds."""
+    """A phase of the work, with the arguments of `ProgressListener.begin`. began: in monotonic seconds."""
 
     what: str
     unit: str
@@ -32,8 +32,7 @@ class Part(NamedTuple):
 
 
 class Done(NamedTuple):
-    """How much of a part is done, what else there is to say (see `ProgressListener.at`), and after how many
-    seconds that was."""
+    """The arguments of the last `ProgressListener.at` call, and its time in seconds since the phase began."""
 
     number: float
     also: str
@@ -41,10 +40,10 @@ class Done(NamedTuple):
 
 
 class Progress(ProgressListener):
-    """Shows how far the work is while its block lasts, from a thread of its own: whoever works need not care when.
+    """A context manager that shows progress. It has its own thread, so the working code never waits for the display.
 
-    hidden: shows nothing, for output that moves on the same terminal is progress enough.
-    limit_s: after so many wall-clock seconds all of the work ends in any case.
+    hidden: show nothing, because other output on the terminal already shows progress.
+    limit_s: the time limit of the whole work, in wall-clock seconds.
     """
 
     def __init__(self, *, hidden: bool = False, limit_s: float | None = None) -> None:
@@ -60,7 +59,6 @@ class Progress(ProgressListener):
         self._thread = threading.Thread(target=self._run, name="progress", daemon=True)
 
     def begin(self, what: str, unit: str = "", total: float | None = None, limit_s: float | None = None) -> None:
-        """See `ProgressListener`."""
         self._done = Done(0, "", 0.0)
         now = time.monotonic()
         if limit_s is None and self._ends is not None:
@@ -68,11 +66,10 @@ class Progress(ProgressListener):
         self._part = Part(what, unit, total, limit_s, now)
 
     def at(self, done: float, also: str = "") -> None:
-        """See `ProgressListener`."""
         self._done = Done(done, also, time.monotonic() - self._part.began)
 
     def show(self) -> None:
-        """Show where the work is now."""
+        """Update the display now."""
         with self._drawing:
             words = printable(line(self._part, self._done, time.monotonic() - self._part.began))
             if not self._is_live:
@@ -86,7 +83,7 @@ class Progress(ProgressListener):
 
     @contextmanager
     def paused(self) -> Iterator[None]:
-        """Inside the block others may write to the terminal."""
+        """Clear the progress line, so that other code can write to the terminal inside the block."""
         with self._drawing:
             if self._live is not None:
                 self._live.update(Text(""), refresh=True)
@@ -111,13 +108,13 @@ class Progress(ProgressListener):
             try:
                 self.show()
             except OSError:
-                # Nobody reads it any more.
+                # The reader of stderr is gone.
                 return
             wait_s = next_s
 
 
 def line(part: Part, done: Done, elapsed_s: float) -> str:
-    """ "12 of 60 seeds   1.6/s   0:30 left", as far as it can be known."""
+    """Return a progress line such as "12 of 60 seeds   1.6/s   0:30 left", without the figures that are unknown."""
     words = [part.what]
     number, rate = done.number, done.number / max(0.001, done.after_s)
     if part.total is not None:

@@ -1,4 +1,4 @@
-"""What `fencepost replay` prints: identical or the first difference, or every node at one moment."""
+"""The output of `fencepost replay`: the result of the comparison, or the state of every node at one moment."""
 
 from typing import TYPE_CHECKING, Any
 
@@ -15,7 +15,7 @@ _PARTITION_FACTS = ("role", "leader_epoch", "partition_epoch", "isr", "high_wate
 
 
 def replay_data(result: "Replay") -> dict[str, Any]:
-    """A replay as plain data. Violations are those stored, where the model has changed and the run goes another way."""
+    """Return the JSON of a replay. If the model has changed and the replay differs, it has the stored violations."""
     stands_alone = result.verdict == "unknown"
     return {
         "verdict": result.verdict, "identical": result.verdict == "valid", "model": result.model,
@@ -29,7 +29,7 @@ def replay_data(result: "Replay") -> dict[str, Any]:
 
 
 def print_replay(result: "Replay") -> None:
-    """Identical, or the first difference; what was stored, where the model has changed and the run goes another way."""
+    """Print "identical" or the first difference. If the model has changed and they differ, print the stored verdict."""
     page = Printer()
     page.listed("note", result.notes, style="yellow")
     if result.verdict == "unknown":
@@ -44,11 +44,11 @@ def print_replay(result: "Replay") -> None:
 
 
 def _print_stored(page: Printer, result: "Replay") -> None:
-    """Why the run is not the stored one, in one line, and what the stored one was."""
+    """Print why the replay is not the stored run, then the stored verdict."""
     from fencepost.harness.runs.replay import SINCE
 
     now = (f"this version cannot run it again: {result.refused}" if result.refused is not None else
-           f"run again it differs from event {result.difference} on")
+           f"the replay differs from event {result.difference} on")
     page.line(f"{SINCE[result.model]}; {now}", style="yellow")
     results = {"checkers": [], "excused": [], "violations": [], "verdict": "unknown", **result.results}
     results["violations"] = [{"because": [], **violation} for violation in results["violations"]]
@@ -56,23 +56,23 @@ def _print_stored(page: Printer, result: "Replay") -> None:
     names = NodeNames(result.header)
     if result.breaking:
         page.line()
-        page.line("events that broke the first rule")
+        page.line("events that violated the first rule")
     for event in result.breaking:
         page.line(f"  {event_words(event, names)}", hang=24)
 
 
 def moment_data(moment: "Moment") -> dict[str, Any]:
-    """A moment as plain data."""
+    """Return the JSON of `replay --at`."""
     return {"time_us": moment.time_us, "why": moment.why, "replayed": moment.is_replayed, **moment.state}
 
 
 def print_moment(moment: "Moment") -> None:
-    """Every node at one moment: roles, epochs, ISRs, high watermarks, log ends."""
+    """Print every node's roles, epochs, ISRs, high watermarks and log end offsets."""
     page = Printer()
     names = NodeNames(moment.header)
     page.line((f"{seconds(moment.time_us)}", "bold"), f"  {moment.why}", hang=2)
     if not moment.is_replayed:
-        page.line("the model has changed, and run again this goes another way; the stored history tells:",
+        page.line("the model has changed and the replay differs; this state comes from the stored history:",
                   style="yellow")
     rows: list[tuple[str, ...]] = []
     for node_id, node in moment.state["nodes"].items():
@@ -83,7 +83,7 @@ def print_moment(moment: "Moment") -> None:
         partitions = broker.pop("partitions", None) or {}
         known = broker.pop("cache", None)
         if known is not None:
-            # What it knows of every partition would fill the screen; --json has it.
+            # The whole metadata cache would fill the screen; --json has it.
             broker |= {"knows_controller": known["controller"], "knows_brokers": known["brokers"]}
         for part, state in (("quorum", node.get("raft")), ("controller", node.get("controller")), ("broker", broker)):
             if state:
@@ -104,7 +104,7 @@ def print_moment(moment: "Moment") -> None:
 
 
 def event_words(event: Event, names: NodeNames) -> str:
-    """An event in one line."""
+    """Format an event as one line."""
     who = f"process {event.process}" if event.process is not None else "nemesis"
     if event.node is not None:
         who = names(event.node)
@@ -114,17 +114,16 @@ def event_words(event: Event, names: NodeNames) -> str:
 
 
 def facts(state: dict[str, Any]) -> str:
-    """A component's state in one line, without what is not the case."""
+    """Format a component's state as one line. False and empty values are left out."""
     return ", ".join(f"{name.replace('_', ' ')} {plain(value)}" for name, value in state.items() if _is_shown(value))
 
 
 def _is_shown(value: Any) -> bool:
-    """Whether a value says more than that something is not the case."""
     return value is not False and value not in ([], {})
 
 
 def plain(value: Any) -> str:
-    """A value of a state in a few characters."""
+    """Format a value of a node's state briefly."""
     if value is None:
         return "-"
     if isinstance(value, dict):

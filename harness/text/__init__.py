@@ -1,1 +1,1 @@
-"""Formatting and printing text for people."""
+"""Format and print human-readable text."""

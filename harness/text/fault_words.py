@@ -1,13 +1,13 @@
-"""Faults in words: as a schedule has them, and what a disk lost by one."""
+"""Describe scheduled faults, and the data that a disk lost, in words."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fencepost.harness.text.words import count
-from fencepost.histories.durations import duration, rounded_duration
+from fencepost.histories.durations import rounded_duration
 from fencepost.nemesis.core.fields import FIELDS
 
-#: Roles that need more than an article.
+#: Descriptions of target roles. Any other role is written as "a <role>".
 _TARGETS = {
     "active-controller": "the active controller", "standby-controller": "a standby controller",
     "zookeeper": "a ZooKeeper server", "zookeeper-leader": "the ZooKeeper leader",
@@ -18,16 +18,16 @@ _TARGETS = {
 
 
 def scheduled_fault_words(fault: Mapping[str, Any], schedule: Sequence[Mapping[str, Any]]) -> str:
-    """A fault of a schedule, without its time: "cut-roles of the leader of orders-0 for 5.301 s (others: brokers)"."""
+    """Describe a fault without its time: "cut-roles of the leader of orders-0 for 5.301 s (others: brokers)"."""
     # The names that the nemesis generates mean nothing to a reader.
     names = {other["name"]: f"the node of {other['kind']} " + (
-        f"at {duration(other['at_us'])}" if "at_us" in other else f"at {other['at_point']['point']}")
+        f"at {rounded_duration(other['at_us'])}" if "at_us" in other else f"at {other['at_point']['point']}")
         for other in schedule if "name" in other}
     words = str(fault["kind"])
     if fault.get("target"):
         words += f" of {_target_words(fault['target'], names)}"
     if fault.get("remains"):
-        words += " to the end"
+        words += " until the end"
     elif fault.get("duration_us"):
         words += f" for {rounded_duration(fault['duration_us'])}"
     details = [
@@ -47,19 +47,19 @@ def _target_words(target: Mapping[str, Any], names: Mapping[str, str]) -> str:
 
 
 def disk_loss_words(value: dict[str, Any], who: str, file: str, when: str) -> str:
-    """What a disk lost (`disk-lost`), in words. when: at what time."""
+    """Describe a `disk-lost` event. who: the node's name. when: the time, such as "at 1.200 s"."""
     if "from_offset" not in value:
         if value.get("wiped"):
             return f"{who} lost {file} with its disk {when}"
-        return f"{who} lost what it had not synced of {file} with its power {when}"
+        return f"{who} lost the unsynced data of {file} in a power loss {when}"
     records = int(value["end_offset"]) - int(value["from_offset"])
     what = f"of {file}, from offset {value['from_offset']} on,"
     if value.get("damaged"):
-        return f"{who} cut {count(records, 'record')} {what} for a checksum did not fit {when}"
+        return f"{who} truncated {count(records, 'record')} {what} because of a checksum error {when}"
     if value.get("wiped"):
         return f"{who} lost {count(records, 'record')} {what} with its disk {when}"
     if "failure" in value:
-        return f"{who} lost {count(records, 'unsynced record')} {what} for its disk was {value['failure']} {when}"
+        return f"{who} lost {count(records, 'unsynced record')} {what} because its disk was {value['failure']} {when}"
     if value.get("torn"):
-        return f"{who} lost {count(records, 'record')} {what} which it was just writing, with its power {when}"
-    return f"{who} lost {count(records, 'unsynced record')} {what} with its power {when}"
+        return f"{who} lost {count(records, 'record')} {what} in a write that a power loss interrupted {when}"
+    return f"{who} lost {count(records, 'unsynced record')} {what} in a power loss {when}"

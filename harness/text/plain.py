@@ -1,4 +1,4 @@
-"""Lines without style or wrapping. Unlike `Printer`, this imports nothing heavy."""
+"""Print lines without style or wrapping. Unlike `Printer`, this module is quick to import."""
 
 import click
 

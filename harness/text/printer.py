@@ -1,7 +1,7 @@
-"""Text for people: on a terminal wrapped between words, with its indentation; elsewhere each line stays whole.
+"""Print text with hanging indentation. It is wrapped between words on a terminal, and not wrapped elsewhere.
 
-Whoever reads a file or a pipe (`grep`, `less`, the log of a build) wraps by itself, and finds a line by its words.
-COLUMNS sets a width anywhere. All text passes through `printable` here, so no input can control the terminal.
+Lines in a file or a pipe stay whole, so that `grep` finds them. COLUMNS sets a width in any case. All text passes
+through `printable`, so input cannot control the terminal.
 """
 
 import os
@@ -18,16 +18,16 @@ from rich.text import Text
 from fencepost.harness.text.program import runnable
 from fencepost.histories.escaping import printable
 
-#: A word with the blanks before it. A time keeps its unit, and a short list such as [1, 2, 3] stays together.
+#: A word with its leading spaces. A time stays with its unit, and a short list such as [1, 2, 3] stays together.
 _WORD = re.compile(r"\s*(?:\[[^][]{0,20}\]\S*|\S+(?: (?:us|ms|s)\b\S*)?)")
-#: Narrower than this nothing is wrapped to.
-_LEAST_WIDTH = 20
+#: The minimum width for wrapping.
+_MIN_WIDTH = 20
 
 
 class Printer:
-    """Where text is printed; standard output if no file is given.
+    """Prints to a file; the default is standard output.
 
-    width: in characters; None: as wide as the terminal, and without one as wide as it comes.
+    width: in characters. None means the terminal's width, or no wrapping without a terminal.
     """
 
     def __init__(self, file: IO[str] | None = None, width: int | None = None) -> None:
@@ -36,17 +36,17 @@ class Printer:
         self.width = width
         if width is None:
             self.fit()
-        #: What bars are made of.
+        #: The character for bar charts.
         self.block = "█" if self.console.encoding.startswith("utf") else "#"
 
     def fit(self) -> None:
-        """Be as wide as the terminal is now."""
+        """Adopt the current width of the terminal."""
         self.width = _width_of(self.console, self._file)
 
     def line(self, *parts: str | tuple[str, str], hang: int | None = None, style: str = "") -> None:
-        """Print text, or (text, style) one after the other.
+        """Print one line. Each part is a text or a (text, style) pair.
 
-        hang: how far wrapped text is indented; None: as its first line.
+        hang: the indentation of continuation lines; None means that of the first line.
         """
         text = Text.assemble(*(
             printable(part) if isinstance(part, str) else (printable(part[0]), part[1]) for part in parts), style=style)
@@ -58,16 +58,16 @@ class Printer:
             self.console.print(part)
 
     def listed(self, label: str, lines: Iterable[str], indent: int = 0, style: str = "") -> None:
-        """Print lines under each other, with a label before the first."""
+        """Print aligned lines, with a label before the first."""
         for number, text in enumerate(lines):
             lead = f"{' ' * indent}{label if number == 0 else '':<{max(7, len(label))}}  "
             self.line(lead + text, hang=len(lead), style=style)
 
     def table(self, heads: Sequence[str], rows: Sequence[Sequence[str]], indent: int = 0) -> None:
-        """Print columns under their heads, numbers flush right.
+        """Print a table with numbers aligned right.
 
-        On a terminal too narrow for that the first cell is a line of its own above the others, and where these do not
-        fit either, they are a paragraph.
+        If the terminal is too narrow, the first cell of each row gets its own line. If the other cells still do not
+        fit, they become a paragraph.
         """
         rows = [[printable(cell) for cell in row] for row in rows]
         lines = _columns(heads, rows, wraps=False)
@@ -84,17 +84,17 @@ class Printer:
         for number, (first, *cells) in enumerate(rows):
             if number == 0 or first != rows[number - 1][0]:
                 self.line(" " * indent + first)
-            told = ", ".join(f"{head} {cell}" for head, cell in zip(heads[1:], cells, strict=True) if cell)
-            self.line(f"{' ' * indent}  {lines[above + number] if fits else told}", hang=indent + 4)
+            sentence = ", ".join(f"{head} {cell}" for head, cell in zip(heads[1:], cells, strict=True) if cell)
+            self.line(f"{' ' * indent}  {lines[above + number] if fits else sentence}", hang=indent + 4)
 
     def command(self, label: str, command: str, indent: int = 0) -> None:
-        """Print a command to copy: whole, on a line of its own, and so that it can be run from here."""
+        """Print a command for the user to copy. It is never wrapped, and it runs from the current directory."""
         lead = f"{' ' * indent}{f'{label:<7}  ' if label else ''}"
         self.console.print(Text(printable(lead + runnable(command))))
 
 
 def _columns(heads: Sequence[str], rows: Sequence[Sequence[str]], *, wraps: bool) -> list[str]:
-    """The rows as lines with their cells under each other, below one line of heads, or several if these are wrapped."""
+    """Return the header and the rows as aligned lines. wraps: a heading may take several lines."""
     columns = []
     for head, *cells in zip(heads, *rows, strict=True):
         width = max(map(cell_len, [*cells, *(head.split() if wraps else [head])]))
@@ -107,8 +107,8 @@ def _columns(heads: Sequence[str], rows: Sequence[Sequence[str]], *, wraps: bool
         line = []
         for top, cells, width, is_number in columns:
             cell = [*[""] * (height - len(top)), *top, *cells][place]
-            blanks = " " * (width - cell_len(cell))
-            line.append(blanks + cell if is_number else cell + blanks)
+            spaces = " " * (width - cell_len(cell))
+            line.append(spaces + cell if is_number else cell + spaces)
         lines.append("  ".join(line).rstrip())
     return lines
 
@@ -118,7 +118,7 @@ def _widest(lines: Iterable[str]) -> int:
 
 
 def wrapped(text: Text, width: int, hang: int) -> Iterator[Text]:
-    """The text in lines of at most `width` characters, broken between words only; all but the first are indented."""
+    """Wrap text between words to `width` characters. All lines but the first are indented by `hang`."""
     hang = min(hang, width // 2)
     begin = end = used = 0
     for word in _WORD.finditer(text.plain):
@@ -132,11 +132,11 @@ def wrapped(text: Text, width: int, hang: int) -> Iterator[Text]:
     yield _indented(text[begin:end], hang if begin else 0)
 
 
-def _indented(text: Text, blanks: int) -> Text:
-    return Text(" " * blanks).append_text(text)
+def _indented(text: Text, spaces: int) -> Text:
+    return Text(" " * spaces).append_text(text)
 
 
 def _width_of(console: Console, file: Any) -> int | None:
     if os.environ.get("COLUMNS", "").isdecimal() or file.isatty():
-        return max(_LEAST_WIDTH, console.width)
+        return max(_MIN_WIDTH, console.width)
     return None

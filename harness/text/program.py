@@ -1,4 +1,4 @@
-"""How this program is called from where it was called: command lines that are shown can be copied and run."""
+"""Make the printed commands runnable even when `fencepost` is not on the PATH."""
 
 import os
 import shlex
@@ -10,8 +10,7 @@ NAME = "fencepost"
 
 
 def runnable(command: str) -> str:
-    """A command line that begins with `fencepost`, as it can be run here: by the program's path where the PATH does not
-    lead to it, as after `make campaign`."""
+    """Replace the leading `fencepost` by the program's path if it is not on the PATH, as after `make campaign`."""
     called = sys.argv[0]
     if os.path.basename(called) != NAME or _is_on_the_path(called):
         return command

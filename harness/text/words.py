@@ -1,4 +1,4 @@
-"""How times and nodes are written for people, and how durations and sizes are read."""
+"""Format counts, lists and node names for messages, and parse sizes."""
 
 import re
 from collections.abc import Iterable
@@ -10,7 +10,10 @@ _SIZES = {"": 1, "b": 1, "kb": 1000, "mb": 1000**2, "gb": 1000**3, "kib": 1024, 
 
 
 def read_size(text: str) -> int:
-    """ "2GiB" -> 2147483648; units are B (also without a unit), kB, MB, GB, KiB, MiB and GiB. Raises InputError."""
+    """Return the bytes of a text such as "2GiB".
+
+    The units are B (the default), kB, MB, GB, KiB, MiB and GiB. Raises InputError for any other text.
+    """
     match = re.fullmatch(r"\s*(\d{1,12})(?:\.(\d{1,6}))?\s*([A-Za-z]*)\s*", text, re.ASCII)
     scale = _SIZES.get(match[3].lower()) if match is not None else None
     if match is None or scale is None:
@@ -19,18 +22,22 @@ def read_size(text: str) -> int:
 
 
 def count(number: int, thing: str) -> str:
-    """ "1 record", "2 records", "1,904 ISR changes"."""
-    return f"{number:,} {thing}" if number == 1 else f"{number:,} {thing}s"
+    """Return a number with its noun in the singular or plural: "1 record", "2 losses", "1,904 replies"."""
+    if number == 1:
+        return f"1 {thing}"
+    if re.search(r"[^aeiou]y$", thing):
+        return f"{number:,} {thing[:-1]}ies"
+    return f"{number:,} {thing}{'es' if thing.endswith(('s', 'x', 'sh', 'tch')) else 's'}"
 
 
 def joined(words: Iterable[Any]) -> str:
-    """ "a, b and c"."""
+    """Join words as "a, b and c"; return "none" if there are none."""
     parts = [str(word) for word in words]
     return parts[0] if len(parts) == 1 else f"{', '.join(parts[:-1])} and {parts[-1]}" if parts else "none"
 
 
 def shape_words(mode: str, shape: Any) -> str:
-    """ "3 controllers, 3 brokers"."""
+    """Describe the nodes of a cluster: "3 controllers, 3 brokers"."""
     if mode == "zk":
         return f"{count(shape.zookeepers, 'ZooKeeper server')}, {count(shape.brokers, 'broker')}"
     if mode == "migration":
@@ -42,7 +49,7 @@ def shape_words(mode: str, shape: Any) -> str:
 
 
 class NodeNames:
-    """What to call the nodes of a run, by its header."""
+    """Names the nodes of a run by the roles in its history's header."""
 
     def __init__(self, header: dict[str, Any]) -> None:
         self._controllers = frozenset(header.get("controllers", ()))
@@ -51,8 +58,7 @@ class NodeNames:
         self._clients = {node: index for index, node in enumerate(header.get("clients", ()))}
 
     def __call__(self, node: int) -> str:
-        """ "controller 101", "broker 2", "ZooKeeper server 201", "client 0", or "node 1" where it is controller and
-        broker in one."""
+        """Return "controller 101", "broker 2", "ZooKeeper server 201", "client 0", or "node 1" for a combined node."""
         if node in self._clients:
             return f"client {self._clients[node]}"
         if node in self._controllers:
@@ -62,5 +68,5 @@ class NodeNames:
         return f"broker {node}" if node in self._brokers else f"node {node}"
 
     def all(self, nodes: Iterable[int]) -> str:
-        """Several nodes in words."""
+        """Name several nodes: "broker 1 and broker 2"."""
         return joined(self(node) for node in nodes)

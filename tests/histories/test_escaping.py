@@ -65,4 +65,4 @@ def test_the_name_of_a_property_is_escaped(fencepost: Command) -> None:
     Path("server.properties").write_text("num.partitions=1\nplug\\u001b[2J\\u202ein=1\n")
     _, out, err = fencepost("run", "--server-properties", "server.properties", "--duration", "1s", "--clients", 1)
     assert r"plug\x1b[2J\u202ein" in out
-    assert_harmless(out.replace("\nVALID\n", "\n") + err)
+    assert_harmless(out.removeprefix("VALID\n") + err)

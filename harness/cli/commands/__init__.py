@@ -1,1 +1,1 @@
-"""A module for each command, and one for its output."""
+"""One module for each command, and one for its output."""

@@ -100,6 +100,7 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     from fencepost.harness.advice import assessment, releases
     from fencepost.harness.advice.subjects import subjects
     from fencepost.harness.advice.table import on_ephemeral_storage
+    from fencepost.harness.cli import config_output
     from fencepost.harness.cli.commands import advise_output, shrink_output
     from fencepost.harness.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.search.campaign import check_store
@@ -121,7 +122,7 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     check_store(plan.store)
     cluster = replace(cluster_under_test(spec), release=release.name)
     if form == "text":
-        output.print_config(advise_output.as_shown(cluster, asked), asked, names=False)
+        config_output.print_config(advise_output.as_shown(cluster, asked), asked, names=False)
     with Progress() as watch:
         advice = assessment.advise(groups, release, plan, watch, shrink_output.progress_callback(watch))
     for group in advice.groups if asked.is_ephemeral else ():

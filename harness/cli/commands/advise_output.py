@@ -12,6 +12,7 @@ from fencepost.harness.advice.data import advice_data
 from fencepost.harness.advice.flaws import exposures
 from fencepost.harness.advice.rows import ROWS
 from fencepost.harness.advice.words import Section
+from fencepost.harness.cli import config_output
 from fencepost.harness.cli.options import RunOptions
 from fencepost.harness.cluster_files.placement import weak_lines
 from fencepost.harness.runs.cluster_under_test import ClusterUnderTest
@@ -108,7 +109,7 @@ def _print_sections(page: Printer, sections: Sequence[Section]) -> None:
 def print_markdown(answer: Answer) -> None:
     """For a ticket."""
     asked, cluster = answer.asked, as_shown(answer.cluster, answer.asked)
-    given = [*cluster.lines(), *cluster.surprises, *output.may_matter(asked), *asked.notes,
+    given = [*cluster.lines(), *cluster.surprises, *config_output.unmodelled_warnings(asked), *asked.notes,
              *(f"assumed: {line}" for line in words.assumptions(answer.advice))]
     lines = [f"> {escaped(line)}  " for line in given]
     for section in [*answer.sections(), *words.gates_section(answer.advice)]:

@@ -1,4 +1,4 @@
-"""`fencepost bugs`: the known bugs, the story of each, the run that shows it, and the hunt for them."""
+"""`fencepost bugs`: list, describe, reproduce and search for the known bugs."""
 
 import contextlib
 from pathlib import Path
@@ -17,31 +17,32 @@ if TYPE_CHECKING:
 _bug_id = click.argument("bug_id", type=Name("id", completion.bug_ids, "KAFKA-1211"), metavar="ID")
 
 @click.group(invoke_without_command=True)
-@click.option("--mode", help="Only the bugs of this mode.")
+@click.option("--mode", help="List only the bugs of this mode.")
 @click.option("--json", "as_json", is_flag=True, help="Print a JSON array instead of text.")
 @click.pass_context
 def bugs(context: click.Context, mode: str | None, as_json: bool) -> int:
-    """List the known bugs that --bug can switch on; or `show`, `replay` or `hunt` them."""
+    """List the known bugs that --bug can switch on."""
     if context.invoked_subcommand is not None:
         if mode is not None or as_json:
             raise InputError(f"{'--json' if as_json else '--mode'}: put it after {context.invoked_subcommand}")
         return EXIT_VALID
-    from fencepost.harness.terminal import output
+    from fencepost.harness.cli.commands.bug_output import print_bugs
     from fencepost.model.bugs.catalogue import all_bugs
 
     known = [bug for bug in all_bugs().values() if mode in (None, bug.mode)]
     if not known:
         raise InputError(f"--mode {mode}: there is no known bug of that mode; must be one of kraft, zk, migration")
-    output.print_bugs(known, as_json)
+    print_bugs(known, as_json)
     return EXIT_VALID
 
 
-@bugs.command(short_help="Tell one bug's story: what, where, why, and how to see it.")
+@bugs.command(short_help="Describe one bug, and how to reproduce it.")
 @_bug_id
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def show(bug_id: str, as_json: bool) -> int:
-    """Tell the story of a known bug: what went wrong and in which versions, the least that triggers it, what mended it,
-    the guard that it removes here, the rules that catch it, and the command that shows it."""
+    """Describe a known bug: what went wrong, the affected versions, the trigger, the fix, the code of the model that it
+    replaces, the rules that catch it, and the command that reproduces it.
+    """
     from fencepost.harness.cli.commands import bug_output
     from fencepost.harness.schedules.bug_reproductions import bug_reproduction
     from fencepost.harness.terminal import output
@@ -52,16 +53,16 @@ def show(bug_id: str, as_json: bool) -> int:
     return EXIT_VALID
 
 
-@bugs.command(name="replay", short_help="Run the least that shows one bug.")
+@bugs.command(name="replay", short_help="Run the minimal reproduction of one bug.")
 @_bug_id
-@click.option("--without", is_flag=True, help="The same faults and operations on a cluster without the bug.")
-@click.option("--store", type=path_type(), default="store", show_default=True, help="Where runs are kept.")
-@click.option("--verbose", is_flag=True, help="As of `run`.")
+@click.option("--without", is_flag=True, help="Run the same faults and operations with the bug switched off.")
+@click.option("--store", type=path_type(), default="store", show_default=True, help="Directory for stored runs.")
+@click.option("--verbose", is_flag=True, help="Print more details, as `run --verbose` does.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def replay_bug(bug_id: str, without: bool, store: Path, verbose: bool, as_json: bool) -> int:
-    """Run the stored schedule of a known bug, with the bug switched on.
+    """Run the minimal reproduction of a known bug, with the bug switched on.
 
-    It is a run like any other: judged, stored, and open to `report` and `debug`.
+    The run is checked and stored like any other, so `report` and `debug` can open it.
     """
     from fencepost.harness.cli.commands.one_run import run_and_print
     from fencepost.harness.cli.options import RunOptions
@@ -73,7 +74,7 @@ def replay_bug(bug_id: str, without: bool, store: Path, verbose: bool, as_json: 
 
 
 def _known(bug_id: str) -> "KnownBug":
-    """The bug of that id, in capitals or not. Raises InputError, with the nearest names."""
+    """Return the bug with that id, in any letter case. Raises InputError with the nearest ids."""
     from fencepost.histories.suggestions import did_you_mean
     from fencepost.model.bugs.catalogue import all_bugs
 
@@ -83,25 +84,26 @@ def _known(bug_id: str) -> "KnownBug":
     return known[bug_id.upper()]
 
 
-@bugs.command(short_help="Find each bug by the default campaign, and shrink the failure.")
+@bugs.command(short_help="Measure how many runs it takes to find each bug.")
 @click.argument("ids", type=Name("id", completion.bug_ids, "KAFKA-1211"), metavar="[ID]...", nargs=-1)
 @click.option("--mode", type=Choice(["kraft", "zk", "migration"]),
-              help="Only the bugs of this mode; those of any mode are hunted in it (without --mode: in kraft).")
+              help="Search only for the bugs of this mode. Bugs that exist in every mode are searched for in this "
+              "mode (by default in kraft).")
 @click.option("--budget", type=TIME, default="5m", show_default=True,
-              help="Wall-clock time for each bug and first seed, to find it and to shrink what was found.")
-@click.option("--runs", type=IntRange(1, 300), help="Give a search up after so many runs.  [default: no limit]")
+              help="Wall-clock limit for each bug and first seed, including shrinking.")
+@click.option("--runs", type=IntRange(1, 300), help="Give up a search after this many runs.  [default: no limit]")
 @click.option("--first", "first_seeds", type=IntRange(0, 10000), multiple=True,
-              help="The first seed. Give it several times for as many searches, and their median.  [default: 0]")
-@click.option("--shrink/--no-shrink", default=True, show_default=True, help="Shrink what was found.")
-@click.option("--guide", type=Choice(["coverage"]), help="As of `campaign`.")
-@click.option("--jobs", type=IntRange(1, 4), help="How many processes.  [default: one a processor]")
-@click.option("--store", type=path_type(), default="store", show_default=True, help="Where runs are kept.")
+              help="The first seed. Repeat the option to search several times and report the median.  [default: 0]")
+@click.option("--shrink/--no-shrink", default=True, show_default=True, help="Shrink the failure that was found.")
+@click.option("--guide", type=Choice(["coverage"]), help="Use coverage-guided search, as `campaign --guide` does.")
+@click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
+@click.option("--store", type=path_type(), default="store", show_default=True, help="Directory for stored runs.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of a table.")
 def hunt(
     ids: tuple[str, ...], mode: str | None, budget: int, guide: str | None, jobs: int | None, store: Path,
     as_json: bool, runs: int | None, first_seeds: tuple[int, ...], shrink: bool,
 ) -> int:
-    """Run the default campaign against each bug until it is found, and shrink what was found."""
+    """Run the default campaign against each bug until it is found, then shrink the failure."""
     from fencepost.harness.cli.commands import hunt_output, shrink_output
     from fencepost.harness.search.campaign import available_cpus, check_store
     from fencepost.harness.search.hunt import Hunted

@@ -1,7 +1,8 @@
-"""What a campaign shows: how far it is, failures by rule, and at its end a verdict in words and what to try next."""
+"""The output of `fencepost campaign`: progress, the verdict, the failures by rule, and what to try next."""
 
 import re
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING
 
 from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
@@ -22,20 +23,20 @@ from fencepost.nemesis.generators.selection import ALL, selected_kinds
 if TYPE_CHECKING:
     from fencepost.harness.search.shrinking.shrinker import Shrunk
 
-#: The options that a seed's run shares with its campaign, but for mode, bugs and faults.
-_OF_RUNS = (
+#: The options to repeat in the command that reruns a seed. Mode, bugs and faults come from the spec.
+_RUN_OPTIONS = (
     "controllers", "zookeepers", "brokers", "clients", "combined", "duration", "profile", "schedule",
     "server_properties", "env_file", "zookeeper_properties", "producer_properties", "consumer_properties",
     "cluster_file", "client_library", "spring_profile", "topic_config", "consumer_property", "no_excuses")
-#: How many seeds of one rule get a line.
+#: How many failing seeds are listed for each rule.
 MAX_SEEDS = 10
-#: A bug of each mode that a campaign catches within its first seeds.
+#: For each mode, a bug that a campaign catches within its first seeds.
 _EXAMPLES = {
     "kraft": "--bug KAFKA-1211", "zk": "--mode zk --bug ZOMBIE-CTRL", "migration": "--mode migration --bug KAFKA-15010"}
 
 
 def progress_callback(watch: ProgressListener, what: str, first: int, seeds: int) -> Callable[[Campaign], None]:
-    """What to call after every run of a campaign, or of several over these seeds."""
+    """Return the function to call after every run. It can serve several campaigns over the given seeds."""
     watch.begin(what, "runs", seeds)
 
     def show(campaign: Campaign) -> None:
@@ -46,37 +47,48 @@ def progress_callback(watch: ProgressListener, what: str, first: int, seeds: int
 
 
 def print_campaign(campaign: Campaign, verbose: bool = False) -> None:
-    """What was run and reached, and each failure; with `verbose`, what never was, too, and each excused loss."""
-    page, config = Printer(), campaign.config
-    spec = config.spec
-    bugs = f"  with {', '.join(spec.bugs)}" if spec.bugs else ""
+    """Print the verdict, the failures, then the details. verbose: add coverage gaps and each expected loss."""
+    page = Printer()
+    _print_verdict(page, campaign)
+    _print_failures(page, campaign)
+    _print_unknown(page, campaign)
+    page.line()
+    _print_details(page, campaign, verbose)
+
+
+def _print_verdict(page: Printer, campaign: Campaign) -> None:
+    page.line((campaign.verdict.upper(), output.COLOURS[campaign.verdict]), f": {verdict_words(campaign)}", hang=0)
+
+
+def _print_details(page: Printer, campaign: Campaign, verbose: bool) -> None:
+    config, coverage = campaign.config, campaign.coverage()
+    spec, detail = config.spec, partial(output.print_detail, page)
+    bugs = f", with {', '.join(spec.bugs)}" if spec.bugs else ""
     shape = BROKERS_WORDS if spec.draws_cluster else shape_words(spec.mode, spec.shape)
-    page.line(f"{spec.mode}  {shape}, {duration(spec.duration_us)} each{bugs}   "
-              f"{len(campaign.outcomes)}/{config.seeds} seeds   {clock(campaign.ended - campaign.started)}", hang=9)
-    reached = coverage_words(campaign.coverage().to_data(), *_known(campaign))
-    page.listed("reached", reached if verbose else reached[:1])
-    ends = sorted(campaign.coverage().migrations.items())
-    page.listed("ended", [", ".join(f"{runs:,} {end}" for end, runs in ends)] if ends else [])
-    page.listed("away", outage_lines(campaign.away().to_data(), verbose, cluster_under_test(spec).times_divided_by))
+    detail("runs", [f"{len(campaign.outcomes)}/{config.seeds} seeds in {clock(campaign.ended - campaign.started)}; "
+                    f"{spec.mode}, {shape}, {duration(spec.duration_us)} each{bugs}"])
+    covered = coverage_words(coverage.to_data(), *_known(campaign))
+    detail("coverage", covered if verbose else covered[:1])
+    ends = sorted(coverage.migrations.items())
+    detail("migration", [", ".join(f"{runs:,} {end}" for end, runs in ends)] if ends else [])
+    detail("downtime", outage_lines(campaign.away().to_data(), verbose, cluster_under_test(spec).times_divided_by))
     excused = [{**excuse, "message": f"seed {seed}: {excuse['message']}"}
                for excuses in campaign.excused_by_reason().values() for seed, excuse in excuses]
     output.print_excused(page, excused, verbose)
     if verbose or spec.faults is not None:
-        page.listed("skipped", skip_counts(campaign.coverage().skips))
+        detail("skipped", skip_counts(coverage.skips))
     if verbose:
-        page.listed("digest", [campaign.digest])
-        page.listed("summary", [str(campaign.summary)] if campaign.summary is not None else [])
-    _print_failures(page, campaign)
-    _print_unknown(page, campaign)
+        detail("digest", [campaign.digest])
+        detail("summary", [str(campaign.summary)] if campaign.summary is not None else [])
     if campaign.deaths:
         page.line(f"{count(campaign.deaths, 'worker')} died; new ones took over", style="yellow")
     if campaign.stopped is not None:
-        page.line(f"ended early: {campaign.stopped} after {len(campaign.outcomes)} of {config.seeds} seeds",
+        page.line(f"ended early: {campaign.stopped} after {len(campaign.outcomes)} of {count(config.seeds, 'seed')}",
                   style="yellow" if campaign.interrupted else "")
 
 
 def _print_failures(page: Printer, campaign: Campaign) -> None:
-    """By rule: the first seed in full, the others with their replay line."""
+    """Print the failures by rule: the first seed's violation, and a replay command for each seed."""
     for rule, outcomes in campaign.failures_by_rule().items():
         page.line()
         page.line(("INVALID", output.COLOURS["invalid"]), f"  {rule}  {count(len(outcomes), 'seed')}")
@@ -84,7 +96,7 @@ def _print_failures(page: Printer, campaign: Campaign) -> None:
         output.print_violation(page, first.violations[0])
         others = [other for other in output.rules(first.violations) if other != rule]
         if others:
-            page.listed("it then broke", [", ".join(others)], 4)
+            page.listed("other violations", [", ".join(others)], 4)
         for outcome in outcomes[:MAX_SEEDS]:
             explains = outcome is first and outcome.run_directory is not None
             page.line(f"  seed {outcome.seed}")
@@ -95,7 +107,7 @@ def _print_failures(page: Printer, campaign: Campaign) -> None:
 
 
 def _print_unknown(page: Printer, campaign: Campaign) -> None:
-    """By what went wrong, numbers aside: the lowest seed in full, of the others how many there are."""
+    """Group the unknown seeds by their reason, ignoring numbers in it. Print the lowest seed of each group."""
     groups: dict[str, list[SeedOutcome]] = {}
     for outcome in campaign.sorted_outcomes():
         is_left_out = outcome.trouble == NO_FAULT_INJECTED and campaign.config.spec.faults is None
@@ -109,19 +121,20 @@ def _print_unknown(page: Printer, campaign: Campaign) -> None:
 
 
 def print_end(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> None:
-    """The last lines: the verdict in words, and what to try next."""
+    """Print what to try next. After failures, repeat the verdict first, because it has scrolled away."""
     page = Printer()
     page.line()
-    page.line((campaign.verdict.upper(), output.COLOURS[campaign.verdict]), f": {verdict_words(campaign)}", hang=0)
-    page.line()
+    if campaign.count("invalid"):
+        _print_verdict(page, campaign)
+        page.line()
     why, command, reading = _next(campaign, shrunk)
     page.line(f"{why}:")
     page.command("", command, 2)
-    page.line(f"Read on, in Fencepost's source tree: {reading}")
+    page.line(f"More in Fencepost's source tree: {reading}")
 
 
 def verdict_words(campaign: Campaign) -> str:
-    """The verdict on all runs, in one sentence."""
+    """Return the verdict on all runs as one sentence."""
     runs, spec = len(campaign.outcomes), campaign.config.spec
     failed, unknown = campaign.count("invalid"), campaign.count("unknown")
     if failed:
@@ -130,11 +143,11 @@ def verdict_words(campaign: Campaign) -> str:
         return f"{failed} of {count(runs, 'run')} broke a rule ({broken})" + (f": {caught}." if spec.bugs else ".")
     evidence = campaign.evidence()
     if unknown > sum(evidence.left_out.values()):
-        return f"{unknown} of {count(runs, 'run')} could not be judged; no other broke a rule."
+        return f"{unknown} of {count(runs, 'run')} could not be checked; no other broke a rule."
     faults = count(sum(campaign.coverage().faults.values()), "fault")
     words = f"{count(runs - unknown, 'run')} of {duration(spec.duration_us)} each, with {faults}, broke no rule"
     if campaign.interrupted:
-        return f"interrupted after {runs} of {campaign.config.seeds} runs, none of which broke a rule."
+        return f"interrupted after {runs} of {count(campaign.config.seeds, 'run')}, none of which broke a rule."
     if evidence.reasons:
         return f"{evidence.reasons[0]}."
     if unknown:
@@ -143,7 +156,7 @@ def verdict_words(campaign: Campaign) -> str:
 
 
 def _next(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> tuple[str, str, str]:
-    """What to try next: what it does, the command, and the page to read."""
+    """Return the next step: its description, its command, and the page to read."""
     config = campaign.config
     failures = campaign.found() or [
         outcome for outcome in campaign.sorted_outcomes() if outcome.verdict != "valid" != campaign.verdict]
@@ -151,31 +164,32 @@ def _next(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> tuple[str, str,
         *(str(one.result.run_directory) for one in shrunk.values() if one.result.run_directory is not None),
         *(outcome.run_directory for outcome in failures if outcome.violations and outcome.run_directory is not None)]
     if stored:
-        return "Next, step back from the violation to its cause (`why` tells it)", (
+        return "Next, find the cause in the debugger (type `why`)", (
             output.debug_line(output.replay_line(stored[0]))), "docs/how-to/read-a-failure.md"
     if failures:
-        return "Next, run the first of them again", replay_of(campaign, failures[0]), "docs/how-to/read-a-failure.md"
+        return "Next, run the first failing seed again", replay_of(campaign, failures[0]), (
+            "docs/how-to/read-a-failure.md")
     if config.spec.bugs:
         wanted = " ".join(f"--bug {bug}" for bug in config.spec.bugs)
-        return "Next, try seeds that were not tried yet", (
+        return "Next, try more seeds", (
             f"fencepost campaign --mode {config.spec.mode} {wanted} --first {config.first + config.seeds} --seeds 300 "
-            f"--until-failure{typed_options(_OF_RUNS)}"), "docs/explanation/what-it-takes-to-find-a-bug.md"
-    return "Next, see a bug that Kafka really had being caught", (
+            f"--until-failure{typed_options(_RUN_OPTIONS)}"), "docs/explanation/what-it-takes-to-find-a-bug.md"
+    return "Next, catch a bug that Kafka really had", (
         f"fencepost campaign {_EXAMPLES[config.spec.mode]} --until-failure"), "docs/tutorial/first-failure.md"
 
 
 def replay_of(campaign: Campaign, outcome: SeedOutcome) -> str:
-    """The line that replays a seed; one that was not stored is run."""
+    """Return the command that repeats a seed: `replay` if it was stored, otherwise `run`."""
     if outcome.run_directory is not None:
         return output.replay_line(outcome.run_directory)
     spec = campaign.config.spec
     bugs = "".join(f" --bug {bug}" for bug in spec.bugs)
     faults = f" --faults {spec.draw_from}" if spec.draw_from != ALL else ""
-    return f"fencepost run --mode {spec.mode} --seed {outcome.seed}{bugs}{faults}{typed_options(_OF_RUNS)}"
+    return f"fencepost run --mode {spec.mode} --seed {outcome.seed}{bugs}{faults}{typed_options(_RUN_OPTIONS)}"
 
 
 def _known(campaign: Campaign) -> tuple[Sequence[str], Sequence[str], Sequence[str]]:
-    """The kinds of fault that may be drawn, the error codes, and the branches of the mode's protocol."""
+    """Return everything that the campaign could cover: kinds of fault, error codes and protocol branches."""
     from fencepost.harness.simulation.execution import branches_of
     from fencepost.model.protocol import errors
 
@@ -185,7 +199,7 @@ def _known(campaign: Campaign) -> tuple[Sequence[str], Sequence[str], Sequence[s
 
 
 def print_json(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> None:
-    """One JSON object on standard output; `shrunk` by rule."""
+    """Print the campaign as one JSON object. shrunk: the shrunk failure of each rule."""
     outcomes, reached = campaign.sorted_outcomes(), campaign.coverage().to_data()
     output.print_json({
         "verdict": campaign.verdict, "digest": campaign.digest, "mode": campaign.config.spec.mode,

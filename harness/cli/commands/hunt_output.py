@@ -1,4 +1,4 @@
-"""What `fencepost bugs hunt` shows: which bug is being hunted, and at the end a table."""
+"""The output of `fencepost bugs hunt`: progress, then a table."""
 
 from collections.abc import Callable, Sequence
 
@@ -10,8 +10,8 @@ from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import count
 from fencepost.model.bugs.registry import KnownBug
 
-#: What is told of a bug that was not found, by whether the search was interrupted.
-_UNFOUND = ("not found", "interrupted")
+#: The text for a bug that was not found, indexed by whether the search was interrupted.
+_NOT_FOUND = ("not found", "interrupted")
 _COLUMNS = ("bug", "mode", "rule", "runs to find", "CPU s")
 _SIZES = ("faults", "operations", "nodes")
 
@@ -19,7 +19,7 @@ _SIZES = ("faults", "operations", "nodes")
 def progress_callback(
     watch: ProgressListener, bugs: Sequence[KnownBug], budget_s: float
 ) -> Callable[[KnownBug], Progress]:
-    """What to call when the search for a bug begins; gives what to call after every seed of its campaign."""
+    """Return the function to call when the search for a bug begins. It returns the campaign's progress callback."""
     places = {bug.bug_id: place for place, bug in enumerate(bugs, 1)}
 
     def searching(bug: KnownBug) -> Progress:
@@ -29,7 +29,7 @@ def progress_callback(
 
 
 def print_hunted(hunted: Sequence[Hunted], ordered: int, interrupted: bool, as_json: bool) -> None:
-    """The table, or one JSON object. ordered: how many bugs were to be hunted."""
+    """Print the table, or one JSON object. ordered: the number of bugs that were requested."""
     middle = medians(hunted)
     if as_json:
         output.print_json(
@@ -38,7 +38,7 @@ def print_hunted(hunted: Sequence[Hunted], ordered: int, interrupted: bool, as_j
     are_several = any(len(one.searches) > 1 for one in hunted)
     sizes = _SIZES if any(one.shrunk is not None for one in hunted) else ()
     rows = [
-        [one.bug.bug_id, one.mode, one.rule or _UNFOUND[one.interrupted], str(one.runs), f"{one.cpu_seconds:.0f}",
+        [one.bug.bug_id, one.mode, one.rule or _NOT_FOUND[one.interrupted], str(one.runs), f"{one.cpu_seconds:.0f}",
          *([" ".join(str(runs or "-") for runs in one.searches)] if are_several else []),
          *(f"{getattr(one.shrunk.before, size)} to {getattr(one.shrunk.after, size)}" if one.shrunk else ""
            for size in sizes)]

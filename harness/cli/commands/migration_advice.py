@@ -44,6 +44,7 @@ def numbers(partitions: int | None, topics: int | None) -> tuple[int, int]:
 def advise_migration(asked: RunOptions, partitions: int, topics: int, jobs: int, form: str) -> int:
     """Answer, in the form that was asked for. The exit code is 1 if a setting blocks the migration."""
     from fencepost.harness.advice import migration, migration_words
+    from fencepost.harness.cli import config_output
     from fencepost.harness.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.terminal import output
     from fencepost.harness.terminal.progress import Progress
@@ -55,7 +56,7 @@ def advise_migration(asked: RunOptions, partitions: int, topics: int, jobs: int,
     upgraded = {name: value for name, value in spec.properties.items() if not is_blocked or name != PROTOCOL_VERSION}
     plant = migration.plant_of(replace(spec, properties=upgraded), partitions, topics)
     if form == "text":
-        output.print_config(cluster, asked, names=False)
+        config_output.print_config(cluster, asked, names=False)
     with Progress() as watch:
         advice = migration.advise_migration(plant, jobs, watch)
     if form == "json":
@@ -63,7 +64,8 @@ def advise_migration(asked: RunOptions, partitions: int, topics: int, jobs: int,
             "judged": cluster.to_data(), **migration_words.to_data(advice), "may_decide": asked.may_decide,
             "ready": not is_blocked, "preconditions": [each._asdict() for each in asked.preconditions]})
     elif form == "markdown":
-        _print_markdown(advice, [*cluster.lines(), *cluster.surprises, *output.may_matter(asked)], asked)
+        warnings = config_output.unmodelled_warnings(asked)
+        _print_markdown(advice, [*cluster.lines(), *cluster.surprises, *warnings], asked)
     else:
         _print_text(advice, asked)
     return EXIT_INVALID if is_blocked else EXIT_VALID

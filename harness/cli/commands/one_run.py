@@ -1,4 +1,4 @@
-"""One run from its spec to its exit code, for the commands that end in one."""
+"""Run one spec and print its result, for `run` and `bugs replay`."""
 
 import shlex
 import sys
@@ -13,7 +13,8 @@ if TYPE_CHECKING:
 
 
 def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool) -> int:
-    """Run it, store it and print the verdict; gives the exit code. Raises InputError when it cannot be run."""
+    """Run and store the spec, print the verdict, and return the exit code. Raises InputError if it cannot be run."""
+    from fencepost.harness.cli.config_output import print_config
     from fencepost.harness.report.writing import report_failure
     from fencepost.harness.runs import run as runs
     from fencepost.harness.runs.cluster_under_test import cluster_under_test
@@ -24,8 +25,6 @@ def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool
 
     spec, not_modelled = asked.spec, asked.not_modelled
     check_store(store)
-    if not as_json:
-        output.print_config(cluster_under_test(replace(with_generated_cluster(spec), draws_cluster=False)), asked)
     with Progress() as watch:
         result = runs.run(spec, watch=watch)
     data = {
@@ -36,6 +35,11 @@ def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool
         data["unstored"] = report_failure(result, data)
     except StoreError as error:
         data["unstored"], data["replay"] = str(error), shlex.join(["fencepost", *sys.argv[1:]])
-    output.print_json(data) if as_json else output.print_run(result, data, verbose)
+    if as_json:
+        output.print_json(data)
+    else:
+        output.print_run_verdict(data, verbose)
+        print_config(cluster_under_test(replace(with_generated_cluster(spec), draws_cluster=False)), asked)
+        output.print_run_details(result, data, verbose)
     output.warn_unstored([data["unstored"]] if data["unstored"] else [])
     return EXIT_CRASH if result.crash is not None and data["verdict"] != "invalid" else EXIT_CODES[data["verdict"]]

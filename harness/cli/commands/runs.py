@@ -1,4 +1,4 @@
-"""The commands. Each imports what it needs when it is called, so that `--help` need not wait for it."""
+"""The commands `run`, `campaign`, `replay` and `shrink`. Each imports its code when called, so `--help` is fast."""
 
 from pathlib import Path
 from typing import Any
@@ -16,41 +16,42 @@ from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 
 
-@click.command(short_help="Drive one cluster through one schedule of faults.")
+@click.command(short_help="Simulate one cluster under one schedule of faults.")
 @click.option("--seed", type=IntRange(0, 7),
-              help="Everything random comes from it: the same seed gives the same run.  [default: 1, or that of a "
+              help="The seed of all random choices: the same seed gives the same run.  [default: 1, or the seed of a "
               "stored run]")
 @spec_options
 def run(seed: int | None, as_json: bool, verbose: bool, **options: Any) -> int:
-    """Drive one cluster through one schedule of faults and judge what happened."""
+    """Simulate one cluster under one schedule of faults, and check the history."""
     asked = build_spec(1 if seed is None else seed, options, has_seed=seed is not None)
     return run_and_print(asked, options["store"], as_json, verbose)
 
 
 @click.command(short_help="Run many seeds in parallel; group failures by rule.")
-@click.option("--seeds", type=IntRange(1, 60), default=60, show_default=True, help="How many seeds.")
+@click.option("--seeds", type=IntRange(1, 60), default=60, show_default=True, help="Number of seeds.")
 @click.option("--first", type=IntRange(0, 100), default=0, show_default=True, help="The first seed.")
-@click.option("--jobs", type=IntRange(1, 4), help="How many processes.  [default: one a processor]")
+@click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
 @click.option("--until-failure", is_flag=True,
-              help="End at the first failing seed; with --bug, at the first that breaks a rule which must catch it.")
+              help="Stop at the first failing seed. With --bug, stop at the first seed that catches that bug.")
 @click.option("--guide", type=Choice(["coverage"]),
-              help="Let schedules near to those that reached rare states of the protocol strike beside the drawn.")
+              help="Coverage-guided search: also mutate schedules that reached rare states.")
 @click.option("--keep", type=Choice(["failures", "all"]), default="failures", show_default=True,
-              help="Which runs' directories are kept.")
+              help="Which runs to store.")
 @click.option("--shrink/--no-shrink", "shrinks", default=True, show_default=True,
-              help="Shrink the first failure of each rule; of a hunt, the one that was hunted.")
+              help="Shrink the first failure of each rule. With --bug, shrink only the failure that caught it.")
 @click.option("--budget", type=TIME, default="1m", show_default=True,
-              help="Wall-clock time to shrink one failure.")
+              help="Wall-clock limit for shrinking one failure.")
 @spec_options
 def campaign(
     seeds: int, first: int, jobs: int | None, until_failure: bool, guide: str | None, keep: str, shrinks: bool,
     budget: int, as_json: bool, verbose: bool, **options: Any
 ) -> int:
-    """Run many seeds in parallel; failures are grouped by the rule that was broken."""
+    """Run many seeds in parallel, and group the failures by the rule that they broke."""
     asked = build_spec(first, options)
     spec = asked.spec
     if guide is not None and spec.faults is not None:
-        raise InputError(f"--guide {guide}: cannot be used with --schedule; a guide writes schedules of its own")
+        raise InputError(f"--guide {guide}: cannot be used with --schedule; guided search generates its own schedules")
+    from fencepost.harness.cli import config_output
     from fencepost.harness.cli.commands import campaign_output, shrink_output
     from fencepost.harness.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.search import campaign as campaigns
@@ -64,7 +65,7 @@ def campaign(
         spec, first, seeds, jobs or campaigns.available_cpus(), options["store"], until_failure, keep,
         tuple(asked.not_modelled), sought, guide is not None, asked.may_decide)
     if not as_json:
-        output.print_config(cluster_under_test(spec), asked)
+        config_output.print_config(cluster_under_test(spec), asked)
     with Progress() as watch:
         done = campaigns.run_campaign(config, campaign_output.progress_callback(watch, "campaign", first, seeds))
     campaigns.raise_if_nothing(done)
@@ -91,13 +92,13 @@ def campaign(
 @run_argument
 @store_to_look_in
 @click.option("--at", type=Name("time", lambda _: ["violation"], "12.5s"), metavar="TIME|violation",
-              help="Show every node at that moment (such as 12.5s) instead.")
+              help="Instead of comparing, show the state of every node at this time (such as 12.5s).")
 @click.option("--interactive", is_flag=True, help="Step through the run, as `fencepost debug` does.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def replay(run_dir: Path | None, store: Path, at: str | None, interactive: bool, as_json: bool) -> int:
-    """Run a stored run again, the latest if none is named, and compare it event by event."""
+    """Run a stored run again and compare it event by event. The default is the latest run."""
     if interactive and (at is not None or as_json):
-        raise InputError(f"--interactive: cannot be used with {'--json' if as_json else '--at; `goto` is for that'}")
+        raise InputError(f"--interactive: cannot be used with {'--json' if as_json else '--at; use `goto` instead'}")
     run_dir = chosen_run(run_dir, store)
     if interactive:
         return open_session(run_dir)
@@ -119,12 +120,12 @@ def replay(run_dir: Path | None, store: Path, at: str | None, interactive: bool,
 @click.command(short_help="Find the smallest run that still breaks the rule.")
 @run_argument
 @click.option("--rule", type=Name("rule", completion.broken_rules, "WeakIsr"),
-              help="The broken rule to keep broken.  [default: the one that was broken first]")
+              help="The rule that the smaller run must still break.  [default: the first that was broken]")
 @click.option("--budget", type=TIME, default="2m", show_default=True,
-              help="Wall-clock time; then the smallest run so far is it.")
-@click.option("--jobs", type=IntRange(1, 4), help="How many processes.  [default: one a processor]")
+              help="Wall-clock limit. When it is reached, the result is the smallest run so far.")
+@click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
 @click.option("--store", type=path_type(),
-              help="Where the result is kept, and the latest run looked for.  [default: beside the run]")
+              help="Where to store the result, and to look for the latest run.  [default: beside the run]")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def shrink(
     run_dir: Path | None, rule: str | None, budget: int, jobs: int | None, store: Path | None, as_json: bool

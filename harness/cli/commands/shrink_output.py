@@ -1,4 +1,4 @@
-"""What `fencepost shrink` shows: how far it is, then what is left of the failure."""
+"""The output of `fencepost shrink`: progress, then the minimal failure."""
 
 from collections.abc import Callable
 from typing import Any
@@ -10,16 +10,16 @@ from fencepost.harness.terminal import output
 from fencepost.harness.text.fault_words import scheduled_fault_words
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import count, shape_words
-from fencepost.histories.durations import clock, duration
+from fencepost.histories.durations import clock, duration, rounded_duration
 
-#: How many operations are told.
+#: How many operations are listed.
 MAX_OPERATIONS = 15
-#: The fields of an operation that are printed elsewhere in its line, or say nothing to a reader.
-_TOLD = ("at_us", "client", "f", "retry", "topics", "configs")
+#: Fields of an operation that are printed elsewhere in its line, or that mean nothing to a reader.
+_HIDDEN_FIELDS = ("at_us", "client", "f", "retry", "topics", "configs")
 
 
 def progress_callback(watch: ProgressListener) -> Callable[[Shrinker], None]:
-    """What to call after every run of a shrinker, or of one after the other."""
+    """Return the function to call after every run of a shrinker. It can serve several shrinkers in turn."""
     watch.begin("shrinking")
     latest: Shrinker | None = None
 
@@ -34,30 +34,31 @@ def progress_callback(watch: ProgressListener) -> Callable[[Shrinker], None]:
 
 
 def sizes(before: Size, after: Size) -> str:
-    """ "12 faults to 2, 640 operations to 7, 6 nodes to 4, 30 s to 5 s"."""
+    """Return "12 faults to 2, 640 operations to 7, 6 nodes to 4, 30 s to 5 s"."""
     return (f"{count(before.faults, 'fault')} to {after.faults}, {count(before.operations, 'operation')} to "
             f"{after.operations}, {count(before.nodes, 'node')} to {after.nodes}, {duration(before.duration_us)} to "
             f"{duration(after.duration_us)}")
 
 
 def print_shrunk(shrunk: Shrunk) -> None:
-    """What is left: faults, operations, the violation, and the replay line."""
+    """Print the minimal failure: its size, faults, operations and violation, and the replay command."""
     page = Printer()
     spec = shrunk.result.spec
     page.listed("shrunk", [f"{sizes(shrunk.before, shrunk.after)}   ({count(shrunk.runs, 'run')}, "
                            f"{clock(shrunk.elapsed_s)})"])
     if shrunk.interrupted:
-        page.line("  interrupted: this is the smallest found by then", style="yellow")
+        page.line("  interrupted: this is the smallest failure found so far", style="yellow")
     elif not shrunk.finished:
-        page.line("  the time was up: a larger --budget may make it smaller still", style="yellow")
+        page.line("  the time limit was reached: a larger --budget may give a smaller failure", style="yellow")
     page.line(f"  {shape_words(spec.mode, spec.shape)}, {count(spec.shape.clients, 'client')}"
-              + (", latencies steady" if spec.steady else ""))
+              + (", constant latencies" if spec.steady else ""))
     for fault in spec.faults or ():
-        page.line(f"  {_when(fault):>12}  {scheduled_fault_words(fault, spec.faults or ())}", hang=16)
+        description = scheduled_fault_words(fault, spec.faults or ()) + _trigger(fault)
+        page.line(f"  {_when(fault):>12}  {description}", hang=16)
     operations = spec.workload or []
     for operation in operations[:MAX_OPERATIONS]:
-        page.line(f"  {_when(operation):>12}  client {operation['client']}  {operation['f']}  {_rest(operation)}",
-                  hang=16)
+        description = f"client {operation['client']}: {operation['f']}{_rest(operation)}"
+        page.line(f"  {_when(operation):>12}  {description}", hang=16)
     if len(operations) > MAX_OPERATIONS:
         page.line(f"  and {count(len(operations) - MAX_OPERATIONS, 'more operation')} (spec.json has them)")
     violations = report(shrunk.result)["violations"]
@@ -69,18 +70,22 @@ def print_shrunk(shrunk: Shrunk) -> None:
 
 def _when(record: dict[str, Any]) -> str:
     if "at_us" in record:
-        return duration(record["at_us"])
-    trigger = record["at_point"]
-    return f"{trigger['point']} #{trigger['count']}" + (
-        f" from {duration(trigger['from_us'])}" if trigger.get("from_us") else "")
+        return rounded_duration(record["at_us"])
+    return f"from {rounded_duration(record['at_point'].get('from_us', 0))}"
+
+
+def _trigger(fault: dict[str, Any]) -> str:
+    trigger = fault.get("at_point")
+    return "" if trigger is None else f", at hit {trigger['count']} of the failpoint {trigger['point']}"
 
 
 def _rest(record: dict[str, Any]) -> str:
-    """The other fields, in their order."""
+    """Format the remaining fields of an operation."""
     words = []
     for name, value in record.items():
-        if name in _TOLD or value is None:
+        if name in _HIDDEN_FIELDS or value is None:
             continue
         shown = "-".join(str(part) for part in value.values()) if isinstance(value, dict) else value
-        words.append(f"{name.removesuffix('_us')} {duration(value) if name.endswith('_us') else shown}")
-    return "  ".join(words)
+        label = name.removesuffix("_us").replace("_", " ")
+        words.append(f"{label}: {rounded_duration(value) if name.endswith('_us') else shown}")
+    return f" ({', '.join(words)})" if words else ""

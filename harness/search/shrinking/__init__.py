@@ -1,4 +1,4 @@
-"""Shrinking: from a run that breaks a rule to the smallest one found that still breaks it."""
+"""Shrinking: reduce a failing run to the smallest run that still breaks the same rule."""
 
 import contextlib
 import time
@@ -21,10 +21,10 @@ def shrink_run(
     run_directory: Path, store: Path, rule: str | None, budget_seconds: float, progress: Callable[[Shrinker], None],
     jobs: int = 1,
 ) -> Shrunk:
-    """Shrink a stored failing run and store the result beside it; Ctrl-C ends it with the smallest found so far.
+    """Shrink a stored failing run and store the result. On Ctrl-C the result is the smallest run so far.
 
-    rule: which of the broken rules to keep broken; None: the one broken first. jobs: processes that try.
-    Raises InputError when the directory holds no failing run, or one that broke other rules only.
+    rule: the rule that must stay broken; None means the first that was broken. jobs: the number of processes.
+    Raises InputError if the directory has no failing run, or if the run did not break `rule`.
     """
     results = stored_results(run_directory)
     rule, name = _rule(run_directory, results, rule), run_directory.resolve().name.removesuffix(SHRUNK)
@@ -37,7 +37,7 @@ def shrink_run(
             raise
         raise InputError(f"{run_directory}: {SINCE[model]}: {error}") from None
     if shrunk.result.run_directory is not None:
-        with contextlib.suppress(FencepostError):  # the original's page shows the shrunk run, too, where it can
+        with contextlib.suppress(FencepostError):  # add the shrunk run to the original's report, if possible
             write_report(stored_run(run_directory))
     return shrunk
 
@@ -46,9 +46,9 @@ def shrink_spec(
     spec: RunSpec, rule: str, name: str, store: Path, budget_seconds: float, progress: Callable[[Shrinker], None],
     jobs: int = 1, digest: str | None = None,
 ) -> Shrunk:
-    """Shrink the complete spec of a run that broke the rule, as `shrink_run` does. name: the run's in the store.
+    """Shrink the complete spec of a failing run, as `shrink_run` does.
 
-    digest: its history's, where it is stored.
+    name: the run's name in the store. digest: the digest of its history, if it is stored.
     """
     interrupted, unstored = False, None
     with CandidateRunner(jobs) as runner:
@@ -59,7 +59,7 @@ def shrink_spec(
             interrupted = True
     whole = run(shrinker.spec)
     if not any(violation.rule == shrinker.rule for one in whole.results for violation in one.violations):
-        # What follows took the violation back, so the run ends where it was broken.
+        # Later events cancelled the violation, so stop the run at the violation.
         whole = run(shrinker.spec, until_rules=(shrinker.rule,))
     finished = not interrupted and shrinker.seconds_left > 0
     try:
@@ -74,10 +74,11 @@ def shrink_spec(
 def shrink_failures(
     campaign: Campaign, budget_seconds: float, progress: Callable[[Shrinker], None], jobs: int = 1
 ) -> dict[str, Shrunk]:
-    """Shrink a campaign's first failure of each rule; of a hunt only the one that was hunted. By rule.
+    """Shrink a campaign's first failure of each rule, and return the results by rule.
 
-    budget_seconds: wall-clock time for each. Ctrl-C goes on to the next; a failure that nothing was tried with by then
-    is left out, and so is one that cannot be shrunk: the campaign says so in `unstored`.
+    If the campaign found a sought rule, only that failure is shrunk. budget_seconds: the wall-clock limit for each.
+    Ctrl-C moves on to the next failure, and omits the current one if its shrinking has not started. A failure that
+    cannot be shrunk is omitted and noted in the campaign's `unstored`.
     """
     firsts = {rule: outcomes[0] for rule, outcomes in campaign.failures_by_rule().items()}
     hunted = campaign.found() if campaign.config.sought else []
@@ -100,7 +101,7 @@ def shrink_failures(
 
 
 def _rule(run_directory: Path, results: dict[str, Any], rule: str | None) -> str:
-    """The rule to shrink for."""
+    """Return the rule to keep broken. Raises InputError if the run did not break it."""
     broken = list(dict.fromkeys(violation["rule"] for violation in results.get("violations", [])))
     if not broken:
         raise InputError(f"{run_directory}: the run broke no rule; there is nothing to shrink")

@@ -1,6 +1,7 @@
-"""Trying smaller specs: each is run, in this process or in several, until the first in their order breaks the rule.
+"""Run the shrinker's candidate specs, in this process or in several.
 
-The order decides, not the clock: but for where the time is up, the number of processes does not change what is found.
+Results come in the order of the candidates. So, apart from the time limit, the number of processes does not change the
+result.
 """
 
 from dataclasses import dataclass
@@ -14,7 +15,7 @@ from fencepost.histories.event import FAULT
 
 @dataclass(frozen=True, slots=True)
 class Candidate:
-    """A spec to be run until it breaks the rule. until_us: virtual time at which to give up; None: the run's end."""
+    """A spec to run until it breaks the rule. until_us: the virtual time at which to give up; None means the end."""
 
     spec: RunSpec
     rule: str
@@ -23,9 +24,10 @@ class Candidate:
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """A run that broke the rule. spec: the complete one. end_us: when; told_early: before the run's end.
+    """A run that broke the rule.
 
-    struck: the places, in the schedule, of the faults that struck before.
+    spec: the complete spec. end_us: when the run ended. detected_early: it was stopped at the violation.
+    injected: the schedule positions of the faults that were injected.
     """
 
     spec: RunSpec
@@ -35,7 +37,7 @@ class Failure:
 
 
 def attempt(candidate: Candidate) -> Failure | None:
-    """Run it; None if it does not break the rule, or cannot be run at all."""
+    """Run a candidate. Return None if it does not break the rule or cannot be run."""
     try:
         check_spec(candidate.spec, candidate.spec.name)
         result = run_until_broken(candidate.spec, candidate.rule, candidate.until_us)
@@ -52,7 +54,7 @@ def _failure(result: RunResult) -> Failure:
 
 
 class CandidateRunner(Workers[Candidate, Failure | None]):
-    """Where trials are run, in their order; a worker that died found nothing."""
+    """Runs candidates in order. A candidate whose worker died counts as not failing."""
 
     def __init__(self, jobs: int = 1) -> None:
         super().__init__(attempt, jobs)

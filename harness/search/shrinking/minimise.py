@@ -1,8 +1,8 @@
-"""Taking items out of a list for as long as a test still holds (probabilistic delta debugging, Wang et al. 2021).
+"""Remove items from a list while a test still holds (probabilistic delta debugging, Wang et al. 2021).
 
-Each item has a probability of being needed. Of the likeliest to be of no use so many are tried at once as promise most;
-if the test fails without them, each of them is likelier to be needed. Hypothesis shrinks what it has drawn itself; a
-list that came from elsewhere it cannot be given, so this is our own.
+Each item has an estimated probability of being needed. Each step removes the group of items with the largest expected
+gain. If the test then fails, the probabilities of these items rise. Hypothesis cannot do this job, because it shrinks
+only values that it generated itself.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -11,18 +11,17 @@ from typing import TypeVar
 
 T = TypeVar("T")
 
-#: Asked with sublists in the order in which they are to be tried: the number of the first for which the test holds,
-#: None if it holds for none of them.
+#: Takes sublists in the order in which to try them. Returns the index of the first for which the test holds, or None.
 FirstThatHolds = Callable[[Iterable[list[T]]], int | None]
 
-#: So many items are thought to be needed at first, and at most such a part of them.
+#: The initial estimate: this many items are needed, but at most this fraction of all.
 _NEEDED, _LARGEST_PART = 4, 0.4
 
 
 def minimise(items: Sequence[T], first_that_holds: FirstThatHolds[T]) -> list[T]:
-    """A sublist, in the same order, for which the test holds, and from which no single item can be taken.
+    """Return a sublist, in the original order, for which the test holds and from which no single item can be removed.
 
-    That the test holds for all items is taken for granted. Nothing at all is tried first.
+    The test is assumed to hold for the full list. The empty list is tried first.
     """
     if items and first_that_holds([[]]) is not None:
         return []
@@ -30,7 +29,7 @@ def minimise(items: Sequence[T], first_that_holds: FirstThatHolds[T]) -> list[T]
 
 
 def _without_groups(kept: list[T], first_that_holds: FirstThatHolds[T]) -> list[T]:
-    """What is left when every item was needed at the time when it was tried."""
+    """Remove groups of items until every remaining item was needed when it was tried."""
     needed = [min(_LARGEST_PART, _NEEDED / max(1, len(kept)))] * len(kept)
     while len(kept) > 1:
         guesses = _Guesses(needed)
@@ -44,7 +43,7 @@ def _without_groups(kept: list[T], first_that_holds: FirstThatHolds[T]) -> list[
 
 
 def _without_singles(kept: list[T], first_that_holds: FirstThatHolds[T]) -> list[T]:
-    """What is left when each single item is needed, tried from the last to the first and around."""
+    """Remove single items, cycling from the last to the first, until each remaining item is needed."""
     begin = len(kept) - 1
     while len(kept) > 1:
         places = [*range(begin, -1, -1), *range(len(kept) - 1, begin, -1)]
@@ -57,14 +56,14 @@ def _without_singles(kept: list[T], first_that_holds: FirstThatHolds[T]) -> list
 
 
 class _Guesses:
-    """What to take out, for as long as nothing helps. made: of each guess the places, and the beliefs before it."""
+    """Chooses the groups to remove. made: for each attempt, the positions and the probabilities before it."""
 
     def __init__(self, needed: list[float]) -> None:
         self._needed = needed
         self.made: list[tuple[set[int], list[float]]] = []
 
     def sublists(self, items: list[T]) -> Iterator[list[T]]:
-        """The items without each guess in turn, taking for granted that the ones before did not help."""
+        """Yield the list without each group in turn, assuming that all earlier attempts failed."""
         while gone := _best_group(self._needed):
             self.made.append((gone, self._needed))
             yield [item for place, item in enumerate(items) if place not in gone]
@@ -75,7 +74,7 @@ class _Guesses:
 
 
 def _best_group(needed: list[float]) -> set[int]:
-    """The places of the items that promise the largest gain if they all go, never all; none if all are needed."""
+    """Return the positions whose removal has the largest expected gain: never all, and none if all are needed."""
     unsure = [place for place, belief in enumerate(needed) if belief < 1]
     order = sorted(unsure, key=lambda place: (needed[place], -place))[:len(needed) - 1]
     best, best_gain, chance = 0, 0.0, 1.0

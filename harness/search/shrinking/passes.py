@@ -1,4 +1,4 @@
-"""The passes: each tries to make one thing about a failing run smaller or simpler. They repeat until none helps."""
+"""The shrinking passes. Each makes one aspect of a failing run smaller or simpler. They repeat until none helps."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -14,15 +14,15 @@ from fencepost.nemesis.kinds import KINDS
 Record = dict[str, Any]
 
 _SECOND_US = 1_000_000
-#: With so many seeds a spec is tried, once one does not help any more.
+#: The number of seeds to try for each candidate, once a single seed makes no more progress.
 _SEEDS_TRIED = 3
-#: In so many parts a run is looked at to see whether it may begin later.
+#: The run is divided into this many parts to find out how much of its beginning can be removed.
 _PARTS = 8
-#: A gap that is left between two things that begin, and how many of the longest gaps are tried.
+#: The gap that `close_gaps` leaves between two start times, and how many of the longest gaps it tries.
 _SHORT_GAP_US, _GAPS_TRIED = 300_000, 3
-#: Fields of a fault without which it may strike in a simpler way.
+#: Optional fields of a fault; the fault is simpler without them.
 _EXTRAS = ("delay_us", "direction", "name")
-#: Fields that say how much of something there is; one digit says it.
+#: Numeric fields of a fault, which are rounded to one significant digit.
 _QUANTITIES = tuple(name for name, field in FIELDS.items() if isinstance(field.examples[0], int))
 
 
@@ -38,7 +38,7 @@ def shrink(shrinker: Shrinker) -> None:
 
 
 def drop_after_violation(shrinker: Shrinker) -> None:
-    """Faults that struck nobody before the violation, operations that began after it, and the time after it."""
+    """Remove the faults that were not injected before the violation, and the operations and time after it."""
     best = shrinker.best
     spec = best.spec
     faults = [fault for place, fault in enumerate(spec.faults or ()) if place in best.injected]
@@ -52,7 +52,7 @@ def drop_after_violation(shrinker: Shrinker) -> None:
 
 
 def drop_the_beginning(shrinker: Shrinker) -> None:
-    """All that came between the first topics' creation and some time, and that time."""
+    """Remove as long a period as possible after the first topics are created, with everything that starts in it."""
     first = takewhile(lambda operation: operation["f"].startswith("create-"), shrinker.spec.workload or ())
     from_us = max((operation["at_us"] for operation in first), default=0) + 1
     for parts in range(_PARTS - 1, 0, -1):
@@ -64,7 +64,7 @@ def drop_the_beginning(shrinker: Shrinker) -> None:
 
 
 def _without(records: list[Record] | None, from_us: int, by_us: int) -> list[Record]:
-    """Nothing that begins in some stretch of time; what comes behind it earlier."""
+    """Drop the records that start in a period, and move the later ones earlier by its length."""
     kept: list[Record] = []
     for record in records or ():
         if "at_us" not in record:
@@ -78,13 +78,13 @@ def _without(records: list[Record] | None, from_us: int, by_us: int) -> list[Rec
 
 
 def make_steady(shrinker: Shrinker) -> None:
-    """No latency is drawn."""
+    """Replace random latencies by constant ones."""
     if not shrinker.spec.steady:
         shrinker.accepts(steady=True)
 
 
 def drop_generated_settings(shrinker: Shrinker) -> None:
-    """What the seed has drawn of the cluster and the failure does not need."""
+    """Remove the generated cluster settings that the failure does not need."""
     drawn = [name for name, source in shrinker.spec.sources.items() if source == GENERATED]
     for name in drawn:
         spec = shrinker.spec
@@ -94,14 +94,14 @@ def drop_generated_settings(shrinker: Shrinker) -> None:
 
 
 def drop_faults(shrinker: Shrinker) -> None:
-    """As many as can go."""
+    """Remove as many faults as possible."""
     minimise(
         shrinker.spec.faults or (),
         lambda lists: shrinker.first_accepted({"faults": faults} for faults in lists))
 
 
 def drop_operations(shrinker: Shrinker) -> None:
-    """All of one kind, of one topic, of one client, then as many as can go."""
+    """Remove all operations of one kind, topic or client; then as many others as possible."""
     for field in ("f", "topic", "client"):
         for value in sorted({operation[field] for operation in shrinker.spec.workload or () if field in operation}):
             rest = [operation for operation in shrinker.spec.workload or () if operation.get(field) != value]
@@ -114,7 +114,7 @@ def drop_operations(shrinker: Shrinker) -> None:
 
 
 def close_gaps(shrinker: Shrinker) -> None:
-    """Time in which nothing begins, the longest first: what follows comes earlier."""
+    """Shorten the periods in which no fault or operation starts, the longest first."""
     while shrinker.seconds_left:
         records = [*(shrinker.spec.faults or ()), *(shrinker.spec.workload or ())]
         times = sorted({0, *(record["at_us"] for record in records if "at_us" in record)})
@@ -124,7 +124,7 @@ def close_gaps(shrinker: Shrinker) -> None:
 
 
 def _close(shrinker: Shrinker, gap_us: int, from_us: int) -> bool:
-    """Whether everything from a time on may come earlier, by the gap before it or by half of it."""
+    """Try to move everything from `from_us` on earlier, by nearly the whole gap before it or by half of it."""
     def earlier(records: list[Record] | None, by_us: int) -> list[Record]:
         return [{**record, "at_us": record["at_us"] - by_us} if record.get("at_us", 0) >= from_us else record
                 for record in records or ()]
@@ -135,7 +135,7 @@ def _close(shrinker: Shrinker, gap_us: int, from_us: int) -> bool:
 
 
 def drop_nodes(shrinker: Shrinker) -> None:
-    """Clients that do nothing, then brokers, controllers and ZooKeeper servers, one at a time."""
+    """Remove idle clients; then brokers, controllers and ZooKeeper servers, one at a time."""
     used = sorted({operation["client"] for operation in shrinker.spec.workload or ()})
     if len(used) < shrinker.spec.shape.clients:
         workload = [{**operation, "client": used.index(operation["client"])}
@@ -143,7 +143,7 @@ def drop_nodes(shrinker: Shrinker) -> None:
         shape = replace(shrinker.spec.shape, clients=max(1, len(used)))
         shrinker.accepts(shape=shape, workload=workload)
     if shrinker.spec.shape.node_racks() or shrinker.spec.assignments:
-        return  # racks and assignments name the servers
+        return  # racks and assignments refer to the nodes
     for name in ("brokers", "zookeepers" if shrinker.spec.mode == "zk" else "controllers"):
         while getattr(shrinker.spec.shape, name) > 1:
             shape = replace(shrinker.spec.shape, **{name: getattr(shrinker.spec.shape, name) - 1})
@@ -152,10 +152,10 @@ def drop_nodes(shrinker: Shrinker) -> None:
 
 
 def simplify_faults(shrinker: Shrinker) -> None:
-    """A milder kind, no extras, no waiting for the n-th time, round and short durations, round times."""
+    """Try a milder kind, no optional fields, the first hit of a failpoint, shorter durations and round numbers."""
     for place in range(len(shrinker.spec.faults or ())):
         if place >= len(shrinker.spec.faults or ()):
-            break  # one lost its name, and those that struck the same node went with that
+            break  # a fault lost its name, which removed the faults that referred to it
 
         def change(changed: Record, place: int = place) -> bool:
             faults = list(shrinker.spec.faults or ())
@@ -188,13 +188,13 @@ def _simplify_fault(current: Callable[[], Record], change: Callable[[Record], bo
 
 
 def _as_kind(fault: Record, kind: str) -> Record:
-    """The fault as one of another kind, with those of its fields that this one takes."""
+    """Convert a fault to another kind, keeping the fields that this kind accepts."""
     takes = (*KINDS[kind].needs, *KINDS[kind].may, *KINDS[kind].ignores)
     return {name: value for name, value in {**fault, "kind": kind}.items() if name not in FIELDS or name in takes}
 
 
 def simplify_operations(shrinker: Shrinker) -> None:
-    """Single records, one batch after the other if need be, and round times."""
+    """Try fewer batches, single records and round times."""
     for place in range(len(shrinker.spec.workload or ())):
         for name, simpler in (
             ("batches", lambda _: 2), ("batches", lambda _: 1), ("linger_us", _rounded), ("count", lambda _: 1),
@@ -214,7 +214,7 @@ def _to_one_digit(number: int) -> int:
 
 
 def _rounded(time_us: int) -> int:
-    """To a tenth of a second, or what is shorter to one digit."""
+    """Round down to a tenth of a second, or a shorter time to one significant digit."""
     step = 100_000
     while step > 1 and time_us < step:
         step //= 10

@@ -1,8 +1,7 @@
-"""The shrinker: tries smaller specs by running them, and keeps each that still breaks the rule.
+"""The shrinker: it runs smaller specs and keeps each one that still breaks the rule.
 
-A smaller spec may break the rule only with other draws (what was taken out has moved every later draw along), so in
-the end each is run with a few seeds. Faults and operations are fixed: a seed decides about latencies, time-outs and
-choices only.
+Removing something shifts all later random choices, so a smaller spec may fail only with another seed. The last rounds
+therefore try a few seeds. Faults and operations are fixed: the seed affects only latencies, timeouts and choices.
 """
 
 import json
@@ -18,13 +17,13 @@ from fencepost.histories.errors import FencepostError
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.schedule.reading import fault_from_data, without_dangling
 
-#: A rule that is told at once may be broken so much later than in the best run.
+#: If the rule is detected during the run, a candidate gets this much extra time to break it.
 _LATER_US = 2_000_000
 
 
 @dataclass(frozen=True, slots=True)
 class Size:
-    """What a reader of a failure has to read: faults, clients' operations, nodes (clients not counted), and time."""
+    """The size of a failure: faults, client operations, nodes (without clients) and duration."""
 
     faults: int
     operations: int
@@ -33,7 +32,7 @@ class Size:
 
 
 def size_of(spec: RunSpec) -> Size:
-    """The size of a complete spec."""
+    """Return the size of a complete spec."""
     shape = spec.shape
     quorum = shape.zookeepers if spec.mode == "zk" else 0 if shape.combined else shape.controllers
     return Size(len(spec.faults or ()), len(spec.workload or ()), quorum + shape.brokers, spec.duration_us)
@@ -41,10 +40,11 @@ def size_of(spec: RunSpec) -> Size:
 
 @dataclass(slots=True)
 class Shrinker:
-    """The search's state. best: the smallest failure found.
+    """The state of the search.
 
-    began, budget_seconds: wall-clock time; when it is over, nothing more is tried. runs: how many were looked at.
-    first_seed, seeds: with so many a spec is tried, from this one on; the one that failed last comes first.
+    best: the smallest failure so far. began, budget_seconds: the start and the limit in wall-clock time.
+    runs: the number of runs so far.
+    first_seed, seeds: each candidate is tried with `seeds` seeds from `first_seed` on; the best run's seed comes first.
     """
 
     rule: str
@@ -61,26 +61,28 @@ class Shrinker:
 
     @property
     def spec(self) -> RunSpec:
-        """The best run's spec."""
+        """The spec of the smallest failure so far."""
         return self.best.spec
 
     @property
     def size(self) -> Size:
-        """Of the best so far."""
+        """The size of the smallest failure so far."""
         return size_of(self.best.spec)
 
     @property
     def seconds_left(self) -> float:
-        """Wall-clock time in which more may be tried; 0 when it is over."""
+        """The remaining wall-clock time; 0 when the limit is reached."""
         return max(0.0, self.began + self.budget_seconds - time.monotonic())
 
     def accepts(self, **changes: Any) -> bool:
-        """Whether the best spec, so changed, still breaks the rule; then it is the best."""
+        """Try the best spec with these changes. If it still breaks the rule, make it the best and return True."""
         return self.first_accepted([changes]) is not None
 
     def first_accepted(self, candidates: Iterable[dict[str, Any]]) -> int | None:
-        """The number of the first of several changes of the best spec with which it still breaks the rule; that is the
-        best then. None if there is none."""
+        """Try several changes of the best spec in order, and make the first that still breaks the rule the best.
+
+        Return its index, or None if there is none.
+        """
         numbers: list[int] = []
         outcomes = self.runner.run(self._untried(candidates, numbers))
         for place, failure in enumerate(outcomes):
@@ -92,7 +94,7 @@ class Shrinker:
         return None
 
     def _untried(self, candidates: Iterable[dict[str, Any]], numbers: list[int]) -> Iterator[Candidate]:
-        """The trials that were not made before, while there is time; `numbers` tells of which candidate each is."""
+        """Yield untried candidates until the time is over, and append the index of each one's changes to `numbers`."""
         best = self.best
         until_us = best.end_us + best.end_us // 4 + _LATER_US if best.detected_early else None
         for number, changes in enumerate(candidates):
@@ -112,24 +114,25 @@ class Shrinker:
 
 
 def _changed(spec: RunSpec, changes: dict[str, Any]) -> RunSpec | None:
-    """The spec, so changed; None where the faults that are left make no schedule."""
+    """Return the changed spec, or None if the remaining faults are not a valid schedule."""
     try:
-        readable = {"faults": _readable(changes["faults"])} if "faults" in changes else {}
+        readable = {"faults": _without_dangling(changes["faults"])} if "faults" in changes else {}
     except FaultError:
         return None
     return replace(spec, **{**changes, **readable})
 
 
-def _readable(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """A schedule of which parts were taken out, without what refers to them. Raises FaultError."""
+def _without_dangling(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Remove references to faults that are no longer in the schedule. Raises FaultError."""
     return [fault.to_data() for fault in without_dangling(fault_from_data(fault, "shrinking") for fault in faults)]
 
 
 @dataclass(frozen=True, slots=True)
 class Shrunk:
-    """What came of shrinking. result: the smallest run, to its end, and stored.
+    """The result of shrinking.
 
-    finished: nothing more would help. interrupted: it was ended by Ctrl-C; with neither the time was up.
+    result: the smallest failing run, run to its end and stored.
+    finished: no pass made more progress. interrupted: Ctrl-C ended it. If neither is set, the time limit was reached.
     unstored: why the result could not be stored, or None.
     """
 
@@ -144,7 +147,7 @@ class Shrunk:
     unstored: str | None = None
 
     def to_data(self) -> dict[str, Any]:
-        """As plain data, for `--json`."""
+        """Return the object that `--json` prints."""
         directory = self.result.run_directory
         return {
             "rule": self.rule, "run_directory": None if directory is None else str(directory),
@@ -156,10 +159,10 @@ class Shrunk:
 def begin(
     spec: RunSpec, rule: str, budget_seconds: float, progress: Callable[[Shrinker], None], runner: CandidateRunner
 ) -> Shrinker:
-    """A shrinker for a complete spec. Raises FencepostError if that does not break the rule."""
+    """Create a shrinker for a complete spec. Raises FencepostError if the spec does not break the rule."""
     numbered = [
         {**fault, "draws": fault.get("draws", place)} for place, fault in enumerate(spec.faults or ())]
     failure = attempt(Candidate(replace(spec, faults=numbered), rule))
     if failure is None:
-        raise FencepostError(f"{spec.name}: run again it does not break {rule}: `fencepost replay` tells what differs")
+        raise FencepostError(f"{spec.name}: the replay does not break {rule}; `fencepost replay` shows what differs")
     return Shrinker(rule, failure, budget_seconds, progress, size_of(failure.spec), runner, first_seed=spec.seed)

@@ -38,7 +38,7 @@ def test_what_led_to_a_violation():
     assert lines == [
         "controller 101 was paused (a GC pause) from 3.020 s to 12.390 s",
         "broker 2 was without power from 5.000 s to 6.000 s",
-        "broker 2 lost 1 unsynced record of orders-0, from offset 57 on, with its power at 5.000 s",
+        "broker 2 lost 1 unsynced record of orders-0, from offset 57 on, in a power loss at 5.000 s",
         "broker 2 became the leader of orders-0 (leader epoch 5, ISR [2], start offset 57) at 6.100 s",
     ]
 
@@ -187,14 +187,14 @@ def test_disk_faults_in_words(kind, value, words):
 
 
 @pytest.mark.parametrize(("value", "words"), [
-    ({}, "broker 2 lost 2 unsynced records of orders-0, from offset 7 on, with its power at 5.000 s"),
+    ({}, "broker 2 lost 2 unsynced records of orders-0, from offset 7 on, in a power loss at 5.000 s"),
     ({"failure": "full"},
-     "broker 2 lost 2 unsynced records of orders-0, from offset 7 on, for its disk was full at 5.000 s"),
+     "broker 2 lost 2 unsynced records of orders-0, from offset 7 on, because its disk was full at 5.000 s"),
     ({"torn": True},
-     "broker 2 lost 2 records of orders-0, from offset 7 on, which it was just writing, with its power at 5.000 s"),
+     "broker 2 lost 2 records of orders-0, from offset 7 on, in a write that a power loss interrupted at 5.000 s"),
     ({"wiped": True}, "broker 2 lost 2 records of orders-0, from offset 7 on, with its disk at 5.000 s"),
     ({"damaged": True, "wiped": True},
-     "broker 2 cut 2 records of orders-0, from offset 7 on, for a checksum did not fit at 5.000 s"),
+     "broker 2 truncated 2 records of orders-0, from offset 7 on, because of a checksum error at 5.000 s"),
 ])
 def test_what_a_disk_lost_in_words(value, words):
     assert disk_line("disk-lost", {"from_offset": 7, "end_offset": 9, **value}) == words
@@ -202,7 +202,7 @@ def test_what_a_disk_lost_in_words(value, words):
 
 @pytest.mark.parametrize(("value", "words"), [
     ({"wiped": True}, "broker 2 lost quorum-state with its disk at 5.000 s"),
-    ({"lost": "1", "kept": "0"}, "broker 2 lost what it had not synced of quorum-state with its power at 5.000 s")])
+    ({"lost": "1", "kept": "0"}, "broker 2 lost the unsynced data of quorum-state in a power loss at 5.000 s")])
 def test_what_a_disk_lost_of_small_files_in_words(value, words):
     assert disk_line("disk-lost", value, key="quorum-state", about=None) == words
 

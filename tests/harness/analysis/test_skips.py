@@ -81,12 +81,12 @@ def test_a_run_and_a_campaign_tell_them(fencepost: Command, tmp_path: Path) -> N
     _, told, _ = fencepost("run", "--seed", 1, *options)
     lines = [line for line in told.splitlines() if "fault " in line and ":" in line and "unknown" not in line]
     assert lines == [
-        "skipped  fault 1 pause at 2.5 s: node 1 is down already",
-        "         fault 2 kill: broker.truncated was not hit 300 times from 2 s on in the fault period"]
+        "skipped    fault 1 pause at 2.5 s: node 1 is down already",
+        "           fault 2 kill: broker.truncated was not hit 300 times from 2 s on in the fault period"]
     _, told, _ = fencepost("run", "--seed", 1, *options, "--json")
     assert [(skip["fault"], skip["time_us"]) for skip in json.loads(told)["skipped"]] == [(1, 2_500_000), (2, None)]
     _, told, _ = fencepost("campaign", "--seeds", 1, "--first", 1, "--jobs", 1, *options)
-    assert "skipped  1 x the node is down already (pause 1)" in told.splitlines()
+    assert "skipped    1 x the node is down already (pause 1)" in told.splitlines()
 
 
 def test_no_more_than_a_few_are_told(fencepost: Command, tmp_path: Path) -> None:
@@ -94,7 +94,7 @@ def test_no_more_than_a_few_are_told(fencepost: Command, tmp_path: Path) -> None
     path.write_text(json.dumps([_SCHEDULE[0], *_SCHEDULE[1:2] * 7]))
     _, told, _ = fencepost("run", "--seed", 1, "--schedule", path, "--duration", "4s", "--store", tmp_path / "store")
     assert told.count("node 1 is down already") == 3
-    assert "         and 4 more faults (--verbose tells all)" in told.splitlines()
+    assert "           and 4 more faults (--verbose shows all)" in told.splitlines()
 
 
 def test_where_nothing_was_skipped_nothing_is_told(fencepost: Command, tmp_path: Path) -> None:

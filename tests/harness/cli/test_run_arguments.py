@@ -45,7 +45,7 @@ def test_the_latest_run_is_the_one_stored_last(tmp_path: Path) -> None:
 
 
 def test_without_a_run_or_a_store_it_says_what_to_do(tmp_path: Path) -> None:
-    with pytest.raises(InputError, match="there is no run in it; run one with `fencepost run`, or say with --store"):
+    with pytest.raises(InputError, match="no run in it; run one with `fencepost run`, or name another store with"):
         latest_run(tmp_path)
     with pytest.raises(InputError, match="none: there is no such store; run one with `fencepost run`"):
         latest_run(tmp_path / "none")
@@ -54,7 +54,7 @@ def test_without_a_run_or_a_store_it_says_what_to_do(tmp_path: Path) -> None:
 def test_neither_a_seed_nor_the_run_need_be_named(fencepost: Command) -> None:
     code, out, err = fencepost("run", "--duration", "1s", "--store", "runs")
     assert (code, err) == (0, "")
-    assert "seed 1 " in out
+    assert "seed 1, " in out
     for command in ("replay", "check"):
         code, out, err = fencepost(command, "--store", "runs")
         assert (code, err) == (0, "fencepost: the latest run is runs/kraft-1\n")

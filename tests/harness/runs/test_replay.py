@@ -76,9 +76,9 @@ def test_a_run_that_differs_though_the_model_is_the_same_is_a_failure(stored: St
 
 @pytest.mark.parametrize(("model", "said"), [
     ("0123456789abcdef", "the model has changed since this run was stored; "),
-    (None, "this run does not say which state of the model wrote it; ")])
+    (None, "this run does not record which version of the model wrote it; ")])
 @pytest.mark.parametrize(("spec", "why"), [
-    (OTHER_WAY, "run again it differs from event "), (REFUSED, "this version cannot run it again: ")])
+    (OTHER_WAY, "the replay differs from event "), (REFUSED, "this version cannot run it again: ")])
 def test_after_the_model_has_changed_the_stored_run_is_shown(
     run_directory: Path, stored: Stored, command: Command, model: str, said: str, spec: dict[str, Any], why: str
 ) -> None:
@@ -89,7 +89,7 @@ def test_after_the_model_has_changed_the_stored_run_is_shown(
     assert first.startswith(said + why)
     assert rest[0].startswith(f"stored   INVALID  {violations[0]['rule']}")
     assert "broker 1 was without power from 0.900 s to 1.000 s" in out
-    assert "events that broke the first rule\n" in out
+    assert "events that violated the first rule\n" in out
     data = json.loads(command("replay", directory, "--json")[1])
     assert (data["verdict"], data["identical"]) == ("unknown", False)
     assert data["violations"] == violations
@@ -103,7 +103,7 @@ def test_a_moment_is_what_the_stored_history_tells_of_it(
     as_run = json.loads(command("replay", run_directory, "--at", "violation", "--json")[1])
     directory = stored(None, **spec)
     code, out, _ = command("replay", directory, "--at", "violation")
-    assert (code, "the stored history tells:\n" in out) == (0, True)
+    assert (code, "comes from the stored history:\n" in out) == (0, True)
     told = json.loads(command("replay", directory, "--at", "violation", "--json")[1])
     assert (as_run["replayed"], told["replayed"], told["time_us"]) == (True, False, as_run["time_us"])
     _is_part(told["nodes"], as_run["nodes"])
@@ -126,7 +126,7 @@ def test_what_was_changed_by_hand_is_refused_while_the_model_is_the_same(stored:
 
 
 @pytest.mark.parametrize(("spec", "why"), [
-    ({"faults": []}, "it does not break"), (REFUSED, "GONE-1")])
+    ({"faults": []}, "the replay does not break"), (REFUSED, "GONE-1")])
 def test_what_can_no_longer_be_shrunk_is_told_in_one_line(
     stored: Stored, command: Command, spec: dict[str, Any], why: str
 ) -> None:

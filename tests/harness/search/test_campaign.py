@@ -1,6 +1,7 @@
 """Worker pools and campaigns, with tasks that need no cluster: deaths, interrupts, refusals, and what they sum to."""
 
 import json
+import re
 from dataclasses import replace
 
 import pool_tasks
@@ -61,7 +62,7 @@ def test_an_error_of_ours_comes_back():
 
 
 def test_nothing_but_deaths_ends_the_pool():
-    with pytest.raises(FencepostError, match="5 worker processes died one after the other"):
+    with pytest.raises(FencepostError, match="5 worker processes died in a row"):
         outcomes(Pool(1, pool_tasks.square), [13] * 9)
 
 
@@ -123,7 +124,7 @@ def test_the_seed_that_broke_what_is_sought_is_told_in_full(order, capsys):
     campaign_output.print_campaign(campaign)
     text = capsys.readouterr().out
     assert "INVALID  ElectionSafety  2 seeds\n  ElectionSafety at 1.500 s\n    seed 14 is bad\n" in text
-    assert "    it then broke  LogMatching, WeakIsr\n  seed 14\n    replay" in text
+    assert "    other violations  LogMatching, WeakIsr\n  seed 14\n    replay" in text
 
 
 def test_a_hunt_that_catches_nothing_says_so(order, capsys):
@@ -156,7 +157,7 @@ def test_workers_that_die_one_after_the_other_cost_no_outcome(order, monkeypatch
     campaign = run_campaign(replace(order, seeds=100, jobs=1), quiet)
     assert [outcome.verdict for outcome in campaign.sorted_outcomes()] == ["valid"] * 2 + ["unknown"] * 4
     assert (campaign.verdict, campaign.interrupted) == ("unknown", True)
-    assert campaign.stopped.startswith("5 worker processes died one after the other")
+    assert campaign.stopped.startswith("5 worker processes died in a row")
     assert len(read_json(campaign.summary)["seeds"]) == 6
 
 
@@ -193,7 +194,7 @@ def test_a_campaign_that_saw_less_leaves_the_summary_of_the_whole_one(order):
     part = run_campaign(order, quiet, deadline=0.0)
     again = run_campaign(order, quiet)
     assert [len(read_json(each.summary)["seeds"]) for each in (whole, part)] == [4, 1]
-    assert read_json(part.summary)["stopped"] == "the time was up"
+    assert read_json(part.summary)["stopped"] == "the time limit was reached"
     assert again.summary == whole.summary != part.summary
 
 
@@ -213,7 +214,7 @@ def test_a_disk_that_is_full_at_the_end_costs_the_summary_only(order, monkeypatc
     campaign = run_campaign(replace(order, first=6), quiet)
     assert (campaign.verdict, campaign.summary, campaign.unstored) == ("invalid", None, ["store: no space"])
     campaign_output.print_campaign(campaign, verbose=True)
-    assert f"digest   {campaign.digest}\n" in capsys.readouterr().out
+    assert f"digest     {campaign.digest}\n" in capsys.readouterr().out
 
 
 def test_runs_that_could_not_be_stored_are_told_in_one_line(order):
@@ -234,11 +235,12 @@ def test_the_text_of_a_campaign(order, capsys):
     campaign = run_campaign(replace(order, first=4, seeds=20), quiet)
     campaign_output.print_campaign(campaign)
     text = capsys.readouterr().out
-    assert "kraft  3 controllers, 3 brokers, 15 s each   20/20 seeds" in text
-    assert "excused  1 x last-replica-standing (--verbose tells more)\n" in text
+    assert text.startswith("INVALID: 3 of 20 runs broke a rule")
+    assert re.search(r"^runs +20/20 seeds in 0:\d\d; kraft, 3 controllers, 3 brokers, 15 s each$", text, re.MULTILINE)
+    assert "tolerated  1 expected loss: last-replica-standing (--verbose shows more)\n" in text
     assert "never" not in text
     assert "INVALID  ElectionSafety  2 seeds" in text
-    assert "    seed 7 is bad\n    because  broker 1 was paused\n    it then broke  LogMatching\n" in text
+    assert "    seed 7 is bad\n    because  broker 1 was paused\n    other violations  LogMatching\n" in text
     replay = "fencepost replay store/kraft-7"
     assert f"  seed 7\n    replay   {replay}\n    explain  fencepost debug store/kraft-7\n" in text
     assert "  seed 14\n    replay   fencepost replay store/kraft-14\n" in text
@@ -252,22 +254,25 @@ def test_verbose_tells_what_never_was_and_each_excused_loss(order, capsys):
     campaign = run_campaign(order, quiet)
     campaign_output.print_campaign(campaign, verbose=True)
     text = capsys.readouterr().out
-    assert "excused  last-replica-standing: seed 4: 1 record\n" in text
+    assert "tolerated  last-replica-standing: seed 4: 1 record\n" in text
     assert "         faults never injected: " in text
-    assert f"digest   {campaign.digest}\nsummary  {campaign.summary}\n" in text
+    assert f"digest     {campaign.digest}\nsummary    {campaign.summary}\n" in text
 
 
 @pytest.mark.parametrize(("first", "seeds", "said", "command"), [
     (1, 4, "VALID: 4 runs of 15 s each, with 10 faults, broke no rule.",
      "fencepost campaign --bug KAFKA-1211 --until-failure"),
-    (4, 2, "UNKNOWN: 1 of 2 runs could not be judged; no other broke a rule.",
+    (4, 2, "UNKNOWN: 1 of 2 runs could not be checked; no other broke a rule.",
      "fencepost run --mode kraft --seed 5"),
     (6, 2, "INVALID: 1 of 2 runs broke a rule (ElectionSafety).", "fencepost debug store/kraft-7"),
 ])
-def test_the_last_lines_are_the_verdict_in_words_and_what_to_try_next(order, capsys, first, seeds, said, command):
-    campaign_output.print_end(run_campaign(replace(order, first=first, seeds=seeds), quiet), {})
-    _, verdict, _, _, shown, reading = capsys.readouterr().out.splitlines()
+def test_the_verdict_comes_first_and_the_next_step_last(order, capsys, first, seeds, said, command):
+    campaign = run_campaign(replace(order, first=first, seeds=seeds), quiet)
+    campaign_output.print_campaign(campaign)
+    campaign_output.print_end(campaign, {})
+    verdict, *between, shown, reading = capsys.readouterr().out.splitlines()
     assert (verdict, shown) == (said, f"  {command}")
+    assert (between[-3] == said) == said.startswith("INVALID")
     assert (ROOT / reading.partition("source tree: ")[2]).exists()
 
 
@@ -293,7 +298,7 @@ def test_a_seed_that_was_not_stored_is_run_again_with_the_options_of_its_campaig
     with commands.campaign.make_context("campaign", typed):
         line = campaign_output.replay_of(Campaign(order), SeedOutcome(5, "unknown"))
     assert line == ("fencepost run --mode kraft --seed 5 --duration 1.5s --schedule 'my faults.json' "
-                    "--topic-config retention.ms=1 --topic-config cleanup.policy=compact --no-excuses")
+                    "--topic-config retention.ms=1 --topic-config cleanup.policy=compact --strict")
 
 
 def test_the_json_of_a_campaign(order, capsys):

@@ -151,7 +151,7 @@ def test_without_time_the_run_stays_as_it_was(failing, tmp_path, capsys):
     assert not shrunk.interrupted
     shrink_output.print_shrunk(shrunk)
     out = capsys.readouterr().out
-    assert "the time was up: a larger --budget" in out
+    assert "the time limit was reached: a larger --budget" in out
     assert "interrupted" not in out
 
 
@@ -175,7 +175,7 @@ def test_an_interrupt_keeps_the_smallest_found_so_far(failing, tmp_path, capsys)
     assert shrunk.to_data()["interrupted"]
     shrink_output.print_shrunk(shrunk)
     out = capsys.readouterr().out
-    assert "interrupted: this is the smallest found by then" in out
+    assert "interrupted: this is the smallest failure found so far" in out
     assert "--budget" not in out
     assert shrunk.after != shrunk.before
     assert replay(shrunk.result.run_directory).difference is None

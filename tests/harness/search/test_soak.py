@@ -1,6 +1,7 @@
 """Soaks: a ledger that later sittings go on from."""
 
 import json
+import re
 import shutil
 import subprocess
 
@@ -9,10 +10,9 @@ import pytest
 from command_line import in_process
 
 from fencepost import __version__
-from fencepost.harness.cli.commands import campaign_output
+from fencepost.harness.cli.commands import campaign_output, soak_output
 from fencepost.harness.search import campaign as campaigns
 from fencepost.harness.search import soak as soaks
-from fencepost.harness.terminal import output
 from fencepost.histories.errors import InputError, StoreError
 
 
@@ -67,8 +67,8 @@ def test_a_ledger_from_before_excused_losses_were_noted_is_read(sitting, capsys)
     del lines[0]["excused"]
     sitting.ledger.write_text("".join(json.dumps(line) + "\n" for line in lines))
     sums = soaks.totals(soaks.read_ledger(sitting.ledger).batches)
-    output.print_ledger(sums)
-    assert "excused 1 (1 x last-replica-standing; not noted for 2 seeds)\n" in capsys.readouterr().out
+    soak_output.print_totals(sums)
+    assert "expected losses 1 (1 x last-replica-standing; not recorded for 2 seeds)\n" in capsys.readouterr().out
 
 
 def test_an_interrupted_stretch_is_run_again(sitting):
@@ -141,14 +141,14 @@ def test_the_command_says_what_was_gathered(sitting, monkeypatch, capsys, tmp_pa
         "excused": {}, "unnoted": 0}]
     sitting.ledger.write_text(sitting.ledger.read_text() + '{"comm')
     _, out, err = fencepost(*arguments)
-    assert err == (f"fencepost: {sitting.ledger} line 2: not written to its end: left out, and its seeds are run "
+    assert err == (f"fencepost: {sitting.ledger} line 2: this line is incomplete and is ignored; its seeds are run "
                    "again\n")
-    assert out == (f"kraft  {commit:<14} 30 s   4 seeds   valid 4   invalid 0   unknown 0   excused 1 "
+    assert out == (f"kraft  {commit:<14} 30 s   4 seeds   valid 4   invalid 0   unknown 0   expected losses 1 "
                    "(1 x last-replica-standing)\n")
 
 
 @pytest.mark.parametrize(("last", "code", "words"), [
-    (4, 2, "excused  1 x last-replica-standing"), (7, 1, "INVALID  ElectionSafety  1 seed")])
+    (4, 2, "tolerated  1 expected loss: last-replica-standing"), (7, 1, "INVALID  ElectionSafety  1 seed")])
 def test_what_was_seen_of_an_interrupted_stretch_is_told(sitting, monkeypatch, capsys, tmp_path, last, code, words):
     def interrupting(*_):
         def show(campaign):
@@ -163,7 +163,7 @@ def test_what_was_seen_of_an_interrupted_stretch_is_told(sitting, monkeypatch, c
     assert exit_code == code
     assert words in out
     assert f"ended early: interrupted after {last} of 100 seeds" in out
-    assert "interrupted: 0 of 100 seeds are in the ledger" in out
+    assert "interrupted: 0 of 100 seeds are in the log" in out
     assert not sitting.ledger.exists()
     exit_code, out, _ = fencepost(*arguments, "--json")
     data = json.loads(out)
@@ -176,15 +176,15 @@ def test_a_ledger_that_can_no_longer_be_written_costs_its_line_only(
     sitting, monkeypatch, capsys, tmp_path, seeds, code
 ):
     def full(*_):
-        raise StoreError("soak.jsonl: the ledger cannot be written: No space left on device")
+        raise StoreError("soak.jsonl: the soak log cannot be written: No space left on device")
 
     monkeypatch.setattr(soaks, "_append", full)
     arguments = ("soak", "--seeds", seeds, "--jobs", 1, "--ledger", sitting.ledger, "--store", tmp_path / "store")
     exit_code, out, err = in_process(monkeypatch, capsys)(*arguments)
     assert exit_code == code
-    assert "kraft  3 to 6 brokers, 30 s each   2/2 seeds" in out
-    assert f"ended early: 0 of {seeds} seeds are in the ledger" in out
-    assert err == "fencepost: soak.jsonl: the ledger cannot be written: No space left on device\n"
+    assert re.search(r"2/2 seeds in 0:\d\d; kraft, 3 to 6 brokers, 30 s each", out)
+    assert f"ended early: 0 of {seeds} seeds are in the log" in out
+    assert err == "fencepost: soak.jsonl: the soak log cannot be written: No space left on device\n"
     assert [batch.first for batch in soaks.read_ledger(sitting.ledger).batches] == []
 
 

@@ -7,6 +7,8 @@ def test_counts_and_lists():
     assert count(1, "record") == "1 record"
     assert count(1904, "ISR change") == "1,904 ISR changes"
     assert joined(["a", "b", "c"]) == "a, b and c"
+    assert [count(2, thing) for thing in ("loss", "reply", "key", "batch", "epoch")] == [
+        "2 losses", "2 replies", "2 keys", "2 batches", "2 epochs"]
     assert joined([]) == "none"
 
 

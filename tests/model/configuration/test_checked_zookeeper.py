@@ -134,7 +134,7 @@ def test_a_file_says_how_many_servers_there_are_and_is_not_contradicted(tmp_path
     assert "3 ZooKeeper servers, 1 broker" in output
     assert "server.4" in output
     assert command(*arguments, "--mode", "zk", "--zookeepers", "5") == (254, "", (
-        "fencepost: zoo.cfg: it names 3 servers that vote, but --zookeepers is 5; leave --zookeepers out\n"))
+        "fencepost: zoo.cfg: it names 3 voting servers, but --zookeepers is 5; leave --zookeepers out\n"))
     assert command(*arguments, "--mode", "kraft")[2] == "fencepost: --zookeeper-properties: use it with --mode zk\n"
     output = command(*arguments)[1]
     assert "3 ZooKeeper servers, 3 brokers; all times divided by 10" in output, "the brokers' and the ensemble's alike"

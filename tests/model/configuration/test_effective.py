@@ -147,15 +147,15 @@ def test_what_is_not_modelled_and_might_matter(name: str, value: str, matters: b
     assert list(unmodelled_risks([Property(name, value, "f")], "kraft")) == [name] * matters
 
 
-def test_the_command_says_what_it_judges_before_anything_else(command: Command) -> None:
+def test_the_command_prints_the_configuration_below_the_verdict(command: Command) -> None:
     code, out, _ = command(
         "run", "--duration", "2s", "--faults", "pause", "--server-properties", "server.properties")
     assert code == 0
-    lines = out.splitlines()
-    assert lines[0] == "judged   Kafka 4.0 (KRaft), 3 combined nodes; all times divided by 10"
-    assert lines[1] == "         server.properties: min.insync.replicas=2"
-    assert lines[4].startswith("note     min.insync.replicas=2 does not help")
-    assert lines[5].startswith("but not  group.max.size: a group that is full refuses members")
+    lines = out.partition("\n\n")[2].splitlines()
+    assert lines[0] == "config     Kafka 4.0 (KRaft), 3 combined nodes; all times divided by 10"
+    assert lines[1] == "           server.properties: min.insync.replicas=2"
+    assert lines[4].startswith("note       min.insync.replicas=2 does not help")
+    assert lines[5].startswith("warning    group.max.size: a group that is full refuses members")
     assert lines[6] == "not modelled (accepted, without effect): num.io.threads"
 
 
