@@ -1,13 +1,13 @@
-"""The way from ZooKeeper to a quorum, as of 3.9 (KIP-866): only what a migration adds to the parts of both modes.
+"""The migration from ZooKeeper to KRaft, as of 3.9 (KIP-866). This package has only what it adds to the two modes.
 
-1. Brokers on ZooKeeper (`zk_broker`, `zk_controller`) get a quorum of controllers (`raft`, `controller`) beside them.
-   Its log begins in PRE_MIGRATION: nothing but registrations is taken (`controller`).
-2. Each broker is restarted, still on ZooKeeper, and registers with the quorum as well (`hybrid_broker`).
-3. The driver of the quorum's leader (`driver`) finds all brokers registered, claims /controller for good, and copies
-   what ZooKeeper holds into the log (`zookeeper_metadata`). From the last record of these on the quorum decides.
-4. Dual writes: what the quorum commits is written to ZooKeeper (`mirror`), behind it, fenced by /controller_epoch and
-   /migration (`migration_zk`), and told to the brokers that are still on ZooKeeper by the old requests (`propagator`).
-5. Each broker is restarted in KRaft mode. Then the controllers are, without the migration: there is no way back.
+1. A KRaft quorum starts beside the ZooKeeper-mode brokers. Its log begins in PRE_MIGRATION and accepts only broker
+   registrations (`controller`).
+2. Each broker restarts, still in ZooKeeper mode, and also registers with the quorum (`hybrid_broker`).
+3. When all brokers are registered, the active controller's `driver` claims /controller and copies the metadata into
+   the log (`zookeeper_metadata`). After the last copied record, the quorum is in control.
+4. Dual writes: committed changes are written to ZooKeeper (`mirror`), fenced by /controller_epoch and /migration
+   (`migration_zk`), and sent to the ZooKeeper-mode brokers in the old control requests (`propagator`).
+5. Each broker restarts in KRaft mode. Then the controllers restart without the migration, which cannot be undone.
 
-The operator (`operator`) plays these steps.
+`operator` performs these steps.
 """

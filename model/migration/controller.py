@@ -1,16 +1,14 @@
-"""The quorum's controller in a migration: what it may do before, and what ends it (QuorumController,
-FeatureControlManager, ActivationRecordsGenerator).
+"""The KRaft controller during a migration (QuorumController, FeatureControlManager, ActivationRecordsGenerator).
 
-PRE_MIGRATION is written with the first records. Until the metadata has come over, only brokers on ZooKeeper register,
-and nothing else is written. A leader without the migration in its configuration ends it: POST_MIGRATION.
+The first records set PRE_MIGRATION. Until the metadata is copied, only ZooKeeper-mode brokers may register, and nothing
+else is written. An active controller that is configured without the migration ends it with POST_MIGRATION.
 
-The records of the migration are one batch, so that nobody sees half of them. In Kafka they are many, in one transaction
-(KIP-868) with the same effect. Left out: controllers' registrations, by which Kafka knows that all are ready.
+The copied records are one batch, so they become visible atomically. Kafka uses many batches in one transaction
+(KIP-868), with the same effect. Not modelled: controller registrations, by which Kafka knows that all are ready.
 
-Where a leader or a member of an ISR is not there any more by the quorum's own account, the same batch says what follows
-from that. 3.9 copies what ZooKeeper holds as it is: if the quorum has fenced the broker before, nobody elects another
-leader until it is back; and if it was started again while nobody controlled the cluster, it counts as in sync, whatever
-it has lost.
+If the quorum considers a leader or an ISR member lost, the same batch holds the resulting partition changes. Kafka 3.9
+copies ZooKeeper's state unchanged. So a leader that the quorum had already fenced is not replaced until it returns. And
+a broker that restarted while there was no controller counts as in sync, whatever data it lost.
 """
 
 from collections.abc import Callable
@@ -35,13 +33,15 @@ from fencepost.model.protocol.controller import AdminResponse, BrokerRegistratio
 
 
 class FencedMayBeReplaced(ClusterControl):
-    """A fenced broker has no session that another incarnation would have to wait for, so that a restart in order takes
-    no time (BrokerHeartbeatManager of 3.9; 4.0 tracks the sessions of fenced brokers, too)."""
+    """Lets a new incarnation replace a fenced broker at once, so that a clean restart does not wait for a session.
+
+    This is BrokerHeartbeatManager of 3.9. Kafka 4.0 tracks the sessions of fenced brokers too.
+    """
 
     def is_duplicate_registration(
         self, request: BrokerRegistrationRequest, existing: BrokerRegistration, now_us: int
     ) -> bool:
-        """Only of an unfenced broker."""
+        """Only the registration of an unfenced broker can be duplicated."""
         return not existing.fenced and super().is_duplicate_registration(request, existing, now_us)
 
     def _note_live_predecessor(self, evidence: Evidence, existing: BrokerRegistration, now_us: int) -> None:
@@ -50,26 +50,25 @@ class FencedMayBeReplaced(ClusterControl):
 
 
 class MigratingController(QuorumController):
-    """is_migration_enabled: zookeeper.metadata.migration.enable; set before the process begins."""
+    """`is_migration_enabled` is zookeeper.metadata.migration.enable. It is set before the process starts."""
 
     is_migration_enabled = True
 
     @property
     def migration_state(self) -> int | None:
-        """The state by the controller's own image."""
+        """The migration state in the controller's own image."""
         return self.image.scalars.get(MIGRATION_STATE)
 
     def _write(
         self, response_type: type, reply: Reply | None, operation: Callable[..., Result], *args: Any,
     ) -> None:
-        """See `QuorumController`."""
         if self.is_active and self.must_wait_for_migration(operation) and reply is not None:
             reply.send(response_type(errors.NOT_CONTROLLER))
         else:
             super()._write(response_type, reply, operation, *args)
 
     def must_wait_for_migration(self, operation: Callable[..., Result]) -> bool:
-        """Before the metadata has come over, only what leads to that is done (RUNS_IN_PREMIGRATION)."""
+        """Before the metadata is copied, only the operations needed for that may run (RUNS_IN_PREMIGRATION)."""
         needed = (self._register_broker, self._process_heartbeat, self._complete_activation, self._take_over)
         return self.migration_state == PRE_MIGRATION and operation not in needed
 
@@ -90,13 +89,13 @@ class MigratingController(QuorumController):
         return result
 
     def is_broker_of_wrong_mode(self, request: BrokerRegistrationRequest) -> bool:
-        """In KRaft mode before the metadata has come over, or on ZooKeeper without a migration."""
+        """Whether a KRaft broker registers before the copy, or a ZooKeeper-mode broker outside a migration."""
         if request.is_migrating_zk_broker:
             return not self.is_migration_enabled or self.migration_state == POST_MIGRATION
         return self.migration_state == PRE_MIGRATION
 
     def is_about_to_join(self, broker_id: int) -> bool:
-        """The broker has registered, is alive, and has yet to be unfenced."""
+        """Whether the broker is registered and alive, but not unfenced yet."""
         broker = self.image.brokers.get(broker_id)
         return broker is not None and broker.fenced and self.cluster.heartbeats.has_valid_session(
             broker_id, broker.broker_epoch, self._node.now_us)
@@ -106,8 +105,10 @@ class MigratingController(QuorumController):
     def take_over(
         self, records: list[Any], in_sync: dict[int, str], callback: Callable[[AdminResponse], None]
     ) -> None:
-        """Write what ZooKeeper held, and that it counts from now on; `callback(response)` follows once that is
-        committed, or refused. in_sync: broker -> the incarnation that its ISRs mean."""
+        """Write the copied metadata and the MIGRATION state. Calls `callback(response)` on commit or rejection.
+
+        in_sync: broker id -> the incarnation that is in sync according to ZooKeeper.
+        """
         self.queue.append(self._write, AdminResponse, _Callback(callback), self._take_over, records, in_sync)
 
     def _take_over(self, records: list[Any], in_sync: dict[int, str]) -> Result:
@@ -117,8 +118,10 @@ class MigratingController(QuorumController):
         return Result([*records, *changes, ZkMigrationStateRecord(MIGRATION)], AdminResponse(None))
 
     def changes_for_brokers(self, records: list[Any], in_sync: dict[int, str]) -> list[Any]:
-        """What has to follow from the brokers that are not active, and from those that were started again since they
-        were in sync: as if they were lost just now, and the latter came back."""
+        """Return the partition changes for ISR members that are inactive, or restarted since they were in sync.
+
+        Both are treated as if they had just failed. The restarted ones are then treated as unfenced again.
+        """
         image = MetadataImage()
         image.load(self.image.entries(), self.image.next_offset, self.image.epoch)
         for record in records:
@@ -141,7 +144,7 @@ class MigratingController(QuorumController):
         return changes
 
     def is_gone(self, registration: BrokerRegistration | None) -> bool:
-        """A member of an ISR in ZooKeeper is not active by the quorum's account."""
+        """Whether the quorum considers an ISR member unregistered or inactive."""
         return registration is None or not registration.active
 
     def is_restarted(self, registration: BrokerRegistration, in_sync: dict[int, str]) -> bool:
@@ -150,7 +153,7 @@ class MigratingController(QuorumController):
 
 
 class _Callback(Reply):
-    """A caller within the process, in the place of one who waits for an answer."""
+    """A reply that goes to a callback in this process instead of the network."""
 
     __slots__ = ("_callback",)
 
@@ -158,5 +161,4 @@ class _Callback(Reply):
         self._callback = callback
 
     def send(self, response: Any) -> None:
-        """See `Reply`."""
         self._callback(response)

@@ -1,4 +1,4 @@
-"""A controller of the quorum with its migration driver."""
+"""A KRaft controller process with its migration driver."""
 
 from typing import Any
 
@@ -20,7 +20,7 @@ from fencepost.model.zookeeper.client import ClientTimeouts, ZooKeeperClient
 
 
 class DriverMetadata(MetadataLoader):
-    """The driver's image: loaded as a broker's is. What it holds the controller of the process tells already."""
+    """Loads the driver's image like a broker's. It records no observations, because the controller already does."""
 
     def __init__(
         self, node: Node, config: KafkaConfig, raft: RaftReplica, image: MetadataImage, driver: MigrationDriver,
@@ -30,24 +30,25 @@ class DriverMetadata(MetadataLoader):
         self.start_publishing()
 
     def handle_leader_change(self, leader_id: int | None, epoch: int) -> None:
-        """See `RaftListener`: behind what was committed before."""
+        """Queue the leader change after the records that were committed before it."""
         self._enqueue(self._tell_leader, leader_id, epoch)
 
     def _tell_leader(self, leader_id: int | None, epoch: int) -> None:
         self._driver.on_leader_change(leader_id == self._node.node_id, epoch)
 
     def observe_applied(self, end_offset: int, epoch: int) -> None:
-        """See `MetadataLoader`."""
+        """Record nothing."""
 
     def _load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:
         self.image.load(entries, snapshot_id.end_offset, snapshot_id.epoch)
 
 
 class MigrationControllerNode(KafkaNode):
-    """One process. is_migration_enabled: zookeeper.metadata.migration.enable, as of the next start.
+    """One controller process.
 
-    is_removed: a migration was rolled back, and nobody starts it any more.
-    driver: None while it is stopped, or the migration is not enabled.
+    is_migration_enabled: zookeeper.metadata.migration.enable, from the next start on.
+    is_removed: whether a rollback has removed it, so that it never starts again.
+    driver: None while the process is stopped or the migration is disabled.
     """
 
     controller: MigratingController | None
@@ -64,12 +65,10 @@ class MigrationControllerNode(KafkaNode):
         self.driver: MigrationDriver | None = None
 
     def start(self) -> None:
-        """See `Node`."""
         if not self.is_removed:
             super().start()
 
     def add_components(self, raft: RaftReplica) -> None:
-        """See `KafkaNode`."""
         assert self.controller is not None
         self.controller.is_migration_enabled = self.is_migration_enabled
         if self.is_migration_enabled:
@@ -83,19 +82,18 @@ class MigrationControllerNode(KafkaNode):
 
     @property
     def decides(self) -> bool:
-        """Whether the metadata has come over, by this controller's account."""
+        """Whether this controller considers the metadata migrated."""
         return self.controller is not None and self.controller.migration_state in (MIGRATION, POST_MIGRATION)
 
     @property
     def has_written_everything(self) -> bool:
-        """Whether ZooKeeper holds all that is committed, by this controller's account."""
+        """Whether this controller has written all committed metadata to ZooKeeper."""
         return self.driver is not None and self.raft is not None and self.driver.is_level(self.raft.high_watermark)
 
     def _make_session(self, listener: KafkaZkClient) -> ZooKeeperClient:
         return ZooKeeperClient(self, self._timeouts, self._servers, "", listener)
 
     def on_stop(self, how: str) -> None:
-        """See `KafkaNode`."""
         super().on_stop(how)
         self.driver = None
 

@@ -1,21 +1,21 @@
-"""The migration's driver, in every controller of the quorum; that of the active one is at work (KRaftMigrationDriver).
+"""The migration driver (KRaftMigrationDriver). Every KRaft controller has one; only the active controller's runs.
 
     INACTIVE -> WAIT_FOR_CONTROLLER_QUORUM -> WAIT_FOR_BROKERS -> BECOME_CONTROLLER -> ZK_MIGRATION -> SYNC_KRAFT_TO_ZK
     -> KRAFT_CONTROLLER_TO_BROKER_COMM -> DUAL_WRITE
 
-Where the metadata has come over already, a new leader goes from the first of these to BECOME_CONTROLLER, and from there
-to SYNC_KRAFT_TO_ZK: what its predecessor had committed and not yet written is written then (KAFKA-15010). Who leads no
-more is INACTIVE again.
+If the metadata is already copied, a new leader skips WAIT_FOR_BROKERS and ZK_MIGRATION. In SYNC_KRAFT_TO_ZK it writes
+what its predecessor had committed but not written (KAFKA-15010). A driver that loses leadership becomes INACTIVE.
 
-The driver's thread waits for ZooKeeper, as the controller's of ZooKeeper mode does, whose event queue it has. What is
-refused, or finds no session, is tried again by the next poll. An event of another epoch of the quorum is not run.
+The driver's thread blocks on ZooKeeper, and uses the event queue of the ZooKeeper-mode controller. A step that is
+rejected or has no session is retried at the next poll. Events from another quorum epoch are skipped.
 
-A broker that has registered and is about to be unfenced is waited for, so that it may stay in its ISRs. 3.9 copies at
-once, and leaves it there all the same.
+The model differs from Kafka 3.9 in three ways:
 
-Two things of 3.9 are mended here. Whose change could not be written writes everything anew (3.9 says that it will, and
-goes on with the next change). And where a controller died between the record that ends the copy and /migration, which
-says so too, the next one goes on (3.9 stays INACTIVE for good).
+- It waits for a registered broker that is about to be unfenced, so that the broker can stay in its ISRs. Kafka copies
+  at once, and leaves the broker in the ISRs anyway.
+- After a failed write it resynchronizes everything. Kafka announces that, but continues with the next change.
+- If a controller dies after committing the copy but before updating /migration, the next one continues. Kafka stays
+  INACTIVE forever.
 """
 
 from collections.abc import Callable
@@ -44,7 +44,7 @@ INACTIVE, WAIT_FOR_CONTROLLER_QUORUM, WAIT_FOR_BROKERS, BECOME_CONTROLLER = (
 ZK_MIGRATION, SYNC_KRAFT_TO_ZK, KRAFT_CONTROLLER_TO_BROKER_COMM, DUAL_WRITE = (
     "ZK_MIGRATION", "SYNC_KRAFT_TO_ZK", "KRAFT_CONTROLLER_TO_BROKER_COMM", "DUAL_WRITE")
 
-#: The point that is passed by entering a state.
+#: The failpoint that is hit on entering each state.
 _POINTS = {
     INACTIVE: "migration.inactive", WAIT_FOR_CONTROLLER_QUORUM: "migration.wait-for-controller-quorum",
     WAIT_FOR_BROKERS: "migration.wait-for-brokers", BECOME_CONTROLLER: "migration.become-controller",
@@ -59,7 +59,7 @@ _POLLS_BETWEEN_READS = 50
 
 
 class MigrationDriver:
-    """One process's driver. image: the committed metadata, kept by others; they tell of its changes by `publish`."""
+    """The driver of one process. A loader keeps the committed metadata in `image`, and calls `publish` on changes."""
 
     def __init__(
         self, node: Node, config: KafkaConfig, client: KafkaZkClient, image: MetadataImage,
@@ -78,13 +78,13 @@ class MigrationDriver:
         batch = composer(HybridRequestBatch)(node, self._context, channels)
         self._propagator = composer(MigrationPropagator)(self._context, batch, channels)
         self._epoch = NO_EPOCH
-        #: The brokers that ZooKeeper knew when it was read last, and when it is read again at the latest.
+        #: The brokers in the last read of ZooKeeper, and the deadline for the next read.
         self._awaited: list[int] = []
         self._read_again_us = 0
-        #: What has changed since the last write to ZooKeeper; everything, if that could not be done.
+        #: The changes since the last write to ZooKeeper. After a failed write, everything must be compared.
         self._changes: dict[tuple[str, Any], None] = {}
         self._is_behind = False
-        #: What /migration says, as far as is known.
+        #: The last known content of /migration.
         self._written = znodes.MigrationZnode()
         self.state = INACTIVE
         self._steps: dict[str, Callable[[], None]] = {
@@ -94,8 +94,7 @@ class MigrationDriver:
             DUAL_WRITE: self._write_behind}
 
     def start(self) -> None:
-        """Begin a session with ZooKeeper, and look again and again at what there is to do. /migration is there from the
-        first driver on, and is made sure of again by the one that claims /controller."""
+        """Connect to ZooKeeper, create /migration if it is missing, and start polling."""
         self._client.start()
         create_persistent_paths(self._client, _ignore)
         self._client.request_all([_CREATE_MIGRATION], _ignore)
@@ -106,26 +105,26 @@ class MigrationDriver:
         return {"state": self.state, "zk_controller_epoch": self._context.epoch, "behind": len(self._changes)}
 
     def is_level(self, end_offset: int | None) -> bool:
-        """ZooKeeper holds everything up to that offset (ZkWriteBehindLag)."""
+        """Whether ZooKeeper holds all metadata up to that offset (ZkWriteBehindLag is 0)."""
         is_idle = not self._changes and not self._is_behind and not self._events.size
         return self.state == DUAL_WRITE and is_idle and self._image.next_offset == end_offset
 
-    # --- what the quorum tells ----------------------------------------------------------------------------------------
+    # --- events from the quorum ---------------------------------------------------------------------------------------
 
     def on_leader_change(self, leads: bool, epoch: int) -> None:
-        """This node leads the quorum in that epoch, or another one does: remembered, however far the driver is."""
+        """Record whether this node leads the quorum in that epoch, whatever the driver's state."""
         self._epoch = epoch if leads else NO_EPOCH
         self._events.put(self._begin, self._epoch)
 
     def publish(self, changes: list[tuple[str, Any]]) -> None:
-        """See `MetadataPublisher`; what has changed before SYNC_KRAFT_TO_ZK is compared there."""
+        """Collect metadata changes. Earlier changes are covered by the full comparison in SYNC_KRAFT_TO_ZK."""
         if self.state in (SYNC_KRAFT_TO_ZK, KRAFT_CONTROLLER_TO_BROKER_COMM, DUAL_WRITE):
             self._changes.update(dict.fromkeys(changes))
         if self.state == DUAL_WRITE:
             self._plan_step()
 
     def is_outdated(self, epoch: int) -> bool:
-        """An event was put when another epoch of the quorum was known."""
+        """Whether an event was queued in another quorum epoch."""
         return epoch != self._epoch
 
     def _poll(self) -> None:
@@ -138,7 +137,7 @@ class MigrationDriver:
             self._events.put(self._step, self._epoch)
 
     def _step(self, epoch: int) -> None:
-        """Do what there is to do in the present state."""
+        """Run the step of the current state."""
         step = self._steps.get(self.state)
         if step is not None and not self.is_outdated(epoch):
             step()
@@ -170,13 +169,13 @@ class MigrationDriver:
             self._enter(INACTIVE)
 
     def _wait_for_brokers(self) -> None:
-        """ZooKeeper is read again when those have come who were missing, and now and then: they may be gone."""
+        """Reread ZooKeeper when the missing brokers have joined, and periodically, because they may be removed."""
         if self._node.now_us >= self._read_again_us or all(map(self._has_joined, self._awaited)):
             self._read_again_us = self._node.now_us + _POLLS_BETWEEN_READS * self._poll_us
             self._metadata.read_brokers(self._on_brokers)
 
     def _on_brokers(self, broker_ids: list[int]) -> None:
-        """All that ZooKeeper knows must be registered with the quorum, as brokers on ZooKeeper."""
+        """Continue if all brokers known to ZooKeeper have registered with the quorum as ZooKeeper-mode brokers."""
         self._awaited = broker_ids
         if broker_ids and all(map(self._has_joined, broker_ids)):
             self._enter(BECOME_CONTROLLER)
@@ -189,7 +188,7 @@ class MigrationDriver:
         self._zk.ask([_CREATE_MIGRATION, zk.GetDataOp(znodes.MIGRATION)], self._claim)
 
     def _claim(self, outcomes: list[Outcome]) -> None:
-        """Whoever wrote /migration last, it is this controller's from now on."""
+        """Take over /migration, whichever controller wrote it last, and claim /controller."""
         found = outcomes[1].result.value or znodes.MigrationZnode()
         self._zk.migration_version = -1 if outcomes[1].result.stat is None else outcomes[1].result.stat.version
         self._written = found._replace(kraft_controller_id=self._node.node_id, kraft_controller_epoch=self._epoch)
@@ -200,7 +199,7 @@ class MigrationDriver:
             self._written, self._enter, self.state_after_fail_over() if self._is_taken_over else ZK_MIGRATION)
 
     def state_after_fail_over(self) -> str:
-        """Whoever comes after another controller writes to ZooKeeper what that one may have left out (KAFKA-15010)."""
+        """A new controller first writes to ZooKeeper what its predecessor may have missed (KAFKA-15010)."""
         return SYNC_KRAFT_TO_ZK
 
     @property
@@ -218,13 +217,13 @@ class MigrationDriver:
         self._controller.take_over(records, in_sync, self._on_taken_over)
 
     def _on_taken_over(self, response: AdminResponse) -> None:
-        """The next poll finds the state in the image, or tries again."""
+        """Resume the thread. The next poll finds the new state in the image, or retries."""
         self._events.unblock(_nothing)
 
     # --- dual writes --------------------------------------------------------------------------------------------------
 
     def _synchronise(self) -> None:
-        """Compare everything, however /migration was left."""
+        """Compare all metadata with ZooKeeper, whatever /migration says."""
         self._is_behind = True
         if self.must_learn_version_again():
             self._zk.learn_version(self._written, self._read_names)
@@ -243,7 +242,7 @@ class MigrationDriver:
         self._compare({**dict.fromkeys(names), **mirror.everything(self._image)}, then, *context)
 
     def _compare(self, paths: dict[str, None], then: Callable[..., None], *context: Any) -> None:
-        """Plan: bring these znodes to what the image says now."""
+        """Plan: update these znodes to match the current image."""
         image = self._image
         target = mirror.wanted(image, paths, self._written.kraft_controller_epoch)
         progress = self._written._replace(
@@ -252,7 +251,7 @@ class MigrationDriver:
         self._metadata.read(list(paths), self._write, target, epochs, progress, then, context)
 
     def times_to_write(self, changes: int) -> int:
-        """How often a partition's state is written that has changed so often since: as often."""
+        """Return how often to write a partition state that changed `changes` times: once per change."""
         return changes
 
     def _write(
@@ -274,7 +273,7 @@ class MigrationDriver:
         self._enter(DUAL_WRITE)
 
     def _write_behind(self) -> None:
-        """What has changed is written to ZooKeeper, then told to the brokers there."""
+        """Write the changes to ZooKeeper, then send them to the ZooKeeper-mode brokers."""
         if self._is_behind:
             self._enter(SYNC_KRAFT_TO_ZK)
         elif self._changes:
@@ -284,21 +283,21 @@ class MigrationDriver:
                 self._compare(mirror.paths_of(self._image, changes), self._tell_changes, changes)
 
     def _tell_changes(self, written: dict[tuple[str, Any], None]) -> None:
-        """The image has gone on meanwhile, and a broker's new process must not be given the roles of its last."""
+        """Include the newer changes, so that a restarted broker does not get the roles of its previous process."""
         self._propagator.tell_changes(self._image, {**written, **self._changes})
 
     def can_write(self, changes: dict[tuple[str, Any], None]) -> bool:
-        """Whatever they are, also where nothing is left of an entity."""
+        """Every change can be written, including one that leaves an entity empty."""
         return True
 
 
 def _ignore_answer(broker_id: int, request: Any, response: Any) -> None:
-    """What was refused for its epochs is told anew by whoever has the later ones."""
+    """Ignore the response. If a request was fenced, the controller with the newer epochs sends the state again."""
 
 
 def _ignore(outcome: Any) -> None:
-    """Others make sure of the same paths."""
+    """Ignore the result: other processes create the same paths."""
 
 
 def _nothing() -> None:
-    """The state says what is next."""
+    """Do nothing: the driver's state decides the next step."""

@@ -1,13 +1,13 @@
-"""What a broker on ZooKeeper writes there by itself, as long as the quorum has not claimed /controller
-(KafkaZkClient.setOrCreateEntityConfigs, ZkProducerIdManager).
+"""Fences a broker's own ZooKeeper writes once the quorum has claimed /controller.
 
-Settings and ACLs are written by whichever broker is asked. One that is written while the metadata is copied would be
-acknowledged, and then overwritten: so the write fails once the quorum has claimed /controller. 3.9 looks at
-/controller, and checks its version as it writes, which is 0 before the claim as well as after it, and ACLs it does not
-check at all; here the version of /controller_epoch is checked, which the claim raises.
+Any broker writes settings and ACLs. A write during the metadata copy would be acknowledged and then overwritten, so it
+must fail after the claim. Kafka 3.9 checks the version of /controller, which is 0 both before and after the claim, and
+does not check ACL writes at all. The model checks the version of /controller_epoch, which the claim raises.
 
-So it is when a controller on ZooKeeper hands out producer ids. In 3.9, one that has yet to notice the claim does that
-after the quorum has copied where they go on, and two producers get the same id.
+The same applies to producer ids. In Kafka 3.9, a ZooKeeper-mode controller that has not noticed the claim can allocate
+a block after the quorum has copied the next free id. Two producers then get the same id.
+
+Source: KafkaZkClient.setOrCreateEntityConfigs, ZkProducerIdManager.
 """
 
 from typing import Any
@@ -24,12 +24,12 @@ from fencepost.model.zk_controller.znode_update import ZnodeUpdate
 
 
 class GuardedUpdate(ZnodeUpdate):
-    """An update that the quorum's claim ends, with the error BADVERSION."""
+    """An update that fails with BADVERSION once the quorum has claimed /controller."""
 
     __slots__ = ("_epoch_version",)
 
     def run(self) -> None:
-        """Look who is in control, then read and write."""
+        """Check which controller is active, then read and write."""
         reads = [zk.GetDataOp(znodes.CONTROLLER_EPOCH), zk.GetDataOp(znodes.CONTROLLER), zk.GetDataOp(self._path)]
         self._client.request_all(reads, self._on_control_read)
 
@@ -55,18 +55,16 @@ class GuardedUpdate(ZnodeUpdate):
 
 
 class GuardedAdminManager(ZkAdminManager):
-    """Whose updates are guarded."""
+    """An admin manager whose writes fail once the quorum has claimed /controller."""
 
     def update(self, client: KafkaZkClient, path: str, *how: Any) -> ZnodeUpdate:
-        """Settings and ACLs are written only as long as the quorum has not claimed /controller."""
         return GuardedUpdate(client, path, *how)
 
 
 class GuardedProducerIds(IsrEvents):
-    """Whose blocks of producer ids count only while this controller is in office."""
+    """Allocates producer ids only while this controller's epoch is current."""
 
     def write_block(self, write: zk.SetDataOp, block: znodes.ProducerIdBlockZnode, reply: Reply) -> None:
-        """See `IsrEvents`."""
         check = zk.CheckOp(znodes.CONTROLLER_EPOCH, self._context.epoch_zk_version)
         self._parts.zk.ask([zk.MultiOp((check, write))], self._on_block_guarded, write, block, reply)
 
@@ -81,5 +79,5 @@ class GuardedProducerIds(IsrEvents):
         self._on_block_written([Outcome(write, result, outcomes[0].resent)], block, reply)
 
 
-#: What every broker on ZooKeeper has in a cluster that migrates.
+#: The class replacements for every ZooKeeper-mode broker of a migrating cluster.
 GUARDED: dict[type, type] = {ZkAdminManager: GuardedAdminManager, IsrEvents: GuardedProducerIds}

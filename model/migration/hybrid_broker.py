@@ -1,11 +1,10 @@
-"""A broker on ZooKeeper that takes part in a migration (KafkaServer with zookeeper.metadata.migration.enable).
+"""A ZooKeeper-mode broker in a migration (KafkaServer with zookeeper.metadata.migration.enable).
 
-Until the quorum claims /controller it is a broker of ZooKeeper mode that is registered in two places. From the first
-UpdateMetadata of the quorum's controller on it asks that one for everything: changes of ISRs, producer ids,
-administration, its controlled shutdown, under the broker epoch that it has in the quorum. It goes on to read settings
-and ACLs in ZooKeeper.
+Until the quorum claims /controller, it is a normal ZooKeeper-mode broker that is also registered with the quorum. After
+the first UpdateMetadata from the KRaft controller, it sends ISR changes, producer id requests, admin requests and its
+controlled shutdown to that controller, with its KRaft broker epoch. It still reads settings and ACLs from ZooKeeper.
 
-Left out: each start deletes the metadata log, which may be that of another quorum, given up since.
+Not modelled: Kafka deletes the metadata log at each start, because the log may belong to an abandoned quorum.
 """
 
 from collections.abc import Callable
@@ -29,7 +28,7 @@ from fencepost.model.zk_broker.server import ZkBrokerServer
 
 
 class HybridLifecycle(ZkBrokerLifecycle):
-    """Asks whoever is in control before the end. registration: set by the broker."""
+    """Requests the controlled shutdown from whichever controller is in control. The broker sets `registration`."""
 
     registration: QuorumRegistration
     is_under_quorum: Callable[[], bool]
@@ -42,8 +41,6 @@ class HybridLifecycle(ZkBrokerLifecycle):
 
 
 class HybridBrokerServer(ZkBrokerServer):
-    """One broker process."""
-
     control: HybridControlRequests
     lifecycle: HybridLifecycle
 
@@ -67,13 +64,13 @@ class HybridBrokerServer(ZkBrokerServer):
         return self.image.is_under_quorum
 
     def on_first_registered(self) -> None:
-        """See `ZkLifecycleOwner`: registered in ZooKeeper, the broker may register with the quorum."""
+        """Also register with the quorum, now that the broker is registered in ZooKeeper."""
         super().on_first_registered()
         assert self._registration is not None
         self._registration.start()
 
     def _use_epoch(self) -> None:
-        """Ask under the epoch that whoever is in control knows."""
+        """Switch to the broker epoch that the controller in control knows."""
         self._on_registered(self.registrar.broker_epoch)
 
     def _on_registered(self, broker_epoch: int) -> None:
@@ -83,7 +80,7 @@ class HybridBrokerServer(ZkBrokerServer):
             super()._on_registered(broker_epoch)
 
     def administer(self, request: AdminRequest, callback: Callable[..., None], *context: Any) -> None:
-        """See `KafkaApis`: the quorum's controller does it, once there is one in control."""
+        """Forward admin requests to the KRaft controller, once it is in control."""
         if self.image.is_under_quorum:
             self._quorum_channel.send(EnvelopeRequest(self._node.node_id, request), callback, *context)
         else:
@@ -97,7 +94,7 @@ class HybridBrokerServer(ZkBrokerServer):
 
 
 class HybridKafkaNode(ZkKafkaNode):
-    """One process: a broker on ZooKeeper that observes the quorum."""
+    """The process of a ZooKeeper-mode broker that is also an observer of the quorum."""
 
     def __init__(
         self, node_id: int, simulation: Simulation, network: Network, config: KafkaConfig, zookeeper: ZooKeeperConfig,

@@ -1,10 +1,11 @@
-"""What a broker on ZooKeeper makes of the requests of the quorum's controller (KafkaApis, ReplicaManager and
-ZkBrokerEpochManager with migrationEnabled).
+"""How a ZooKeeper-mode broker handles the control requests of a KRaft controller.
 
-The controller epoch is one for both kinds of controllers, for it is that of /controller_epoch; the broker epoch is that
-of the registration with whoever asks. A role is taken over under an equal leader epoch, too: the quorum tells what has
-changed besides. A full LeaderAndIsr names all that the broker hosts: what it does not name, by topic id, has been
-deleted meanwhile.
+Both kinds of controller use the controller epoch in /controller_epoch. The broker epoch is that of the broker's
+registration with the sender. A role is also applied at an equal leader epoch, because KRaft sends other changes without
+raising it. A full LeaderAndIsr lists all of the broker's replicas, so any log whose topic id it omits belongs to a
+deleted topic.
+
+Source: KafkaApis, ReplicaManager and ZkBrokerEpochManager with migrationEnabled.
 """
 
 from collections.abc import Callable
@@ -17,27 +18,27 @@ from fencepost.model.zk_broker.control_requests import ControlRequests
 
 
 class RolledBackRequests(ControlRequests):
-    """The receiving side of a broker that has left the migration."""
+    """The control requests of a broker after a rollback."""
 
     def may_replace_other_topic(self) -> bool:
-        """Yes: the quorum deletes topics without waiting for their logs. In 3.9 such a log stays in the way."""
+        """Yes, because KRaft deletes topics without waiting for their logs. In 3.9 such a log blocks the new topic."""
         return True
 
 
 class HybridControlRequests(ControlRequests):
-    """The receiving side while either kind of controller may ask; call `follow` before `open`."""
+    """Accepts control requests from both kinds of controller. Call `follow` before `open`."""
 
     _registration: QuorumRegistration
     _on_metadata: Callable[[], None]
     _is_from_quorum = False
 
     def follow(self, registration: QuorumRegistration, on_metadata: Callable[[], None]) -> None:
-        """This is the broker's registration with the quorum; `on_metadata()` follows each UpdateMetadata."""
+        """Set the broker's registration with the quorum, and a callback to run after each UpdateMetadata."""
         self._registration, self._on_metadata = registration, on_metadata
         self._epoch_in_zookeeper, self._broker_epoch = self._broker_epoch, self._epoch_of_registration
 
     def _epoch_of_registration(self) -> int:
-        """The own epoch, as whoever asks at present should know it."""
+        """Return the broker epoch that the sender of the current request should know."""
         return self._registration.broker_epoch if self._is_from_quorum else self._epoch_in_zookeeper()
 
     def _refusal(self, request: Any, is_stale: Any) -> str | None:
@@ -45,13 +46,15 @@ class HybridControlRequests(ControlRequests):
         return super()._refusal(request, is_stale)
 
     def is_stale_broker_epoch(self, broker_epoch: int) -> bool:
-        """See `ControlRequests`. Before the broker is registered with the quorum, whatever that sends was meant for its
-        former process. 3.9 obeys, and so leads where a power loss has taken committed records."""
+        """Also reject KRaft requests before this process has registered: they were meant for the previous process.
+
+        Kafka 3.9 accepts them, and can so become leader after a power loss has removed committed records.
+        """
         return (self._is_from_quorum and self._registration.broker_epoch < 0) or super().is_stale_broker_epoch(
             broker_epoch)
 
     def is_stale_leader_epoch(self, leader_epoch: int, local_epoch: int) -> bool:
-        """See `ControlRequests`; the quorum may tell more under an equal one."""
+        """A KRaft controller may send changes with an equal leader epoch."""
         return leader_epoch < local_epoch if self._is_from_quorum else super().is_stale_leader_epoch(
             leader_epoch, local_epoch)
 
@@ -73,9 +76,9 @@ class HybridControlRequests(ControlRequests):
                 self._delete_stray(topic, topic_id, int(index))
 
     def identity(self, topic: str, topic_id: str) -> str:
-        """By what a topic is known again: its id, for another one may have its name by now (KAFKA-16180)."""
+        """Identify a topic by its id, because a new topic may have reused the name (KAFKA-16180)."""
         return topic_id
 
     def must_delete_stray(self) -> bool:
-        """Whether what was deleted while the broker was not told is deleted now (KAFKA-15605)."""
+        """Whether to delete the logs of topics whose deletion this broker missed (KAFKA-15605)."""
         return True

@@ -1,4 +1,4 @@
-"""Kafka on its way from ZooKeeper to KRaft: the nodes of both modes, and the operator who moves the brokers over."""
+"""A cluster that migrates from ZooKeeper to KRaft: the nodes of both modes, and the operator."""
 
 from typing import Any
 
@@ -27,9 +27,9 @@ from fencepost.model.zk_controller import znodes
 
 
 class MigrationCluster(ZkCluster):
-    """Begins as a cluster on ZooKeeper; its controllers are there from the start, and run once the operator wants it.
+    """Starts as a ZooKeeper-mode cluster. The KRaft controllers exist from the start, but the operator starts them.
 
-    quorum: the nodes in KRaft mode: controllers, and brokers that have come over. The other brokers are in `nodes`.
+    quorum: the KRaft-mode nodes: controllers and migrated brokers. The other brokers are in `nodes`.
     """
 
     ABSENT_OBSERVATIONS = tuple(
@@ -56,7 +56,7 @@ class MigrationCluster(ZkCluster):
         self.operator = Operator(self, until_us, composer)
 
     def start(self) -> None:
-        """Start every process that is there before the migration."""
+        """Start the processes that run before the migration."""
         for node in (*self.ensemble.values(), *self.nodes.values(), *self.clients):
             node.start()
         if self.operator is not None:
@@ -65,13 +65,13 @@ class MigrationCluster(ZkCluster):
     # --- what the operator does -----------------------------------------------------------------------------------
 
     def mode_of(self, broker_id: int) -> str:
-        """How the broker's host is set up."""
+        """Return the mode that the broker's host is configured for."""
         if broker_id in self.quorum:
             return KRAFT
         return HYBRID if isinstance(self.nodes[broker_id], HybridKafkaNode) else ZOOKEEPER
 
     def set_up(self, broker_id: int, mode: str) -> None:
-        """Give a host whose process has ended another configuration."""
+        """Reconfigure a stopped broker's host for another mode."""
         former = self.servers[broker_id]
         self.nodes.pop(broker_id, None)
         self.quorum.pop(broker_id, None)
@@ -79,7 +79,7 @@ class MigrationCluster(ZkCluster):
         node.take_over_host(former)
 
     def make_broker(self, node_id: int) -> Node:
-        """See `SimulatedCluster`: as those are by now that the operator has dealt with."""
+        """Create a new broker, in the mode that the migration has reached."""
         return self._make(node_id, ZOOKEEPER if self.operator is None else self.operator.mode_of_new_brokers)
 
     def _make(self, broker_id: int, mode: str) -> Node:
@@ -100,33 +100,29 @@ class MigrationCluster(ZkCluster):
         return self.nodes[broker_id]
 
     def delete_controller(self) -> bool:
-        """See `SimulatedCluster`. Where the quorum has claimed /controller, that would be the way back to ZooKeeper,
-        which nobody means it to be."""
+        """Delete /controller, unless the quorum has claimed it: that would be an unintended rollback."""
         owners = [server.peer.tree.get(znodes.CONTROLLER) for server in self.ensemble.values()
                   if server.is_leading and server.peer is not None]
         return not any(owner is not None and owner.data.kraft_controller_epoch >= 0 for owner in owners) and (
             super().delete_controller())
 
     def hold_migration(self, node_id: int | None, held: bool) -> bool:
-        """See `SimulatedCluster`."""
         assert self.operator is not None
         self.operator.hold(node_id, held)
         return True
 
     def rush_migration(self, broker_id: int, rushed: bool) -> str | None:
-        """See `SimulatedCluster`."""
         assert self.operator is not None
         return self.operator.rush(broker_id, rushed)
 
     def roll_back_migration(self, is_hasty: bool = False) -> str | None:
-        """See `SimulatedCluster`."""
         assert self.operator is not None
         return self.operator.roll_back(is_hasty)
 
-    # --- who is who -----------------------------------------------------------------------------------------------
+    # --- roles ----------------------------------------------------------------------------------------------------
 
     def roles(self) -> dict[str, list[int]]:
-        """Of both modes; the active controller is that of the quorum once it decides."""
+        """Return the roles of both modes. After the copy, the active controller is the quorum's."""
         roles = super().roles()
         running = [node for node in self.migration_controllers.values() if node.running]
         active = [node.node_id for node in running if node.controller is not None and node.controller.is_active]
@@ -136,16 +132,18 @@ class MigrationCluster(ZkCluster):
             "raft-leader": [node.node_id for node in running if node.raft is not None and node.raft.is_leader]}
 
     def survives_without(self, index: int) -> bool:
-        """A broker in migration mode stops when any log directory fails (ReplicaManager.handleLogDirFailure). Left out:
-        Kafka's brokers go on before they enter that mode, and once they run in KRaft mode."""
+        """A broker in migration mode stops when any log directory fails (ReplicaManager.handleLogDirFailure).
+
+        Not modelled: real brokers survive that before they enter migration mode, and again in KRaft mode.
+        """
         return False
 
     def last_copy_on(self, node_id: int, log: str | None) -> str | None:
-        """See `DiskFaults`: of both sides."""
+        """Also consider the controllers' metadata log."""
         if node_id in self.controllers and log in (None, LOG_FILE):
             return last_metadata_on(self, self.quorum, node_id)
         return super().last_copy_on(node_id, log)
 
     def describe(self) -> dict[str, Any]:
-        """The state of every server, and how far the operator is."""
+        """Return the state of every server, and the operator's progress."""
         return {**super().describe(), **({} if self.operator is None else {"operator": self.operator.describe()})}

@@ -1,16 +1,16 @@
-"""The driver's writes to ZooKeeper (KafkaZkClient.tryRegisterKRaftControllerAsActiveController,
-retryMigrationRequestsUntilConnected).
+"""The migration driver's writes to ZooKeeper.
 
-/controller is claimed for good: the znode is persistent, so that no broker stands in an election, and /controller_epoch
-rises with the claim, at least to the quorum's own epoch. That one is written into the states of partitions, and a
-controller on ZooKeeper leaves alone what was written in a later epoch than its own: 3.9, which only adds one, can so
-lose leaders on the way back.
+The claimed /controller is persistent, so no broker starts an election. The claim raises /controller_epoch to at least
+the quorum's epoch. That is needed because partition states carry the quorum's epoch, and a ZooKeeper-mode controller
+ignores states with a later epoch than its own. Kafka 3.9 only adds one, and can so lose leaders in a rollback.
 
-Every write after that is a multi with the version that /controller_epoch had then, and with that of /migration, which
-the last write of a batch sets. A former controller's write fails by the one, and a batch that is late by the other.
+Every later write is a multi that checks the versions of /controller_epoch and /migration. The last write of a batch
+updates /migration. The first check fences a former controller, and the second a late batch.
 
-Where an answer was lost, 3.9 takes its own write for another's, and never writes again. Here whoever fails learns the
-version of /migration anew, by writing it, and then compares everything.
+After a lost response, Kafka 3.9 mistakes its own write for another controller's, and never writes again. The model
+instead writes /migration to learn its version, and then compares everything.
+
+Source: KafkaZkClient.tryRegisterKRaftControllerAsActiveController, retryMigrationRequestsUntilConnected.
 """
 
 from collections.abc import Callable, Sequence
@@ -27,9 +27,9 @@ Write = zk.CreateOp | zk.DeleteOp | zk.SetDataOp
 
 
 class MigrationZk(ControllerZk):
-    """Steps of the driver's events. Each `then` follows a success; a refusal ends the event (ControllerMovedError).
+    """Steps of the driver's events. Each `then` runs on success. A rejection ends the event (ControllerMovedError).
 
-    migration_version: of /migration, as this controller has written it last; -1: it has yet to.
+    migration_version: the version of /migration after this controller's last write; -1 before the first.
     """
 
     migration_version = -1
@@ -37,7 +37,7 @@ class MigrationZk(ControllerZk):
     # --- the claim ------------------------------------------------------------------------------------------------
 
     def claim(self, epoch: int, then: Callable[..., None], *context: Any) -> None:
-        """Plan: become the controller of the brokers on ZooKeeper, for the quorum's epoch."""
+        """Plan: become the controller of the ZooKeeper-mode brokers, for this quorum epoch."""
         reads = [zk.GetDataOp(znodes.CONTROLLER), zk.GetDataOp(znodes.CONTROLLER_EPOCH)]
         self.ask(reads, self._on_controller_read, epoch, then, context)
 
@@ -48,7 +48,7 @@ class MigrationZk(ControllerZk):
         own = znodes.ControllerZnode(self._node.node_id, epoch)
         if stored.stat is None or self.is_claimed_since(controller.value, own):
             raise ControllerMovedError
-        if controller.value == own:  # by an attempt of which no answer came
+        if controller.value == own:  # our own earlier attempt, whose response was lost
             self._take_office(int(stored.value), stored.stat, then, context)
             return
         new_epoch = self.next_controller_epoch(int(stored.value), epoch)
@@ -60,11 +60,11 @@ class MigrationZk(ControllerZk):
         self.ask([zk.MultiOp(tuple(operations))], self._on_claimed, new_epoch, then, context)
 
     def is_claimed_since(self, found: znodes.ControllerZnode | None, own: znodes.ControllerZnode) -> bool:
-        """A later controller of the quorum, or another one of this epoch, has it."""
+        """Whether another KRaft controller of this or a later epoch holds /controller."""
         return found is not None and found != own and found.kraft_controller_epoch >= own.kraft_controller_epoch
 
     def next_controller_epoch(self, stored: int, epoch: int) -> int:
-        """Who controls the brokers anew does so in a new epoch, and in none before the quorum's own."""
+        """Return a new controller epoch that is at least the quorum's epoch."""
         return max(stored + 1, epoch)
 
     def _on_claimed(
@@ -85,8 +85,10 @@ class MigrationZk(ControllerZk):
     # --- /migration -----------------------------------------------------------------------------------------------
 
     def learn_version(self, znode: znodes.MigrationZnode, then: Callable[..., None], *context: Any) -> None:
-        """Plan: write /migration, whatever version it has, and so learn that: a read may be older than the last write
-        of a former controller (KAFKA-16667)."""
+        """Plan: write /migration unconditionally to learn its version.
+
+        A read could miss the last write of a former controller (KAFKA-16667).
+        """
         write = zk.SetDataOp(znodes.MIGRATION, znode)
         self.ask([self._fenced(write)], self._on_version, 1, then, context)
 
@@ -97,7 +99,7 @@ class MigrationZk(ControllerZk):
     def _on_version(
         self, outcomes: list[Outcome], place: int, then: Callable[..., None], context: tuple[Any, ...]
     ) -> None:
-        """What /migration's version is, by the last write's answer."""
+        """Take the version of /migration from the response to the last write."""
         results = outcomes[-1].result.results
         if any(outcome.result.error is not None for outcome in outcomes) or results is None:
             raise ControllerMovedError
@@ -111,7 +113,7 @@ class MigrationZk(ControllerZk):
     def write_behind(
         self, operations: Sequence[Write], znode: znodes.MigrationZnode, then: Callable[..., None], *context: Any
     ) -> None:
-        """Plan: write what the quorum has committed up to `znode`'s offset, in this order, and say so in /migration."""
+        """Plan: apply the operations in order, then record `znode`, with the offset that they reach, in /migration."""
         version = self.migration_version if self.must_check_migration_version() else -1
         check, advance = zk.CheckOp(znodes.MIGRATION, version), zk.SetDataOp(znodes.MIGRATION, znode, version)
         writes = [self._fenced(check, operation) for operation in operations]
@@ -123,13 +125,13 @@ class MigrationZk(ControllerZk):
             self.ask([*writes[:deletions], *rest], self._on_written, znode, then, context)
 
     def _on_deleted(self, outcomes: list[Outcome], rest: list[zk.MultiOp], *context: Any) -> None:
-        """What is sent again may be overtaken, and a new topic's states must not be written into the old one."""
+        """Send the rest only now: a resent deletion can be overtaken, and new states must not go into the old topic."""
         if any(outcome.result.error is not None for outcome in outcomes):
             raise ControllerMovedError
         self.ask(rest, self._on_written, *context)
 
     def must_check_migration_version(self) -> bool:
-        """A batch that comes after a later one must fail."""
+        """A batch that arrives after a later one must fail."""
         return True
 
     def _on_written(

@@ -1,13 +1,13 @@
-"""What ZooKeeper should hold by the quorum's metadata, and the writes that lead there (KRaftMigrationZkWriter).
+"""Computes the writes that make ZooKeeper match the KRaft metadata (KRaftMigrationZkWriter).
 
-The image is compared with what is there, entity by entity: a topic with its partitions, a configuration, a resource's
-ACLs, the producer ids. So a batch that was written in part is just written again. Brokers on ZooKeeper read settings
-and ACLs when a notification says so, which is written behind them.
+The image is compared with ZooKeeper entity by entity: a topic with its partitions, a configuration, a resource's ACLs,
+the producer ids. So a partly written batch can simply be written again. A change of settings or ACLs is followed by a
+notification, which makes the ZooKeeper-mode brokers read it.
 
-A partition's epoch is the version of its znode to whoever controls it from ZooKeeper, so a state is written once for
-each change that the quorum has made. 3.9 writes several changes as one, so that the epochs go back with a way back.
+For a ZooKeeper-mode controller, the partition epoch is the version of the state znode. So a state is written once for
+each change that the quorum made. Kafka 3.9 merges several changes into one write, so epochs go back in a rollback.
 
-Left out: a change is written without a look at what is there in 3.9, which compares everything only after a fail-over.
+Not modelled: Kafka 3.9 writes a change without reading ZooKeeper first, and compares everything only after a failover.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -29,8 +29,7 @@ _PRODUCER_IDS = "next_producer_id"
 
 
 def paths_of(image: MetadataImage, changes: Iterable[tuple[str, Any]]) -> dict[str, None]:
-    """The znodes that changes of the image concern, of topics the uppermost; what ZooKeeper does not hold concerns
-    none."""
+    """Return the znodes that these image changes affect. A topic is represented by its top znode."""
     paths: dict[str, None] = {}
     for table, key in changes:
         if table == "topics":
@@ -48,15 +47,15 @@ def paths_of(image: MetadataImage, changes: Iterable[tuple[str, Any]]) -> dict[s
 
 
 def everything(image: MetadataImage) -> dict[str, None]:
-    """The same for all that the image holds."""
+    """Return the znodes of everything in the image, like `paths_of`."""
     tables = ("topics", "configs", "acls", "scalars")
     return paths_of(image, ((table, key) for table in tables for key in getattr(image, table)))
 
 
 def wanted(image: MetadataImage, paths: Iterable[str], controller_epoch: int) -> Znodes:
-    """What there should be at these paths, and below topics; parents first.
+    """Return the intended data of these paths and of the znodes below topics, parents first.
 
-    controller_epoch: the quorum's, which stands where ZooKeeper mode has that of /controller_epoch.
+    controller_epoch: the quorum's epoch, which replaces the value of /controller_epoch in partition states.
     """
     found: Znodes = {}
     for path in paths:
@@ -79,7 +78,7 @@ def wanted(image: MetadataImage, paths: Iterable[str], controller_epoch: int) ->
 
 
 def partition_epochs(image: MetadataImage, paths: Iterable[str]) -> dict[str, int]:
-    """Of these topics' partitions, by the path of their state."""
+    """Return the partition epochs of these topics, by the path of the state znode."""
     names = [path.rpartition("/")[2] for path in paths if path.startswith(f"{znodes.TOPICS}/")]
     return {
         znodes.state_path(name, index): state.partition_epoch
@@ -108,10 +107,10 @@ def _topic(image: MetadataImage, name: str, controller_epoch: int) -> Iterator[t
 def writes(
     present: Found, target: Znodes, epochs: dict[str, int], times_to_write: Callable[[int], int]
 ) -> list[Write]:
-    """What turns the one into the other: what goes first, children before parents, then what comes or changes.
+    """Return the writes that turn `present` into `target`: deletions (children first), then creations and updates.
 
-    epochs: of partitions, by the path of their state. times_to_write: how often a state is written that has changed so
-    often since it was.
+    epochs: the partition epochs, by the path of the state znode.
+    times_to_write: maps the number of unwritten changes of a state to the number of writes.
     """
     gone = {path: None for path in present if _must_go(path, present, target)}
     operations: list[Write] = [
@@ -132,7 +131,7 @@ def writes(
 
 
 def _must_go(path: str, present: Found, target: Znodes) -> bool:
-    """Whether a znode is not wanted, or belongs to a former topic of the name."""
+    """Whether a znode is obsolete, or belongs to a former topic with the same name."""
     if path not in target:
         return True
     if not path.startswith(f"{znodes.TOPICS}/"):
@@ -142,7 +141,7 @@ def _must_go(path: str, present: Found, target: Znodes) -> bool:
 
 
 def _is_same(present: Any, data: Any) -> bool:
-    """Whether nothing is to be written: who wrote a state does not matter, nor who was given producer ids."""
+    """Whether the data is equal, ignoring a state's controller epoch and the owner of a producer id block."""
     if isinstance(present, znodes.PartitionStateZnode) and isinstance(data, znodes.PartitionStateZnode):
         return present._replace(controller_epoch=0) == data._replace(controller_epoch=0)
     if isinstance(present, znodes.ProducerIdBlockZnode) and isinstance(data, znodes.ProducerIdBlockZnode):
@@ -151,7 +150,7 @@ def _is_same(present: Any, data: Any) -> bool:
 
 
 def _notifications(changed: Iterable[str]) -> Iterator[Write]:
-    """What makes brokers on ZooKeeper read a setting or an ACL."""
+    """Yield the notifications that make ZooKeeper-mode brokers read the changed settings and ACLs."""
     for path in changed:
         if path.startswith(f"{znodes.CONFIG}/"):
             change: Any = znodes.ConfigChangeZnode(path.removeprefix(f"{znodes.CONFIG}/"))

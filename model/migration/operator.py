@@ -1,18 +1,18 @@
-"""The operator who plays a migration, step by step (docs/ops.html, "ZooKeeper to KRaft Migration").
+"""The simulated operator who performs a migration (docs/ops.html, "ZooKeeper to KRaft Migration").
 
 1. Start the controllers, with the migration enabled.
-2. Restart each broker, still on ZooKeeper, with the migration enabled.
+2. Restart each broker, still in ZooKeeper mode, with the migration enabled.
 3. Wait until the quorum is in control (dual writes).
 4. Restart each broker in KRaft mode.
-5. Restart each controller without the migration: it is over.
+5. Restart each controller without the migration, which finalizes it.
 
-Before the last broker has joined in step 2 there is a short way back: restart those that have, without the migration,
-and then end the controllers for good. The quorum has claimed nothing by then, so nothing is left in ZooKeeper.
+Before the last broker has joined in step 2, a rollback is short: restart the joined brokers without the migration, then
+remove the controllers. The quorum has not claimed anything yet, so ZooKeeper needs no cleanup.
 
-After that, and before step 5, the way back begins with dual writes: restart the brokers that are in KRaft mode as in
-step 2, take the quorum away (see `way_back`), and restart each broker without the migration.
+After that, and before step 5, a rollback starts from dual writes: restart the KRaft brokers as in step 2, remove the
+quorum (see `rollback`), and restart each broker without the migration.
 
-Between two steps the operator takes a while, until `until_us`; then all that is left is done at once.
+The operator pauses between steps until `until_us`. After that, the remaining steps follow without pauses.
 """
 
 from typing import TYPE_CHECKING, Any
@@ -37,15 +37,15 @@ if TYPE_CHECKING:
 PHASES = (START, HYBRID, AWAIT, KRAFT, FINALISE)
 EARLY_WAY_BACK = (ZOOKEEPER, REMOVE)
 LATE_WAY_BACK = (AWAIT, HYBRID, REMOVE_ALL, DELETE, ZOOKEEPER)
-#: The same in the wrong order.
+#: The late rollback in the wrong order: the brokers leave before the quorum is removed.
 HASTY_WAY_BACK = (AWAIT, ZOOKEEPER, REMOVE_ALL, DELETE)
 _OF_BROKERS = (ZOOKEEPER, HYBRID, KRAFT)
-#: Those of the quorum as a whole.
+#: The steps that concern the quorum as a whole.
 _OF_QUORUM = (AWAIT, REMOVE_ALL, DELETE)
 
-#: How often the operator looks.
+#: The operator's polling interval.
 _LOOK_US = 20_000
-#: The whole migration is spread over so many pauses.
+#: The longest pause is `until_us` divided by this.
 _PAUSES = 16
 
 
@@ -58,17 +58,17 @@ class Operator(Steps):
         self._stream = cluster.simulation.streams("operator")
         self._phases: tuple[str, ...] = PHASES
         self._phase = 0
-        #: The way back, once it is wanted.
+        #: The phases of a requested rollback that has not begun yet.
         self._way_back: tuple[str, ...] = ()
-        #: Whose turn it is, and for which step.
+        #: The current node and step.
         self._node: int | None = None
         self._step = START
-        #: Who has had a turn in this phase.
+        #: The nodes that are done in this phase.
         self._dealt_with: dict[int, None] = {}
-        #: Whom the operator has forgotten; None: takes no further step.
+        #: The brokers that the operator forgets. The key None suspends all steps.
         self._held: dict[int | None, None] = {}
         self._must_look_again = False
-        #: For whom the operator takes step 4 in the place of step 2.
+        #: The brokers that get step 4 instead of step 2.
         self._rushed: dict[int, None] = {}
 
     def start(self) -> None:
@@ -85,7 +85,7 @@ class Operator(Steps):
         return any(self._is_set_up(FINALISE, node_id) for node_id in self._cluster.controllers)
 
     def roll_back(self, is_hasty: bool) -> str | None:
-        """Go back to ZooKeeper after the step at hand (`is_hasty`: in the wrong order); or why that is not possible."""
+        """Roll back after the current step, in the wrong order if `is_hasty`. Return a reason if that is impossible."""
         if self._rolls_back or self._way_back:
             return "the migration is rolled back already"
         if self._is_finalised or self._phases[self._phase:] in ((), (FINALISE,)):
@@ -97,7 +97,7 @@ class Operator(Steps):
         return None
 
     def hold(self, node_id: int | None, held: bool) -> None:
-        """Forget a broker, or (None) take no further step, or no longer."""
+        """Start or stop skipping a broker. With None, suspend or resume all steps."""
         if held:
             self._held[node_id] = None
             return
@@ -106,7 +106,7 @@ class Operator(Steps):
             self._find_out()
 
     def rush(self, broker_id: int, rushed: bool) -> str | None:
-        """Restart a broker in KRaft mode when it is to join the migration, or no longer; or why that cannot be."""
+        """Start or stop giving a broker step 4 instead of step 2. Return a reason if that is impossible."""
         if not rushed:
             del self._rushed[broker_id]
             self._find_out()
@@ -123,7 +123,7 @@ class Operator(Steps):
             self._cluster.schedule(_LOOK_US, self._work)
 
     def _look_again(self) -> None:
-        """Make up for who was forgotten: go through all brokers once more."""
+        """Go through all brokers again, to catch up on those that were skipped or rushed."""
         self._must_look_again = False
         mode = self.mode_of_new_brokers
         first = self._phases.index(HYBRID if mode == ZOOKEEPER and not self._rolls_back else mode)
@@ -134,7 +134,7 @@ class Operator(Steps):
 
     @property
     def mode_of_new_brokers(self) -> str:
-        """How a broker is set up that is added now."""
+        """The mode of a broker that is added now."""
         if self._rolls_back:
             return HYBRID if HYBRID in self._phases[self._phase:] else ZOOKEEPER
         if self._is_finalised or any(self._mode_of(broker_id) == KRAFT for broker_id in self._cluster.brokers):
@@ -143,7 +143,7 @@ class Operator(Steps):
         return ZOOKEEPER if is_early else HYBRID
 
     def describe(self) -> dict[str, Any]:
-        """How far the operator is."""
+        """Return the operator's progress as plain data."""
         next_step = None if self.is_done else self._phases[self._phase]
         return {"next": next_step, "node": self._node, "rolls_back": self._rolls_back}
 
@@ -158,7 +158,7 @@ class Operator(Steps):
         elif self._is_finished(self._step, self._node):
             self._dealt_with[self._node] = None
             self._node = None
-            if self._phases[self._phase] != REMOVE_ALL:  # nobody controls the cluster then
+            if self._phases[self._phase] != REMOVE_ALL:  # no pause while the cluster has no controller
                 pause_us = self._pause_us()
         if not self.is_done:
             self._cluster.schedule(pause_us, self._work)
@@ -170,7 +170,7 @@ class Operator(Steps):
             self._dealt_with.clear()
 
     def _begin_next(self) -> None:
-        """The next node of the phase, or the next phase."""
+        """Move to the next node of the phase, or to the next phase."""
         cluster, what = self._cluster, self._phases[self._phase]
         left = [node_id for node_id in self._nodes(what) if node_id not in self._dealt_with]
         if what in _OF_BROKERS:
@@ -187,7 +187,7 @@ class Operator(Steps):
             cluster.now_us, "migration-step", None, None, {"step": self._step, "node": self._node}, None, None)
 
     def _nodes(self, what: str) -> tuple[int, ...]:
-        """Whom a phase is about; that of the whole quorum is about its first controller."""
+        """Return the nodes of a phase. The first controller stands for the whole quorum."""
         controllers = self._cluster.controllers
         brokers = tuple(broker_id for broker_id in self._cluster.brokers if broker_id not in self._held)
         return brokers if what in _OF_BROKERS else controllers[:1] if what in _OF_QUORUM else controllers

@@ -1,15 +1,14 @@
-"""How a controller of the quorum tells brokers that are still on ZooKeeper of the metadata (MigrationPropagator).
+"""Sends KRaft metadata to the brokers that are still in ZooKeeper mode (MigrationPropagator).
 
-They get the requests that ZooKeeper mode's controllers send, by the same channels and in the same batches, under the
-epoch of /controller_epoch that the claim gave, and with the broker epoch of their registration with the quorum. What
-each was told last is in the context, which is compared with the image.
+They get the control requests of ZooKeeper mode, through the same channels and batches. The requests carry the
+controller epoch from the claim, and the broker epoch of the registration with the quorum. The context holds what was
+last sent, and is compared with the image.
 
-A broker that has registered anew is told everything once it is unfenced, and deletes what else it has. In 3.9 it only
-does so after a fail-over of the controller (see docs/explanation/flaws-found-in-kafka.md). Unlike the controllers of
-ZooKeeper mode, this one tells every change of an ISR by LeaderAndIsr, deletes topics at once, and has replicas deleted
-that were reassigned.
+A broker that has registered again gets the full state once it is unfenced, and deletes its other logs. In Kafka 3.9 it
+does that only after a controller failover (see docs/explanation/flaws-found-in-kafka.md). Unlike a ZooKeeper-mode
+controller, this one sends every ISR change in a LeaderAndIsr, deletes topics at once, and deletes reassigned replicas.
 
-Left out: 3.9 names fenced brokers among the live ones, and goes on with what its queues hold when it is deposed.
+Not modelled: Kafka 3.9 lists fenced brokers as live, and keeps sending its queued requests after it loses leadership.
 """
 
 from collections.abc import Iterable
@@ -22,19 +21,20 @@ from fencepost.model.zk_controller.request_batch import ControllerBrokerRequestB
 
 
 class HybridContext(ControllerContext):
-    """What the brokers on ZooKeeper were told; live_brokers are those registered with the quorum.
+    """The state last sent to the ZooKeeper-mode brokers.
 
-    fenced: those of them that are not active. on_zookeeper: those that are told.
+    live_brokers: the brokers registered with the quorum.
+    fenced: those of them that are fenced.
+    on_zookeeper: the unfenced ZooKeeper-mode brokers, which receive the requests.
     """
 
     def reset(self) -> None:
-        """Forget everything."""
         super().reset()
         self.fenced: dict[int, None] = {}
         self.on_zookeeper: dict[int, None] = {}
 
     def is_live(self, broker_id: int) -> bool:
-        """The broker is registered and not fenced."""
+        """Whether the broker is registered and not fenced."""
         return super().is_live(broker_id) and broker_id not in self.fenced
 
     def live_or_shutting_down(self) -> list[int]:
@@ -43,15 +43,14 @@ class HybridContext(ControllerContext):
 
 
 class HybridRequestBatch(ControllerBrokerRequestBatch):
-    """Requests that say that they come from the quorum."""
+    """A batch whose requests are marked as coming from a KRaft controller."""
 
     def begin(self) -> None:
-        """See `ControllerBrokerRequestBatch`."""
         super().begin()
         self._is_full = False
 
     def make_full(self, broker_ids: Iterable[int]) -> None:
-        """These brokers get a LeaderAndIsr that names all that they are to host, even if that is nothing."""
+        """Make this a full LeaderAndIsr for these brokers. It lists all their replicas, and is sent even if empty."""
         self._is_full = True
         self._leader_and_isr = {broker_id: {} for broker_id in broker_ids}
 
@@ -64,7 +63,7 @@ class HybridRequestBatch(ControllerBrokerRequestBatch):
 
 
 class MigrationPropagator:
-    """Compares the image with what was told, and sends the difference."""
+    """Compares the image with the state last sent, and sends the difference."""
 
     def __init__(self, context: HybridContext, batch: HybridRequestBatch, channels: Any) -> None:
         self._context = context
@@ -72,14 +71,14 @@ class MigrationPropagator:
         self._channels = channels
 
     def stop(self) -> None:
-        """Somebody else controls the brokers."""
+        """Close the channels and drop the sent state, after a leader change."""
         self._channels.shut_down()
         epoch, version = self._context.epoch, self._context.epoch_zk_version
         self._context.reset()
         self._context.epoch, self._context.epoch_zk_version = epoch, version
 
     def tell_everything(self, image: MetadataImage) -> None:
-        """Begin to control the brokers: all metadata, then all roles."""
+        """Take control of the brokers: send all metadata, then all roles."""
         context, batch = self._context, self._batch
         self._take_brokers(image)
         for topic in [topic for topic in context.topics if topic not in image.topics]:
@@ -91,7 +90,7 @@ class MigrationPropagator:
         self._tell_roles(partitions, context.on_zookeeper, is_full=True)
 
     def tell_changes(self, image: MetadataImage, changes: Iterable[tuple[str, Any]]) -> None:
-        """What has changed, to those whom it concerns; everything to brokers that are there anew."""
+        """Send the changes to the affected brokers, and the full state to newly registered brokers."""
         context, batch = self._context, self._batch
         changed = list(changes)
         new = self._take_brokers(image)
@@ -128,17 +127,18 @@ class MigrationPropagator:
         batch.send()
 
     def must_name_all_on_return(self) -> bool:
-        """Whether a broker that is back is told that it has no other replicas than those named."""
+        """Whether a returning broker gets a full LeaderAndIsr, which makes it delete its other logs."""
         return True
 
     def must_tell(self, topic_id: str) -> bool:
-        """Whether the brokers hear of a topic's partitions that have changed: of new ones, too (KAFKA-15149)."""
+        """Whether to send the changed partitions of a topic. That includes new topics (KAFKA-15149)."""
         return True
 
     # --- what the image says --------------------------------------------------------------------------------------
 
     def _take_brokers(self, image: MetadataImage) -> list[int]:
-        """Take the brokers over; those on ZooKeeper that are there anew and may be told."""
+        """Update the brokers from the image. Return the ZooKeeper-mode brokers that are newly registered and unfenced.
+        """
         context = self._context
         before = {broker_id: context.live_brokers[broker_id] for broker_id in context.on_zookeeper}
         context.live_brokers = {broker.broker_id: broker.broker_epoch for _, broker in sorted(image.brokers.items())}
@@ -169,7 +169,7 @@ class MigrationPropagator:
     def _removed_replicas(
         self, image: MetadataImage, keys: Iterable[tuple[str, int]]
     ) -> list[tuple[int, TopicPartition]]:
-        """(broker, partition) of replicas that are no more."""
+        """Return (broker, partition) for each replica that was removed."""
         found = []
         for key in keys:
             partition = (image.topic_names[key[0]], key[1])
@@ -179,11 +179,11 @@ class MigrationPropagator:
         return found
 
     def must_delete_reassigned(self) -> bool:
-        """A replica that was reassigned is of no use any more where it was (KAFKA-16120)."""
+        """Whether a replica that was reassigned to another broker is deleted (KAFKA-16120)."""
         return True
 
     def _delete_topics(self, topics: list[str]) -> None:
-        """Before anything else is told: a new topic may have the name."""
+        """Send the deletions first, because a new topic may reuse the name."""
         if not topics:
             return
         context, batch = self._context, self._batch

@@ -1,8 +1,8 @@
-"""A broker on ZooKeeper registers with the quorum, too, and sends it heartbeats (KafkaServer with migrationEnabled).
+"""A ZooKeeper-mode broker's registration and heartbeats with the quorum (KafkaServer with migrationEnabled).
 
-It is one of the quorum's observers, which tells it who leads, and how far the metadata is; it applies none. Otherwise
-this is the life cycle of a broker in KRaft mode, without the states that a history tells of a broker: those are that of
-its life with ZooKeeper.
+The broker is a Raft observer, so it knows the leader and the metadata offset, but it applies no metadata. Otherwise
+this is the lifecycle of a KRaft broker. Its states are not recorded: the history has those of the ZooKeeper-mode
+lifecycle.
 """
 
 from collections.abc import Callable
@@ -19,22 +19,23 @@ from fencepost.model.raft.replica import RaftReplica
 
 
 class ZkBrokerRegistration(BrokerLifecycle):
-    """The life cycle with the quorum."""
+    """The broker's lifecycle towards the quorum."""
 
     def make_request(self) -> BrokerRegistrationRequest:
-        """See `BrokerLifecycle`."""
         request = super().make_request()
         request.is_migrating_zk_broker = True
         return request
 
     def _observe_state(self) -> None:
-        """The broker's own life cycle leaves evidence."""
+        """Record nothing: the ZooKeeper-mode lifecycle records the broker's state."""
 
 
 class QuorumRegistration:
-    """Follows the log and owns the life cycle. broker_epoch: in the quorum, -1 before.
+    """Follows the metadata log and owns the KRaft lifecycle.
 
-    on_registered: told of each broker epoch. on_ended: told when the quorum has let the broker go.
+    broker_epoch: the epoch of the registration with the quorum; -1 before it.
+    on_registered: called after each registration.
+    on_ended: called when the quorum has allowed the shutdown.
     """
 
     def __init__(
@@ -56,7 +57,7 @@ class QuorumRegistration:
         self._lifecycle.start()
 
     def begin_controlled_shutdown(self) -> bool:
-        """Ask the quorum to move the leaderships away; False for a broker that has none of it."""
+        """Ask the quorum to move the leaderships. Return False if the broker is not RUNNING for the quorum."""
         if self._lifecycle.state != RUNNING:
             return False
         self._lifecycle.begin_controlled_shutdown()
@@ -68,29 +69,25 @@ class QuorumRegistration:
     # --- the life cycle's owner ---------------------------------------------------------------------------------------
 
     def on_registered(self, broker_epoch: int) -> None:
-        """See `LifecycleOwner`."""
         self.broker_epoch = broker_epoch
         self._on_registered()
 
     def on_caught_up(self) -> None:
-        """See `LifecycleOwner`: the roles come by requests."""
+        """Do nothing: roles arrive in control requests."""
 
     def on_shut_down(self) -> None:
-        """See `LifecycleOwner`."""
         self._lifecycle.write_clean_shutdown()
         self._on_ended()
 
     def on_registration_timeout(self) -> None:
-        """See `LifecycleOwner`: a broker on ZooKeeper can wait for a quorum."""
+        """Do nothing: a ZooKeeper-mode broker can run without the quorum."""
 
     def registered_epoch(self) -> int:
-        """See `LifecycleOwner`."""
         return self._registered_epoch
 
     # --- the quorum's listener ----------------------------------------------------------------------------------------
 
     def handle_commit(self, batches: tuple[RaftBatch, ...]) -> None:
-        """See `RaftListener`."""
         for batch in batches:
             self._offset = batch.end_offset - 1
             for record in batch.records:
@@ -98,11 +95,10 @@ class QuorumRegistration:
                     self._registered_epoch = record.broker_epoch
 
     def handle_load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:
-        """See `RaftListener`."""
         self._offset = snapshot_id.end_offset - 1
         for table, key, value in entries:
             if table == "brokers" and key == self._node.node_id:
                 self._registered_epoch = value.broker_epoch
 
     def handle_leader_change(self, leader_id: int | None, epoch: int) -> None:
-        """See `RaftListener`: whoever wants to know the leader asks."""
+        """Do nothing: the channels look up the leader when they need it."""

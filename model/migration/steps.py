@@ -1,8 +1,8 @@
-"""The single steps of a migration's operator: what is done to one node, and when that is finished.
+"""The operator's single steps: what is done to one node, and when that step is finished.
 
-Processes are restarted one after the other. The next one follows when the last is back and every partition has its ISR
-again, or when that has taken too long. Whoever does not end when asked is killed in the end. A process that a fault has
-ended is set up anew while it is down, and started by whoever starts it anyway.
+Processes restart one at a time. The next restart begins when the previous process is back and every ISR is complete, or
+after a timeout. A process that does not stop in time is killed. A process that a fault has stopped is reconfigured
+while it is down, and starts whenever it would have started anyway.
 """
 
 from typing import TYPE_CHECKING
@@ -16,37 +16,37 @@ from fencepost.model.migration.way_back import QuorumRemoval
 if TYPE_CHECKING:
     from fencepost.model.migration.migration_cluster import MigrationCluster
 
-#: How a broker's host is set up.
+#: The modes of a broker's host.
 ZOOKEEPER, HYBRID, KRAFT = "zookeeper", "hybrid", "kraft"
 
-#: The steps; those of brokers are called as their hosts are to be.
+#: The other steps. A broker's step has the name of its target mode.
 START, AWAIT, FINALISE = "start-controller", "await-dual-writes", "finalise-controller"
 REMOVE, REMOVE_ALL, DELETE = "remove-controller", "remove-quorum", "delete-znodes"
 
 
 class Steps:
-    """The operator's hands; in which order the steps are taken is the business of `Operator`."""
+    """Performs single steps. `Operator` decides their order."""
 
     def __init__(self, cluster: "MigrationCluster", composer: Composer) -> None:
         self._cluster = cluster
         config = cluster.config
-        #: After this time the operator goes on with the next node, however things are.
+        #: After this time the operator continues with the next node in any case.
         self._patience_us = 2 * config.broker_session_timeout_us + config.replica_lag_time_max_us
         self._removal = composer(QuorumRemoval)(cluster)
         self._rolls_back = False
-        #: Of the step at hand: when it began, the incarnation that was asked to end, whether it is not due yet.
+        #: For the current step: its start time, the incarnation that was asked to stop, and whether it is premature.
         self._begun_us = 0
         self._asked = -1
         self._is_rushed = False
-        #: Who is in KRaft mode by such a mistake.
+        #: The brokers that were restarted in KRaft mode prematurely.
         self._too_early: dict[int, None] = {}
 
     def _mode_of(self, broker_id: int) -> str:
-        """How far a broker has come: one that the quorum refuses has not begun."""
+        """Return a broker's mode. A premature KRaft broker counts as not migrated, because the quorum rejects it."""
         return ZOOKEEPER if broker_id in self._too_early else self._cluster.mode_of(broker_id)
 
     def _is_finished(self, what: str, node_id: int) -> bool:
-        """Do what there is to do for a step now; whether that is all."""
+        """Advance a step, and return whether it is finished."""
         if what == START:
             self._cluster.start_node(node_id)
             return True
@@ -74,7 +74,7 @@ class Steps:
         return self._cluster.now_us - self._begun_us > self._patience_us
 
     def _restart(self, what: str, node_id: int) -> None:
-        """Have the process end, set its host up, and start it again."""
+        """Stop the process, reconfigure its host, and start it again."""
         cluster, node = self._cluster, self._cluster.node(node_id)
         if not node.running:
             was_asked = self._asked == node.incarnation - 1
@@ -94,7 +94,7 @@ class Steps:
             self._cluster.shut_down(node_id)
 
     def _is_removed(self, node_id: int) -> bool:
-        """Have the controller end, and never start again."""
+        """Stop the controller permanently, and return whether it is down."""
         controller = self._cluster.migration_controllers[node_id]
         controller.is_removed = True
         if controller.running:
@@ -122,7 +122,7 @@ class Steps:
         return node.running and (broker is None or broker.lifecycle.state == RUNNING)
 
     def _is_healthy(self) -> bool:
-        """Whether every partition has all its replicas in sync, by its leader."""
+        """Whether every partition's leader has all replicas in its ISR."""
         return all(
             len(partition.isr) == len(partition.replicas)
             for broker in self._cluster.running_brokers().values()

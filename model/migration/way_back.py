@@ -1,14 +1,13 @@
-"""How the operator takes a quorum away that has taken the metadata over (docs/ops.html, "Reverting to ZooKeeper mode
-During the Migration").
+"""Removes the quorum in a late rollback (docs/ops.html, "Reverting to ZooKeeper mode During the Migration").
 
-ZooKeeper is written behind. So the standbys end first: from then on nothing more is committed. The active controller
-ends when ZooKeeper holds all that is (its metric ZkWriteBehindLag is 0). If it leads no more by then, or somebody else
-may have led since, all are started again, and the operator begins anew.
+The writes to ZooKeeper lag behind the quorum. So the standby controllers stop first, which ends all commits. The active
+controller stops once ZooKeeper holds everything committed (its metric ZkWriteBehindLag is 0). If it has lost leadership
+by then, or another controller may have led since, the operator restarts all controllers and begins again.
 
-Then the operator compares /controller_epoch with kraft_controller_epoch in /migration, and sets it above that if it is
-lower (KAFKA-20488). Then /controller goes, and brokers elect a controller among themselves, and last /migration.
+Next, the operator sets /controller_epoch above kraft_controller_epoch in /migration if it is lower (KAFKA-20488). Then
+it deletes /controller, so that the brokers elect a controller, and finally /migration.
 
-3.9's manual lets the controllers end in any order, which can lose the last changes of ISRs.
+Kafka 3.9's manual lets the controllers stop in any order, which can lose the last ISR changes.
 """
 
 from typing import TYPE_CHECKING
@@ -25,19 +24,19 @@ if TYPE_CHECKING:
 
 
 class QuorumRemoval:
-    """One way back; each method does what there is to do now, and says whether that is all."""
+    """One rollback. Each public step advances as far as it can, and returns whether it is finished."""
 
     def __init__(self, cluster: "MigrationCluster") -> None:
         self._cluster = cluster
-        #: Who ends last.
+        #: The controller that stops last.
         self._last: int | None = None
-        #: The ensemble's leader and its epoch that were asked to write something.
+        #: The last write that was requested: its path, the ZooKeeper leader and that leader's epoch.
         self._asked: tuple[str, int, int | None] | None = None
 
     # --- the controllers ----------------------------------------------------------------------------------------------
 
     def end_controllers(self) -> bool:
-        """End them all, for good."""
+        """Stop all controllers permanently."""
         controllers = self._cluster.migration_controllers
         if all(node.is_removed for node in controllers.values()):
             return True
@@ -62,7 +61,7 @@ class QuorumRemoval:
         return True
 
     def _begin(self) -> None:
-        """Choose who ends last; the others are not started any more, by whoever."""
+        """Choose the controller that stops last, and prevent the others from restarting."""
         controllers = self._cluster.migration_controllers
         writing = [node for node in controllers.values() if node.driver is not None and node.driver.state == DUAL_WRITE]
         self._last = writing[0].node_id if len(writing) == 1 else None
@@ -74,8 +73,10 @@ class QuorumRemoval:
     # --- the znodes ---------------------------------------------------------------------------------------------------
 
     def delete_znodes(self) -> bool:
-        """Raise /controller_epoch and delete /controller, if that is the quorum's, and delete /migration. Each leader
-        of the ensemble is asked once."""
+        """Raise /controller_epoch and delete /controller if the quorum holds it, then delete /migration.
+
+        Each write is sent once to each leader of the ensemble.
+        """
         for server in self._cluster.ensemble.values():
             if not server.is_leading or server.peer is None:
                 continue
@@ -92,12 +93,12 @@ class QuorumRemoval:
         return False
 
     def must_compare_epochs(self) -> bool:
-        """Whether the operator follows the manual as it is since KAFKA-20488."""
+        """Whether the operator follows the manual as corrected by KAFKA-20488."""
         return True
 
     @staticmethod
     def _raised_epoch(tree: DataTree) -> SetDataOp | None:
-        """The write that takes /controller_epoch above the quorum's epoch; None if it is not below that."""
+        """Return the write that raises /controller_epoch above the quorum's epoch; None if it is not lower."""
         stored, migration = tree.get(znodes.CONTROLLER_EPOCH), tree.get(znodes.MIGRATION)
         if stored is None or migration is None or int(stored.data) >= migration.data.kraft_controller_epoch:
             return None
@@ -105,6 +106,6 @@ class QuorumRemoval:
 
 
 def _epoch(node: "MigrationControllerNode") -> int:
-    """The quorum's epoch as the node has it on its disk."""
+    """Return the quorum epoch stored on the node's disk."""
     state: ElectionState = node.disk.cell("quorum-state", ElectionState()).value
     return state.leader_epoch

@@ -1,7 +1,7 @@
-"""What ZooKeeper holds of Kafka's metadata, read as a whole (ZkMigrationClient.readAllMetadata).
+"""Reads all of Kafka's metadata from ZooKeeper (ZkMigrationClient.readAllMetadata).
 
-The records are those that tell checkers of ZooKeeper's metadata (`metadata_records`): topics with their ids, partitions
-with their epochs, configurations, quotas, credentials, ACLs, and the producer ids after the last block handed out.
+`metadata_records` converts it to records: topics with their ids, partitions with their epochs, configurations, quotas,
+credentials, ACLs, and the next free producer id.
 """
 
 from collections.abc import Callable
@@ -14,7 +14,7 @@ from fencepost.model.zk_controller.controller_zk import ControllerZk
 from fencepost.model.zk_controller.kafka_zk_client import Outcome
 from fencepost.model.zk_controller.metadata_records import MetadataRecords, TreeNode
 
-#: What has children that are read: topics, configurations, ACLs, and which topics are to be deleted.
+#: The znodes whose children are read: pending deletions, topics, configurations and ACLs.
 PARENTS = (
     znodes.DELETE_TOPICS, znodes.TOPICS, znodes.TOPIC_CONFIGS, znodes.BROKER_CONFIGS, znodes.USER_CONFIGS,
     znodes.CLIENT_CONFIGS, *(f"{znodes.ACLS}/{kind}" for kind in ("topic", "group", "cluster")))
@@ -24,7 +24,7 @@ Found = dict[str, tuple[Any, zk.Stat]]
 
 
 class ZooKeeperMetadata:
-    """Reads by steps of the driver's events. Every `then` gets what was read first."""
+    """Reads as steps of the driver's events. Every `then` gets the result as its first argument."""
 
     def __init__(self, store: ControllerZk) -> None:
         self._zk = store
@@ -61,8 +61,7 @@ class ZooKeeperMetadata:
         then([*paths, znodes.PRODUCER_ID_BLOCK], *context)
 
     def read(self, paths: list[str], then: Callable[..., None], *context: Any) -> None:
-        """Plan: `then(stats, *context)`, path -> (data, stat) of those of the znodes that exist, and of topics also of
-        everything below."""
+        """Plan: call `then(found, *context)` with those of the znodes that exist, and everything below topics."""
         self._zk.ask([zk.GetDataOp(path) for path in paths], self._read_below_topics, then, context)
 
     def _read_below_topics(
@@ -88,7 +87,7 @@ class ZooKeeperMetadata:
     # --- as records -----------------------------------------------------------------------------------------------
 
     def read_records(self, then: Callable[..., None]) -> None:
-        """Plan: `then(records, in_sync)`: of everything but topics that are being deleted; `processes_in_sync`."""
+        """Plan: call `then(records, in_sync)`, without the topics that are being deleted. See `processes_in_sync`."""
         self._zk.ask(
             [zk.GetChildrenOp(znodes.DELETE_TOPICS), zk.GetChildrenOp(znodes.BROKER_IDS)], self._read_kept, then)
 
@@ -120,15 +119,17 @@ class ZooKeeperMetadata:
         then(taken, self.processes_in_sync(found, begun))
 
     def processes_in_sync(self, found: Found, begun: dict[int, tuple[znodes.BrokerZnode, zk.Stat]]) -> dict[int, str]:
-        """Broker -> the incarnation that the ISRs mean: one that is older than all that list it. Any other may have
-        lost what it had (see `controller`). begun: the brokers' registrations."""
+        """Return broker id -> incarnation id, for brokers that registered before all ISRs that list them were written.
+
+        Any other incarnation may have lost data (see `controller`). `begun` holds the brokers' registrations.
+        """
         younger = dict.fromkeys(
             member for data, stat in found.values() if isinstance(data, znodes.PartitionStateZnode)
             for member in data.isr if member in begun and begun[member][1].czxid > stat.mzxid)
         return {broker_id: data.incarnation_id for broker_id, (data, _) in begun.items() if broker_id not in younger}
 
     def next_producer_id(self, block: znodes.ProducerIdBlockZnode) -> int:
-        """The first that nobody has been given: the one behind the last block handed out (KAFKA-15552)."""
+        """Return the first free producer id: the one after the last allocated block (KAFKA-15552)."""
         return block.first_producer_id + block.block_size
 
 
@@ -141,7 +142,7 @@ def _found(outcomes: list[Outcome]) -> Found:
 def _uninitialised(
     topic: str, znode: znodes.TopicZnode, stat: zk.Stat, found: Found
 ) -> list[TreeNode]:
-    """Partitions that no controller got to: their first replica leads, and all are in sync, for they are empty."""
+    """Invent states for partitions that no controller initialized. They are empty, so all replicas are in sync."""
     return [
         (path, znodes.PartitionStateZnode(replicas[0], 0, 0, replicas), 0, stat.mzxid, stat.mzxid)
         for partition, replicas in znode.replicas

@@ -1,9 +1,11 @@
-"""A broker of ZooKeeper mode, as of 3.9: what differs from KRaft's (KafkaServer, KafkaApis, ReplicaManager,
-ZkMetadataCache).
+"""The parts of a ZooKeeper-mode broker that differ from KRaft, as of 3.9.
 
-The data plane, the groups and the authoriser are those of `fencepost.model.broker`; here is what drives them. Roles
-come by LeaderAndIsr and StopReplica, past the guards of `control_requests`; the image is a cache that UpdateMetadata
-fills (`metadata_cache`), with configurations and ACLs that are read from ZooKeeper when a notification says so
-(`change_notifications`). The process registers, registers again after its session has expired, and asks the controller
-before it ends (`lifecycle`).
+The data plane, the group coordinator and the authorizer come from `fencepost.model.broker`. This package drives them:
+
+- `control_requests` checks and applies LeaderAndIsr, UpdateMetadata and StopReplica.
+- `metadata_cache` replaces the metadata image.
+- `change_notifications` reads configurations and ACLs from ZooKeeper.
+- `lifecycle` registers the broker and runs its controlled shutdown.
+
+Source: KafkaServer, KafkaApis, ReplicaManager, ZkMetadataCache.
 """

@@ -1,9 +1,10 @@
-"""Configurations and ACLs: read from ZooKeeper at the start, and again whenever a notification says that one has
-changed (ZkNodeChangeNotificationListener, ZkConfigManager, AclAuthorizer).
+"""Reads configurations and ACLs from ZooKeeper, at start-up and after each change notification.
 
-Notifications are sequential znodes; each process remembers the last that it has dealt with. A new session reads their
-list again, for its predecessor's watch is gone. What is read is what the znode holds by then, so that a change may be
-seen before its own notification is dealt with, never after the next one of the same entity.
+Notifications are sequential znodes, and each process remembers the last one that it handled. A new session lists them
+again, because the old session's watch is gone. A read returns the znode's current data. So a change may be seen before
+its own notification is handled, but never later than the next notification for the same entity.
+
+Source: ZkNodeChangeNotificationListener, ZkConfigManager, AclAuthorizer.
 """
 
 from collections.abc import Callable
@@ -14,7 +15,7 @@ from fencepost.model.zk_broker.metadata_cache import MetadataCache
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
 
-#: A topic's name or "" -> unclean elections have been allowed there.
+#: Called when unclean election becomes enabled for a topic, or (None) by a broker setting.
 OnUnclean = Callable[[str | None], None]
 _UNCLEAN = "unclean.leader.election.enable"
 #: resource types that have ACLs
@@ -28,14 +29,14 @@ class ChangeNotifications:
         self._client = client
         self._cache = cache
         self._on_unclean = on_unclean
-        #: the parent of the notifications -> the number of the last that was dealt with
+        #: The parent znode of the notifications -> the sequence number of the last one handled.
         self._seen = {znodes.CONFIG_CHANGES: -1, znodes.ACL_CHANGES: -1}
-        #: what could not be read before the session ended
+        #: The reads that the session expiry interrupted.
         self._unread: list[tuple[Callable[..., None], tuple[Any, ...]]] = []
         client.session_listeners.append(self)
 
     def load(self, callback: Callable[..., None], *context: Any) -> None:
-        """Read everything once, then `callback(*context)`; notifications count from before that."""
+        """Read everything once, then call `callback(*context)`. Notifications are watched from before the read."""
         for parent in self._seen:
             self._client.child_handlers[parent] = self._on_children
         listings = [zk.GetChildrenOp(parent) for parent in self._seen]
@@ -62,11 +63,10 @@ class ChangeNotifications:
     # --- notifications ------------------------------------------------------------------------------------------------
 
     def before_initializing_session(self, proceed: Callable[[], None]) -> None:
-        """See `SessionListener`."""
         proceed()
 
     def after_initializing_session(self) -> None:
-        """See `SessionListener`: nobody told of what was written meanwhile, and what was asked is asked again."""
+        """Repeat the interrupted reads, and list the notifications that were written while no watch was set."""
         unread, self._unread = self._unread, []
         for read, arguments in unread:
             read(*arguments)
@@ -134,11 +134,11 @@ def _number(name: str) -> int:
 
 
 def _path_of(data: Any) -> str:
-    """The znode that a notification is about."""
+    """Return the path of the znode that a notification refers to."""
     if isinstance(data, znodes.AclChangeZnode):
         return znodes.acl_path(data.resource_type, data.resource_name)
     return f"{znodes.CONFIG}/{data.entity_path}"
 
 
 def _nothing() -> None:
-    """The cache is all that had to change."""
+    """Do nothing: the read has already updated the cache."""

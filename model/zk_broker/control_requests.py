@@ -1,15 +1,15 @@
-"""What the controller tells a broker: LeaderAndIsr, UpdateMetadata, StopReplica (KafkaApis, ReplicaManager).
+"""Handles the controller's LeaderAndIsr, UpdateMetadata and StopReplica requests (KafkaApis, ReplicaManager).
 
-Every request passes the same guards: it is meant for this incarnation of the broker (its czxid, KIP-380), and it is not
-of a controller older than any that this process has obeyed. LeaderAndIsr and StopReplica are then looked at partition
-by partition: topic id, leader epoch. Which requests were obeyed or refused under which epochs is observed here, by the
-caller of the guards. What the controller has given up is not looked at.
+Every request must pass two checks. Its broker epoch must not be older than this incarnation's (KIP-380), and its
+controller epoch must not be older than any that this process has accepted. LeaderAndIsr and StopReplica are then
+checked per partition, by topic id and leader epoch. The caller of these checks records which requests were accepted or
+fenced. Requests whose connection the controller has closed are dropped.
 
-Requests are handled one at a time (replicaStateChangeLock). One that brings a new partition waits, and with it all
-others, until the topic's configuration is read from ZooKeeper, as Kafka's thread does.
+Requests are handled one at a time (replicaStateChangeLock). As in Kafka, a request with a new partition blocks all
+others until the topic's configuration is read from ZooKeeper.
 
-Left out: 3.9 does not become a follower of a leader that its metadata cache does not know, or of nobody, and goes on as
-it was; here it follows at once, so that no leader outlives its epoch.
+Not modelled: Kafka 3.9 keeps its old role if the new leader is missing or is not in its metadata cache. The model
+becomes a follower at once, so that no leader outlives its epoch.
 """
 
 from collections import deque
@@ -47,8 +47,8 @@ _NAMES = {
 class ControlRequests:
     """The receiving side of the controller's channel.
 
-    controller_epoch: the highest that this process has obeyed, or has found in ZooKeeper as it started.
-    broker_epoch: gives the czxid of the own registration.
+    controller_epoch: the highest epoch that this process has accepted, or read from ZooKeeper at start-up.
+    broker_epoch: returns the czxid of this broker's registration.
     """
 
     def __init__(
@@ -64,30 +64,27 @@ class ControlRequests:
         self._broker_epoch = broker_epoch
         self._read_topics = read_topics
         self._on_topic_deleted = on_topic_deleted
-        #: While a request is handled: the own broker and controller epoch before it, and what it may change if it is
-        #: late.
+        #: For the current request: this broker's broker and controller epochs before it and, if the request is stale,
+        #: the state that it may change.
         self._own = (-1, 0)
         self._before: dict[str, list[int] | None] | None = None
         self._queue: deque[tuple[Callable[..., None], Any, Reply]] = deque()
         self.controller_epoch = 0
 
     def open(self) -> None:
-        """From now on requests are taken."""
+        """Start accepting requests."""
         self._node.handlers.update({
             LeaderAndIsrRequest: self.handle_leader_and_isr, UpdateMetadataRequest: self.handle_update_metadata,
             StopReplicaRequest: self.handle_stop_replica,
         })
 
     def handle_leader_and_isr(self, request: LeaderAndIsrRequest, reply: Reply) -> None:
-        """Lead and follow."""
         self._enqueue(self._leader_and_isr, request, reply)
 
     def handle_update_metadata(self, request: UpdateMetadataRequest, reply: Reply) -> None:
-        """Learn what clients are told."""
         self._enqueue(self._update_metadata, request, reply)
 
     def handle_stop_replica(self, request: StopReplicaRequest, reply: Reply) -> None:
-        """Stop fetching, and delete."""
         self._enqueue(self._stop_replica, request, reply)
 
     def _enqueue(self, handler: Callable[..., None], request: Any, reply: Reply) -> None:
@@ -106,40 +103,43 @@ class ControlRequests:
     # --- guards -------------------------------------------------------------------------------------------------------
 
     def is_abandoned(self, reply: Reply) -> bool:
-        """The controller has closed the connection, and may have sent newer requests since: Kafka does not look."""
+        """Whether the controller has closed the connection, and may have sent newer requests. Kafka does not check."""
         return reply.is_abandoned
 
     def first_controller_epoch(self, written: int) -> int:
-        """Whom a process obeys that has just started: nobody older than the last controller that ZooKeeper knows of.
-        3.9 does not ask, and obeys whoever comes first."""
+        """Return the lowest controller epoch that a new process accepts: the one stored in ZooKeeper.
+
+        Kafka 3.9 does not read it, and accepts the first controller that connects.
+        """
         return written
 
     def is_stale_broker_epoch(self, broker_epoch: int) -> bool:
-        """The request was meant for an earlier incarnation of this broker (KIP-380); -1 says nothing."""
+        """Whether the request was meant for an earlier incarnation of this broker (KIP-380). -1 means unknown."""
         return broker_epoch != -1 and broker_epoch < self._broker_epoch()
 
     def is_stale_leader_and_isr(self, controller_epoch: int) -> bool:
-        """The LeaderAndIsr is of a controller that was replaced."""
+        """Whether the LeaderAndIsr comes from a replaced controller."""
         return controller_epoch < self.controller_epoch
 
     def is_stale_update_metadata(self, controller_epoch: int) -> bool:
-        """The UpdateMetadata is of a controller that was replaced."""
+        """Whether the UpdateMetadata comes from a replaced controller."""
         return controller_epoch < self.controller_epoch
 
     def is_stale_stop_replica(self, controller_epoch: int) -> bool:
-        """The StopReplica is of a controller that was replaced."""
+        """Whether the StopReplica comes from a replaced controller."""
         return controller_epoch < self.controller_epoch
 
     def is_stale_leader_epoch(self, leader_epoch: int, local_epoch: int) -> bool:
-        """The role is not of a newer leader epoch than the replica's own."""
+        """Whether the leader epoch is not newer than the replica's own."""
         return leader_epoch <= local_epoch
 
     def is_stale_stop(self, leader_epoch: int, local_epoch: int) -> bool:
-        """The replica is in a newer leader epoch. A deletion, and a sender without an epoch, stop it all the same."""
+        """Whether the replica has a newer leader epoch. A topic deletion or a request without an epoch is never stale.
+        """
         return leader_epoch not in (EPOCH_DURING_DELETE, NO_EPOCH) and leader_epoch < local_epoch
 
     def _refusal(self, request: Any, is_stale: Callable[[int], bool]) -> str | None:
-        """Why the request as a whole is refused, observed here; a request that is obeyed, when it has been."""
+        """Return and record the error that rejects the whole request, or None if the request is accepted."""
         own_broker, own_controller = self._own = self._broker_epoch(), self.controller_epoch
         error = None
         if self.is_stale_broker_epoch(request.broker_epoch):
@@ -157,7 +157,7 @@ class ControlRequests:
         return error
 
     def _known(self, request: Any) -> dict[str, list[int] | None]:
-        """What this broker knows of that which the request speaks of: partition -> leader and leader epoch."""
+        """Return the local leader and leader epoch of each partition in the request."""
         known: dict[str, list[int] | None] = {}
         if isinstance(request, UpdateMetadataRequest):
             known["controller"] = [self._cache.controller_id]
@@ -172,7 +172,7 @@ class ControlRequests:
         return known
 
     def _observe_obeyed(self, request: Any) -> None:
-        """The request has been obeyed: evidence, where its epochs were not the own ones."""
+        """Record an accepted request, if its epochs differed from this broker's."""
         own_broker, own_controller = self._own
         if (request.broker_epoch, request.controller_epoch) == self._own:
             return
@@ -204,7 +204,7 @@ class ControlRequests:
             self._work_out_roles(request, reply)
 
     def _work_out_roles(self, request: LeaderAndIsrRequest, reply: Reply) -> None:
-        """What it takes depends on how many roles are new."""
+        """Spend the simulated processing time, which grows with the number of new roles, then apply the roles."""
         work_us = self._metadata_work_us * len(request.partitions)
         if self._role_work_us:
             work_us += self._role_work_us * sum(
@@ -243,7 +243,7 @@ class ControlRequests:
         return None
 
     def may_replace_other_topic(self) -> bool:
-        """Whether a log of another topic with that name makes way. No: topics go only when all their logs have."""
+        """Whether to delete a log of an older topic with this name. No: a topic is deleted only after all its logs."""
         return False
 
     def _delete_stray(self, topic: str, topic_id: str, index: int) -> None:

@@ -1,10 +1,10 @@
-"""A broker's life in ZooKeeper mode (KafkaServer.startup, controlledShutdown, shutdown).
+"""The lifecycle of a ZooKeeper-mode broker (KafkaServer.startup, controlledShutdown, shutdown).
 
-STARTING: it makes sure of the znodes that everybody needs and registers in /brokers/ids. If another session holds its
-znode - its own last one, as a rule, which has yet to run out - the process ends, and its supervisor starts it again.
-RUNNING: registered; when its session expires it goes on as it is and registers anew in the next one, under a new broker
-epoch. PENDING_CONTROLLED_SHUTDOWN: it asks the controller to move its leaderships away, some times over. SHUTTING_DOWN:
-it closes its session and ends.
+- STARTING: it creates the persistent znodes and registers in /brokers/ids. If another session holds its znode (usually
+  its own previous session, which has not expired yet), the process exits and its supervisor restarts it.
+- RUNNING: it is registered. After a session expiry it keeps running, and registers again with a new broker epoch.
+- PENDING_CONTROLLED_SHUTDOWN: it asks the controller to move its leaderships, with a limited number of retries.
+- SHUTTING_DOWN: it closes its session and exits.
 """
 
 from typing import Protocol
@@ -23,14 +23,14 @@ GOODBYE_US = 2_000
 
 
 class ZkLifecycleOwner(Protocol):
-    """What the life cycle tells its broker."""
+    """The broker's callbacks from its lifecycle."""
 
     def on_first_registered(self) -> None:
-        """The broker has registered: it may take part in the race, read what it needs and open its listener."""
+        """Continue the start-up: enter the controller election, read configurations and open the listener."""
 
 
 class ZkBrokerLifecycle:
-    """One process, from its start to its end. `shutdown_channel` leads to the controller."""
+    """The lifecycle of one process. `shutdown_channel` connects to the controller."""
 
     def __init__(
         self, node: Node, config: KafkaConfig, client: KafkaZkClient, registrar: BrokerRegistrar, incarnation_id: str,
@@ -70,19 +70,18 @@ class ZkBrokerLifecycle:
 
     @property
     def is_ending(self) -> bool:
-        """Whether the process was asked to end."""
+        """Whether the process is shutting down."""
         return self.state in (PENDING_CONTROLLED_SHUTDOWN, SHUTTING_DOWN)
 
     def begin_running(self) -> None:
-        """The listener is open."""
+        """Enter RUNNING, once the listener is open."""
         if self.state == STARTING:
             self._enter(RUNNING)
 
-    # --- the end ------------------------------------------------------------------------------------------------------
+    # --- shutdown -----------------------------------------------------------------------------------------------------
 
     def begin_controlled_shutdown(self) -> None:
-        """Ask the controller first, as SIGTERM does; a broker that does not run yet ends as by a crash, and leaves its
-        session behind. Harmless if repeated."""
+        """Handle SIGTERM. A broker that is still starting is killed, and leaves its session behind. Idempotent."""
         if self.state == STARTING:
             self._node.kill()
         elif self.state == RUNNING and self._config.controlled_shutdown_enable:
@@ -104,7 +103,7 @@ class ZkBrokerLifecycle:
             self._node.schedule(self._config.controlled_shutdown_retry_backoff_us, self._ask)
 
     def end(self) -> None:
-        """Close the session, and end the process; harmless if repeated."""
+        """Close the session and exit. Idempotent."""
         if self.state != SHUTTING_DOWN:
             self._enter(SHUTTING_DOWN)
             self._client.close()

@@ -1,8 +1,8 @@
-"""What a broker was told of the cluster (ZkMetadataCache): live brokers and partitions by UpdateMetadata,
-configurations and ACLs as read from ZooKeeper.
+"""A ZooKeeper-mode broker's view of the cluster (ZkMetadataCache).
 
-It is no image at an offset: two brokers may know different things in any order, and partitions of one topic may come
-one by one. Brokers in it are alive, which is all that is known of them: their epochs are not.
+Live brokers and partitions come from UpdateMetadata; configurations and ACLs come from ZooKeeper. Unlike a KRaft image,
+the cache has no offset: two brokers may learn things in different orders, and the partitions of a topic may arrive one
+by one. The cache knows which brokers are alive, but not their epochs.
 """
 
 from typing import Any
@@ -15,22 +15,23 @@ from fencepost.model.zk_controller.metadata_records import offset_of
 from fencepost.model.zk_controller.request_batch import LEADER_DURING_DELETE
 from fencepost.model.zk_controller.znodes import AclZnode, ConfigZnode
 
-#: A partition of which nothing was told yet.
+#: Stands for a partition that no UpdateMetadata has described yet.
 _UNTOLD = PartitionRegistration((), (), (), (), NO_LEADER, -1, -1, "RECOVERED", (), ())
 
 
 def registration(state: PartitionState) -> PartitionRegistration:
-    """A partition's state as the data plane knows it."""
+    """Convert a partition state to the data plane's format."""
     return PartitionRegistration(
         state.replicas, state.isr, state.adding_replicas, state.removing_replicas, state.leader, state.leader_epoch,
         state.partition_epoch, state.leader_recovery_state, (), ())
 
 
 class MetadataCache(MetadataImage):
-    """The image that the shared parts of a broker read. controller_id: of the last UpdateMetadata, -1 before.
+    """The metadata image of a ZooKeeper-mode broker.
 
-    quorum: who knows the leader of the metadata quorum, on a broker that is in a migration.
-    is_under_quorum: the last UpdateMetadata came from a controller of the quorum (KRaftCachedControllerId).
+    controller_id: the sender of the last UpdateMetadata; -1 before the first.
+    quorum: on a migrating broker, locates the leader of the KRaft quorum.
+    is_under_quorum: whether the last UpdateMetadata came from a KRaft controller (KRaftCachedControllerId).
     """
 
     __slots__ = ("_acls_offsets", "controller_id", "is_under_quorum", "quorum")
@@ -58,16 +59,16 @@ class MetadataCache(MetadataImage):
         return len(known) >= partitions and all(partition.leader >= 0 for partition in known[:partitions])
 
     def topic_partitions(self, topic_id: str) -> list[PartitionRegistration]:
-        """A topic's partitions by index; those not told of yet have no leader."""
+        """Return a topic's partitions by index. Those that are still unknown have no leader."""
         count = self.partition_counts.get(topic_id, 0)
         return [self.partitions.get((topic_id, index), _UNTOLD) for index in range(count)]
 
     def acls_offset(self, resource_type: str, resource_name: str) -> int:
-        """After the transaction that wrote the resource's ACLs as they were read."""
+        """Return the offset after the transaction that wrote the cached ACLs of the resource."""
         return self._acls_offsets.get((resource_type, resource_name), 0)
 
     def _set(self, table: str, key: Any, value: Any, undo: list[Undo] | None) -> None:
-        """As in the image, but nobody compares caches by their digests or asks what has changed."""
+        """Set a row, without the digest and the change tracking that only a KRaft image needs."""
         rows = getattr(self, table)
         if value is None:
             rows.pop(key, None)
@@ -77,7 +78,7 @@ class MetadataCache(MetadataImage):
     # --- UpdateMetadata -----------------------------------------------------------------------------------------------
 
     def update(self, request: UpdateMetadataRequest) -> list[str]:
-        """Take over what the request says; the names of topics that are gone."""
+        """Apply the request, and return the names of the deleted topics."""
         self.controller_id, self.is_under_quorum = request.controller_id, request.is_kraft_controller
         for broker_id in [broker_id for broker_id in self.brokers if broker_id not in request.live_brokers]:
             self._set("brokers", broker_id, None, None)
@@ -124,7 +125,7 @@ class MetadataCache(MetadataImage):
     # --- what was read from ZooKeeper ---------------------------------------------------------------------------------
 
     def set_config(self, resource_type: str, resource_name: str, znode: ConfigZnode | None) -> None:
-        """The resource's configuration is this; None: there is none."""
+        """Replace the resource's configuration. None removes it."""
         entries = {} if znode is None else dict(znode.entries)
         resource = (resource_type, resource_name)
         for key in [key for key in self.configs if key[:2] == resource and key[2] not in entries]:
@@ -133,7 +134,7 @@ class MetadataCache(MetadataImage):
             self._set("configs", (*resource, name), value, None)
 
     def set_acls(self, resource_type: str, resource_name: str, znode: AclZnode | None, zxid: int) -> None:
-        """The resource's ACLs are these, written by the transaction `zxid`; None: there are none."""
+        """Replace the resource's ACLs with those that the transaction `zxid` wrote. None removes them."""
         resource = (resource_type, resource_name)
         entries = () if znode is None else tuple((*entry, *resource) for entry in znode.entries)
         for acl in [acl for acl in self.acls if acl[3:] == resource and acl not in entries]:

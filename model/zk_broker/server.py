@@ -1,10 +1,9 @@
-"""A broker in ZooKeeper mode: the components of one process, its controller among them.
+"""A ZooKeeper-mode broker: the components of one process, including its controller.
 
-The listener opens when the broker is registered and has read configurations and ACLs. Administration that the
-controller must do is passed on to it by the broker that was asked, once it is authorised.
+The listener opens once the broker has registered and has read the configurations and ACLs.
 
-Left out: in 3.9 a client looks up the controller in its metadata and sends such requests there itself; here the broker
-that it asks passes them on, once, which is one hop more and the same answer.
+In Kafka 3.9, a client sends admin requests for the controller directly to the controller. In the model, the broker that
+receives such a request authorizes it and forwards it once. That adds one hop and gives the same response.
 """
 
 from collections.abc import Callable
@@ -32,12 +31,12 @@ from fencepost.model.zk_controller.log_directory_events import notify_controller
 from fencepost.model.zk_controller.registration import BrokerRegistrar
 from fencepost.model.zookeeper.client import ClientTimeouts, ZooKeeperClient
 
-#: Administration that any broker does by writing to ZooKeeper; the rest is the controller's.
+#: The admin operations that any broker executes by writing to ZooKeeper. The others go to the controller.
 _ANYWHERE = ("alter-config", "alter-client", "create-acl", "delete-acl")
 
 
 class ZkBrokerServer(KafkaApis):
-    """One broker process. servers: the ensemble. chroot: "" or the path below which this cluster's znodes are."""
+    """One broker process. `servers` is the ZooKeeper ensemble; `chroot` is the cluster's root path, or ""."""
 
     image: MetadataCache
 
@@ -72,7 +71,6 @@ class ZkBrokerServer(KafkaApis):
         self._admin_channel = NoRetryChannel(node, config, cache, "forwarding")
 
     def start(self) -> None:
-        """Begin the broker's life."""
         self.lifecycle.start()
 
     def on_log_directory_failure(self) -> None:
@@ -113,26 +111,26 @@ class ZkBrokerServer(KafkaApis):
     # --- what differs by mode -----------------------------------------------------------------------------------------
 
     def controller_id(self) -> int:
-        """Who updated this broker's metadata last."""
+        """Return the controller that sent the last UpdateMetadata."""
         return self.image.controller_id
 
     def metadata_offset(self) -> int:
-        """Always -1: what a broker knows here has no offset."""
+        """Return -1: ZooKeeper-mode metadata has no offset."""
         return -1
 
     def administer(self, request: AdminRequest, callback: Callable[..., None], *context: Any) -> None:
-        """Do it here, or have the controller's broker do it."""
+        """Execute an admin request, or forward it to the controller's broker."""
         if request.operation in _ANYWHERE:
             self._admin.execute(request.operation, request.arguments, _Answer(callback, context))
         else:
             self._admin_channel.send(EnvelopeRequest(self._node.node_id, request), callback, *context)
 
     def _handle_envelope(self, envelope: EnvelopeRequest, reply: Reply) -> None:
-        """Another broker has authorised this."""
+        """Execute an admin request that another broker has authorized and forwarded."""
         self._admin.execute(envelope.request.operation, envelope.request.arguments, reply.send)
 
     def _handle_describe(self, request: data.DescribeRequest, reply: Reply) -> None:
-        """A topic's configuration is read from ZooKeeper by whoever is asked."""
+        """Describe a configuration by reading it from ZooKeeper. Any broker does this."""
         if request.what == "acls" or not self.authorizer.authorise(
             request.principal, "DESCRIBE", request.resource_type, request.resource_name
         ):
@@ -151,14 +149,14 @@ class ZkBrokerServer(KafkaApis):
         else:
             reply.send(data.DescribeResponse(errors.UNKNOWN_SERVER_ERROR))
 
-    # --- beginnings ---------------------------------------------------------------------------------------------------
+    # --- start-up -----------------------------------------------------------------------------------------------------
 
     def _on_registered(self, broker_epoch: int) -> None:
         self.replica_manager.on_registered(broker_epoch)
         self.producer_ids.broker_epoch = broker_epoch
 
     def on_first_registered(self) -> None:
-        """See `ZkLifecycleOwner`: race for the controller's office, and get ready to be told roles."""
+        """Enter the controller election, and load what is needed to accept control requests."""
         self.controller.start()
         self._changes.load(self._ask_for_controller_epoch)
 
@@ -182,7 +180,7 @@ class ZkBrokerServer(KafkaApis):
 
 
 class _Answer:
-    """A callback with its context, for who calls back with one argument."""
+    """Binds a callback to its context, for callers that pass only the response."""
 
     __slots__ = ("_callback", "_context")
 

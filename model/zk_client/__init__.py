@@ -1,1 +1,1 @@
-"""Clients of the time before Kafka 0.9: they find brokers through ZooKeeper and keep their consumer groups there."""
+"""Clients older than Kafka 0.9, which find brokers through ZooKeeper and keep their consumer groups there."""

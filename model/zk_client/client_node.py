@@ -1,8 +1,8 @@
-"""A client of the time before 0.9: a `ClientNode` that finds brokers in /brokers/ids and consumes by way of ZooKeeper.
+"""A client older than Kafka 0.9: a `ClientNode` that finds brokers in /brokers/ids and consumes through ZooKeeper.
 
-It begins its first operation once it has found a broker. Afterwards it asks any of those that it found last, and finds
-anew when the list changes. Each consumer has a session of its own, as each ZookeeperConsumerConnector had; the client's
-other reads, of brokers and of offsets, share one.
+It starts its first operation once it has found a broker, and rereads the broker list whenever that changes. Each
+consumer has its own session, like a ZookeeperConsumerConnector. The client's other reads, of brokers and offsets, share
+one session.
 """
 
 from typing import Any
@@ -19,12 +19,12 @@ from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
 from fencepost.model.zk_controller.znodes import BROKER_IDS
 from fencepost.model.zookeeper.client import ClientTimeouts, ZooKeeperClient
 
-#: Requests of one session that are under way at once.
+#: The maximum number of requests in flight for one session.
 _MAX_IN_FLIGHT = 10
 
 
 class ZkClientNode(ClientNode):
-    """One client. servers: the ensemble. keeper: its own session, not its consumer's."""
+    """One client. `servers` is the ZooKeeper ensemble. `keeper` is its own connection, not its consumer's."""
 
     keeper: KafkaZkClient
 
@@ -40,7 +40,7 @@ class ZkClientNode(ClientNode):
         self._keepers = 0
 
     def on_start(self) -> None:
-        """Look for brokers first."""
+        """Start by discovering the brokers."""
         self.bootstrap = ()
         self.keeper = self.make_keeper()
         self.keeper.session_listeners.append(_Rediscovery(self))
@@ -50,17 +50,16 @@ class ZkClientNode(ClientNode):
         super().on_start()
 
     def make_keeper(self) -> KafkaZkClient:
-        """A new session layer, not yet started, with connections of its own."""
+        """Return a new, unstarted ZooKeeper client with its own connections."""
         self._keepers += 1
         return KafkaZkClient(self, _MAX_IN_FLIGHT, _Sessions(self, self._keepers))
 
     def make_session(self, listener: KafkaZkClient, keeper: int) -> ZooKeeperClient:
-        """A new session of one session layer."""
+        """Return a new session for the ZooKeeper client with this number."""
         channel = f"{zk.CLIENT_CHANNEL} {keeper}"
         return ZooKeeperClient(self, self._timeouts, self._servers, "", listener, channel=channel)
 
     def make_consumer(self) -> Consumer:
-        """See `ClientNode`."""
         return ZkConsumer(self)
 
     # --- brokers ------------------------------------------------------------------------------------------------------
@@ -73,7 +72,7 @@ class ZkClientNode(ClientNode):
         self.discover()
 
     def _on_brokers(self, outcomes: list[Outcome]) -> None:
-        """When all are gone the last ones known are still worth a try; before the first broker there is no list."""
+        """Update the broker list. An empty list keeps the last known brokers; a missing znode is read again later."""
         result = outcomes[0].result
         if result.error == zk.NONODE:
             self.schedule(self.config.retry_backoff_us, self.discover)
@@ -81,7 +80,7 @@ class ZkClientNode(ClientNode):
             self.bootstrap = tuple(int(name) for name in result.value)
 
     def begin_next(self) -> None:
-        """Nothing can be asked of anybody before a broker is known."""
+        """Start the next operation, or wait until a broker is known."""
         if self.bootstrap:
             super().begin_next()
         else:
@@ -89,7 +88,7 @@ class ZkClientNode(ClientNode):
 
 
 class _Sessions:
-    """Makes the sessions of one session layer, one after the other."""
+    """The session factory of one ZooKeeper client."""
 
     def __init__(self, client: ZkClientNode, keeper: int) -> None:
         self._client = client
@@ -100,15 +99,13 @@ class _Sessions:
 
 
 class _Rediscovery:
-    """In a new session the watch is to be set again."""
+    """Sets the watch on the broker list again in each new session."""
 
     def __init__(self, client: ZkClientNode) -> None:
         self._client = client
 
     def before_initializing_session(self, proceed: Any) -> None:
-        """Nothing has to end first."""
         proceed()
 
     def after_initializing_session(self) -> None:
-        """Read again."""
         self._client.discover()

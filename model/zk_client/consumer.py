@@ -1,8 +1,7 @@
-"""The consuming side of a client before Kafka 0.9: membership and offsets in ZooKeeper, records from the brokers.
+"""The consumer before Kafka 0.9: membership and offsets are in ZooKeeper, and records come from the brokers.
 
-What the application sees is the same as with `fencepost.model.client.consumer`, and so are its operations. A commit
-writes the offsets of the partitions that the consumer believes to own, without asking whether it still does. The
-instance ids of static members mean nothing here.
+It has the same operations as `fencepost.model.client.consumer`. A commit writes the offsets of the partitions that the
+consumer believes it owns, without checking that it still does. Instance ids of static members are ignored.
 """
 
 from typing import TYPE_CHECKING, Any
@@ -21,13 +20,11 @@ from fencepost.model.zk_client.stored_offsets import Fetched, StoredOffsets
 if TYPE_CHECKING:
     from fencepost.model.zk_client.client_node import ZkClientNode
 
-#: Between the two writes of a dual commit; the nemesis may strike here.
+#: The failpoint between the two writes of a dual commit.
 COMMIT_ANSWERED = "consumer.commit-answered"
 
 
 class ZkConsumer(Consumer):
-    """See `Consumer`."""
-
     _client: "ZkClientNode"
     member: ZkGroupMember | None
 
@@ -35,12 +32,10 @@ class ZkConsumer(Consumer):
         super().__init__(client)
 
     def make_member(self, group: str, topics: tuple[str, ...], instance_id: str | None) -> ZkGroupMember:
-        """See `Consumer`."""
         return ZkGroupMember(self._client, group, topics, instance_id)
 
     def finish(self, fetches: PollFetches) -> None:
-        """What was fetched before a rebalance is not handed out after it: the queues were cleared. This consumer knows
-        nothing of leader epochs."""
+        """Complete a poll. Records fetched before a rebalance are dropped, and leader epochs are not used."""
         fetches.epochs = {}
         if fetches.held is not fetches.member.positions:
             fetches.positions, fetches.records = {}, {}
@@ -49,7 +44,7 @@ class ZkConsumer(Consumer):
     # --- committing ---------------------------------------------------------------------------------------------------
 
     def commit(self, operation: Operation) -> None:
-        """Commit the positions in the partitions that this consumer believes to own."""
+        """Commit the positions of the partitions that this consumer believes it owns."""
         client, member = self._client, self.member
         if member is None or member.group != operation.data["group"]:
             client.skip()
@@ -74,7 +69,7 @@ class ZkConsumer(Consumer):
         self, response: messages.OffsetCommitResponse, operation: Operation, member: Any,
         request: messages.OffsetCommitRequest,
     ) -> None:
-        """Dual commit: the broker has it; ZooKeeper comes next, in the consumer's own time."""
+        """Continue a dual commit: the broker has accepted it, so write it to ZooKeeper next."""
         facts: dict[str, Any] = {"record_offset": response.record_offset, "partition": response.partition}
         offsets = {place: offset for place, offset, _ in request.offsets}
         self._client.at_point(COMMIT_ANSWERED)
@@ -110,7 +105,7 @@ class ZkConsumer(Consumer):
     # --- reading committed offsets ------------------------------------------------------------------------------------
 
     def fetch_offsets(self, operation: Operation) -> None:
-        """Read the group's committed offsets from where they are kept, again and again until that succeeds."""
+        """Read the group's committed offsets, and retry until that succeeds."""
         data, client = operation.data, self._client
         self.invoke_fetch(operation)
         offsets = StoredOffsets(client, OffsetZnodes(client.keeper, data["group"]), data["group"])
@@ -139,7 +134,7 @@ class ZkConsumer(Consumer):
 
 
 def _described(fetched: Fetched) -> dict[str, Any]:
-    """What was fetched, as histories have it."""
+    """Convert fetched offsets to the history's format."""
     value: dict[str, Any] = {
         "offsets": {partition_name(place): offset for place, offset in fetched.offsets.items()},
         "zxids": {partition_name(place): reading[1] for place, reading in fetched.readings.items()}}

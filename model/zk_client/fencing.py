@@ -1,9 +1,8 @@
-"""What the consumer before 0.9 lacked: owners of partitions whose commits fence those of the owners before them.
+"""The offset fencing that the consumer before Kafka 0.9 lacked.
 
-Whoever claims a partition creates the owner's znode and sets the offset's znode anew in one multi, which demands that
-nobody has written the offset since it was read; each commit demands the version that the claim or the commit before it
-left. So a claim begins with the last commit there is, and afterwards no former owner's commit succeeds. A commit that
-gets no answer is not sent again: nobody knows what became of it.
+A claim is one multi that creates the owner znode and rewrites the offset znode, provided that the offset has not
+changed since it was read. Each commit requires the version that the claim or the previous commit produced. So a new
+owner starts from the latest commit, and a former owner's commits fail. A commit without a response is indeterminate.
 """
 
 from collections.abc import Callable, Mapping
@@ -17,7 +16,7 @@ from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
 
 
 class OffsetFence:
-    """The versions of the offsets' znodes as one owner's claims and commits have left them."""
+    """Tracks the versions of the offset znodes that one owner's claims and commits produced."""
 
     def __init__(self, keeper: KafkaZkClient, group: str) -> None:
         self._keeper = keeper
@@ -25,14 +24,14 @@ class OffsetFence:
         self._versions: dict[TopicPartition, int] = {}
 
     def claim(self, place: TopicPartition, owner: str, offset: int, version: int) -> zk.MultiOp:
-        """Claim a partition whose offset was read under this version (-1: it had no znode)."""
+        """Return the multi that claims a partition whose offset was read at `version` (-1: no znode)."""
         path = partition_path(self._group, OFFSETS, place)
         own: zk.MultiPart = zk.CreateOp(partition_path(self._group, OWNERS, place), owner, True)
         mark: zk.MultiPart = zk.SetDataOp(path, str(offset), version)
         return zk.MultiOp((own, zk.CreateOp(path, str(NO_OFFSET)) if version == NO_OFFSET else mark))
 
     def claimed(self, place: TopicPartition, result: zk.ZkResult) -> None:
-        """The claim has succeeded."""
+        """Record the version after a successful claim."""
         assert result.results is not None
         mark = result.results[1].stat
         self._versions[place] = 0 if mark is None else mark.version
@@ -40,8 +39,10 @@ class OffsetFence:
     def write(
         self, offsets: Mapping[TopicPartition, int], then: Callable[..., None], *args: Any
     ) -> None:
-        """Commit all of these or none; `then({place: zxid}, error or None, *args)` follows. BADVERSION: none, for
-        certain; any other error leaves it open."""
+        """Commit atomically, then call `then({partition: zxid}, error or None, *args)`.
+
+        BADVERSION means that nothing was written. Any other error is indeterminate.
+        """
         if not offsets:
             then({}, None, *args)
             return
@@ -56,7 +57,7 @@ class OffsetFence:
     ) -> None:
         _, result, resent = outcomes[0]
         if result.error is not None or result.results is None:
-            # After an answer that was lost a bad version may be the first attempt's own work.
+            # After a lost response, BADVERSION may be caused by our own first attempt.
             then({}, zk.CONNECTIONLOSS if resent else result.error, *args)
             return
         written: dict[TopicPartition, int] = {}

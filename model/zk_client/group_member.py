@@ -1,18 +1,16 @@
-"""One consumer of a group that keeps itself in ZooKeeper (ZookeeperConsumerConnector of Kafka 0.8.2).
+"""A member of a ZooKeeper-based consumer group (ZookeeperConsumerConnector of Kafka 0.8.2).
 
-There is no coordinator and no generation: every consumer registers under /consumers/<group>/ids, watches that list and
-the topics, and at each change works out for itself which partitions are its own (`rebalance`). Where another still
-holds one, it tries again after a pause, a limited number of times; then it owns nothing until something changes or the
-application asks again.
+There is no coordinator and no generation. Every consumer registers under /consumers/<group>/ids and watches that list
+and the topics. After each change it computes its own partitions (see `rebalance`). If another consumer still holds one,
+it retries a limited number of times. After that it owns nothing until something changes or the application polls again.
 
-When its session expires others take over; the consumer learns of that only when it reaches a server again. Then it
-registers in a new session and begins with nothing. Until then it goes on as it was, and commits.
+When its session expires, other consumers take over. It learns that only when it reaches a server again, and keeps
+consuming and committing until then. It then registers in a new session, with no partitions.
 
-With `fencepost.offsets.zookeeper.fencing` its claims fence former owners (`fencing`), as no Kafka ever did.
+With `fencepost.offsets.zookeeper.fencing`, its claims fence former owners (see `fencing`). Kafka never had this.
 
-Left out: automatic commits (as for today's consumer), several streams in one consumer, topic filters, the round-robin
-assignment, and that a release which a new session sends again may delete another's claim (an attempt ends with its
-session here).
+Not modelled: automatic commits, several streams in one consumer, topic filters, round-robin assignment, and a release
+that is resent in a new session and deletes another consumer's claim (here an attempt ends with its session).
 """
 
 from collections.abc import Callable
@@ -35,14 +33,15 @@ if TYPE_CHECKING:
 
 
 class ZkGroupMember:
-    """A consumer from its registration to its end.
+    """A consumer, from its registration until it closes.
 
-    assignment: the partitions that it owns. positions: where it reads on in each of them.
-    joined: it owns its partitions and knows of no change since. committed: by partition, what it wrote last or found
-        there when it began; an equal commit is not written again.
+    assignment: the partitions that it owns.
+    positions: the next offset to read in each of them.
+    joined: whether it owns its partitions and knows of no later change.
+    committed: by partition, the offset that it last wrote or read. An equal commit is not written again.
     """
 
-    #: There is none.
+    #: These groups have no generations.
     generation = NO_GENERATION
 
     def __init__(
@@ -61,7 +60,7 @@ class ZkGroupMember:
         self._waiting: tuple[Operation, Callable[..., None]] | None = None
         self._closed = False
         self._registered = self._triggered = self._lacks_brokers = False
-        #: sessions begun: an answer in an earlier one is not looked at
+        #: The number of the current session. Responses from earlier sessions are ignored.
         self._sessions = 0
         self._attempt: RebalanceAttempt | None = None
         self._tries = 0
@@ -78,7 +77,7 @@ class ZkGroupMember:
         self._register(self._sessions)
 
     def close(self, leave: bool) -> None:
-        """The consumer ends: in order, and its znodes with it, or as by a crash, and they stay for a while."""
+        """Close the consumer. With `leave` its znodes are deleted; otherwise they stay until the session expires."""
         self._closed = True
         self._waiting = None
         self._give_up_attempt()
@@ -89,11 +88,11 @@ class ZkGroupMember:
             self._keeper.abandon()
 
     def note_answer(self, coordinator: int, error: str | None) -> None:
-        """What an answer of the broker that keeps offsets says of its office."""
+        """Update the coordinator cache from a response of the offsets coordinator."""
         self._client.coordinators.note_answer(self.group, coordinator, error)
 
     def when_joined(self, operation: Operation, then: Callable[..., None]) -> None:
-        """Go on with `then(operation, member)` once the member owns its partitions, if the operation is open then."""
+        """Call `then(operation, member)` once the member owns its partitions, if the operation is still open."""
         if self.joined:
             then(operation, self)
             return
@@ -103,7 +102,7 @@ class ZkGroupMember:
             self._rebalance()
 
     def write_offsets(self, offsets: dict[TopicPartition, int], then: Callable[..., None], *args: Any) -> None:
-        """Write them to ZooKeeper; `then({place: zxid}, error or None, *args)` follows."""
+        """Write the offsets to ZooKeeper, then call `then({partition: zxid}, error or None, *args)`."""
         if self._fence is None:
             self._znodes.write(offsets, then, None, *args)
         else:
@@ -118,11 +117,10 @@ class ZkGroupMember:
     # --- the session --------------------------------------------------------------------------------------------------
 
     def before_initializing_session(self, proceed: Callable[[], None]) -> None:
-        """Nothing has to end first."""
         proceed()
 
     def after_initializing_session(self) -> None:
-        """Its znodes are gone, and others may own what it did: begin with nothing."""
+        """Register again with no partitions: the old znodes are gone, and other consumers may own them."""
         if not self._closed:
             self._sessions += 1
             self._give_up_attempt()
@@ -139,7 +137,7 @@ class ZkGroupMember:
         self._keeper.request_all(operations, self._on_registered, session)
 
     def _on_registered(self, outcomes: list[Outcome], session: int) -> None:
-        """Its own last session's znode may still be there: it waits until that is gone (ZKCheckedEphemeral)."""
+        """If the znode of its previous session still exists, wait until that is gone (ZKCheckedEphemeral)."""
         result = outcomes[-1].result
         if result.error == zk.NODEEXISTS:
             self._keeper.request_all(
@@ -165,13 +163,13 @@ class ZkGroupMember:
             self._rebalance()
 
     def _on_change(self, event: zk.WatchEvent) -> None:
-        """The consumers of the group, or the partitions of a topic, have changed."""
+        """Rebalance, because the group's members or a topic's partitions have changed."""
         self._triggered = True
         if self._registered and self._attempt is None:
             self._rebalance()
 
     def _on_brokers_change(self, event: zk.WatchEvent) -> None:
-        """Brokers matter only when there were none."""
+        """Rebalance only if the last attempt found no brokers."""
         if self._lacks_brokers:
             self._on_change(event)
 
@@ -194,12 +192,11 @@ class ZkGroupMember:
             self._attempt = None
 
     def on_release(self) -> None:
-        """See `AttemptOwner`: what it does not own it does not commit."""
+        """Drop the assignment, so that its offsets are no longer committed."""
         self.assignment, self.positions, self.committed = (), {}, {}
         self.joined = False
 
     def on_owned(self, own: Places, fetched: Fetched) -> None:
-        """See `AttemptOwner`."""
         self.assignment = own
         self.positions = {place: max(0, fetched.offsets[place]) for place in own}
         self.committed = {place: fetched.offsets[place] for place in own if fetched.offsets[place] != NO_OFFSET}
@@ -210,12 +207,11 @@ class ZkGroupMember:
             waiting[1](waiting[0], self)
 
     def on_no_brokers(self) -> None:
-        """See `AttemptOwner`."""
         self._lacks_brokers = True
         self._end()
 
     def on_failed(self) -> None:
-        """Try again after a pause; after so many tries only if something changes, or somebody waits."""
+        """Retry after a backoff. After the maximum retries, retry only if something changed or an operation waits."""
         waits = self._waiting is not None and self._waiting[0].is_open
         if self._tries < self._config.rebalance_max_retries or self._triggered or waits:
             self._client.schedule(self._config.rebalance_backoff_us, self._try_again, self._attempt)
@@ -227,7 +223,7 @@ class ZkGroupMember:
             self._try()
 
     def _end(self) -> None:
-        """The attempt has come to its end; if anything has changed since it began, the next one begins at once."""
+        """End the attempt. If anything changed while it ran, start the next one at once."""
         self._attempt = None
         if self._triggered:
             self._rebalance()

@@ -1,9 +1,8 @@
-"""A group's offsets in ZooKeeper, as the consumer before 0.9 reads and writes them (ZkUtils.updatePersistentPath).
+"""Reads and writes a group's offsets in ZooKeeper like the consumer before 0.9 (ZkUtils.updatePersistentPath).
 
-A write names no version and nobody looks at who owns the partition: whoever writes last has committed. What the session
-loses, or what was under way when it expired, is written again in the next one, as often as it takes (ZkClient's
-retryUntilConnected): that is how a zombie's commit gets through. Reads are served by whatever server the client is
-connected to, and may be old.
+A write checks neither a version nor the partition's owner, so the last write wins. A write that is lost, or in flight
+when the session expires, is retried in the next session until it succeeds (ZkClient.retryUntilConnected). That is how a
+zombie's commit gets through. Reads go to the connected server, and may be stale.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -14,15 +13,15 @@ from fencepost.model.protocol.group import TopicPartition
 from fencepost.model.zk_client.znodes import OFFSETS, parents_of, partition_path
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
 
-#: What is read where there is no znode.
+#: The offset of a partition without a znode.
 NO_OFFSET = -1
 
-#: place -> (offset, zxid up to which the server that answered had come, znode version or -1)
+#: Partition -> (offset, zxid of the responding server, znode version or -1).
 Readings = dict[TopicPartition, tuple[int, int, int]]
 
 
 class OffsetZnodes:
-    """The offsets of one group, by way of one client of ZooKeeper. After `stop` nothing is tried again or told."""
+    """The offsets of one group, accessed through one ZooKeeper client."""
 
     def __init__(self, keeper: KafkaZkClient, group: str) -> None:
         self._keeper = keeper
@@ -30,11 +29,11 @@ class OffsetZnodes:
         self._stopped = False
 
     def stop(self) -> None:
-        """Whoever asked is gone."""
+        """Stop all retries and callbacks."""
         self._stopped = True
 
     def path(self, place: TopicPartition) -> str:
-        """Where the offset is."""
+        """Return the path of the partition's offset znode."""
         return partition_path(self._group, OFFSETS, place)
 
     # --- reading ------------------------------------------------------------------------------------------------------
@@ -72,7 +71,7 @@ class OffsetZnodes:
     # --- writing ------------------------------------------------------------------------------------------------------
 
     def write(self, offsets: Mapping[TopicPartition, int], then: Callable[..., None], *args: Any) -> None:
-        """Write each offset, whatever is there; `then({place: zxid}, *args)` follows."""
+        """Write each offset unconditionally, then call `then({partition: zxid}, *args)`."""
         left = {self.path(place): (place, offset) for place, offset in offsets.items()}
         self._write(left, {}, {}, then, args)
 

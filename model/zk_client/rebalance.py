@@ -1,9 +1,13 @@
-"""One attempt of a consumer at its share of the group's partitions (ZKRebalancerListener.rebalance of Kafka 0.8.2).
+"""One rebalance attempt of a consumer (ZKRebalancerListener.rebalance of Kafka 0.8.2).
 
-In this order: see that there are brokers; release what it owned; read who is in the group and how many partitions each
-topic has, which arms the watches again; work out its share (the range assignment); read the offsets; claim each
-partition by an ephemeral znode. All of them or none: where another still holds one, what was claimed is released again
-and the attempt has failed. A commit that comes between the reading and the claim is missed.
+1. Check that brokers exist.
+2. Release the owned partitions.
+3. Read the group's members and each topic's partition count, which also sets the watches again.
+4. Compute the range assignment, and read the offsets.
+5. Claim each partition with an ephemeral znode.
+
+If another consumer still holds a partition, all claims are released and the attempt fails. A commit between steps 4 and
+5 is missed.
 """
 
 from collections.abc import Callable
@@ -24,23 +28,23 @@ Places = tuple[TopicPartition, ...]
 
 
 class AttemptOwner(Protocol):
-    """Who is told when it gives up what it owned, and how the attempt ended: once, unless it was cancelled."""
+    """The callbacks of an attempt. Unless it is cancelled, it ends with exactly one of the last three."""
 
     def on_release(self) -> None:
-        """What it owned is about to be released; until now it was its own to commit."""
+        """The owned partitions are about to be released."""
 
     def on_owned(self, own: Places, fetched: Fetched) -> None:
-        """All of the share is claimed."""
+        """All assigned partitions were claimed."""
 
     def on_no_brokers(self) -> None:
-        """There is no broker: nothing was done."""
+        """No broker is registered, so nothing was done."""
 
     def on_failed(self) -> None:
-        """Nothing is claimed."""
+        """The attempt failed, and holds no claims."""
 
 
 class RebalanceAttempt:
-    """One attempt. owned: what the consumer has to release. fence: None for claims that fence nobody."""
+    """One attempt. `owned` is what the consumer must release first. `fence` is None if claims do not fence."""
 
     def __init__(
         self, member: "ZkGroupMember", keeper: KafkaZkClient, offsets: StoredOffsets, fence: OffsetFence | None,
@@ -58,11 +62,10 @@ class RebalanceAttempt:
         self._cancelled = False
 
     def cancel(self) -> None:
-        """Nothing follows any more."""
+        """Stop the attempt, without further callbacks."""
         self._cancelled = True
 
     def begin(self) -> None:
-        """Look for brokers first."""
         self._ask([zk.GetChildrenOp(BROKER_IDS)], self._on_brokers)
 
     def _ask(self, operations: list[zk.Operation], then: Callable[..., None], *args: object) -> None:
@@ -82,7 +85,7 @@ class RebalanceAttempt:
             self._release(self._owned, self._read_group)
 
     def _release(self, places: Places, then: Callable[[], None]) -> None:
-        """Give partitions up, then go on."""
+        """Release the partitions, then call `then`."""
         operations: list[zk.Operation] = [zk.DeleteOp(partition_path(self._group, OWNERS, place)) for place in places]
         if operations:
             self._ask(operations, self._on_released, then)
@@ -107,7 +110,7 @@ class RebalanceAttempt:
             self._owner.on_failed()
             return
         if missing:
-            # For the watch that waits for the topic's creation.
+            # Set the watch for the topic's creation.
             self._ask([zk.ExistsOp(topic_path(topic)) for topic in missing], self._on_looked)
         counts = {
             topic: 0 if result.error is not None else len(result.value.replicas)
@@ -118,11 +121,11 @@ class RebalanceAttempt:
 
     @staticmethod
     def _on_looked(outcomes: list[Outcome]) -> None:
-        """The watches tell."""
+        """Do nothing: the read only sets the watches."""
 
     def _on_consumers(self, outcomes: list[Outcome], consumers: tuple[str, ...], counts: dict[str, int]) -> None:
         if any(outcome.result.error is not None for outcome in outcomes):
-            self._owner.on_failed()  # one has left meanwhile
+            self._owner.on_failed()  # a member has just left
             return
         topics = {name: outcome.result.value for name, outcome in zip(consumers, outcomes, strict=True)}
         own = tuple(
@@ -159,7 +162,7 @@ class RebalanceAttempt:
         return self._fence.claim(place, self._id, offset, version)
 
     def _on_claimed(self, outcomes: list[Outcome], own: Places, fetched: Fetched) -> None:
-        """An answer that was lost may have been a claim of one's own: that is looked at."""
+        """Collect the claims. After a lost response, NODEEXISTS may be our own claim, so read its owner."""
         claimed: list[TopicPartition] = []
         doubtful: list[TopicPartition] = []
         for place, (_, result, resent) in zip(own, outcomes[len(outcomes) - len(own):], strict=True):
@@ -180,7 +183,7 @@ class RebalanceAttempt:
         self, outcomes: list[Outcome], own: Places, claimed: list[TopicPartition], doubtful: list[TopicPartition],
         fetched: Fetched,
     ) -> None:
-        """With a fence a claim whose version is not known is of no use."""
+        """Count our own claims. With fencing the attempt still fails, because their versions are unknown."""
         mine = [
             place for place, (_, result, _) in zip(doubtful, outcomes, strict=True)
             if result.stat is not None and result.stat.ephemeral_owner == self._keeper.session_id]
@@ -195,8 +198,10 @@ class RebalanceAttempt:
 
 
 def own_range(partitions: int, consumers: list[str], consumer: str) -> range:
-    """The partitions of a topic that fall to a consumer: contiguous ranges in the order of the ids, the first ones
-    larger by one where it does not divide evenly (RangeAssignor). Nothing for one that is not in the list."""
+    """Return a consumer's partitions of a topic (RangeAssignor); empty if it is not in `consumers`.
+
+    The ranges are contiguous and follow the order of the ids. The first ranges take the remainder.
+    """
     if consumer not in consumers:
         return range(0)
     place = consumers.index(consumer)

@@ -1,7 +1,7 @@
-"""Where a group of the time before 0.9 keeps its offsets: in ZooKeeper, or in both (dual commit).
+"""Reads the offsets of a group older than Kafka 0.9: from ZooKeeper, or from both stores with dual commit.
 
-With dual commit a commit goes to the broker that keeps the group's offsets, without member or generation, and once it
-is answered to ZooKeeper: two writes, and a crash between them leaves them apart. A reader takes the larger of the two.
+A dual commit first goes to the offsets coordinator, without member id or generation, and then to ZooKeeper. A crash
+between the two writes leaves the stores different. A reader takes the larger offset.
 """
 
 from collections.abc import Callable, Sequence
@@ -16,9 +16,11 @@ if TYPE_CHECKING:
 
 
 class Fetched(NamedTuple):
-    """What was read. offsets: -1 where there is none; with dual commit the larger one.
+    """The result of an offset fetch.
 
-    readings: ZooKeeper's part. kafka, coordinator_epoch: the broker's part, None where it was not asked.
+    offsets: -1 for a partition without one; with dual commit, the larger of the two.
+    readings: the offsets in ZooKeeper.
+    kafka, coordinator_epoch: the coordinator's response; None without dual commit.
     """
 
     offsets: dict[TopicPartition, int]
@@ -28,8 +30,6 @@ class Fetched(NamedTuple):
 
 
 class StoredOffsets:
-    """Reads one group's offsets from where they are kept."""
-
     def __init__(self, client: "ZkClientNode", znodes: OffsetZnodes, group: str) -> None:
         self._client = client
         self._znodes = znodes
@@ -39,7 +39,7 @@ class StoredOffsets:
         self, places: Sequence[TopicPartition], require_stable: bool, principal: str, then: Callable[..., None],
         *args: Any,
     ) -> None:
-        """Read once; `then(what was fetched or None, error or None, *args)` follows."""
+        """Read once, then call `then(Fetched or None, error or None, *args)`."""
         if self._client.consumer_config.dual_commit_enabled:
             request = OffsetFetchRequest(self._group, tuple(places), require_stable, principal)
             self._client.coordinators.find(self._group, None, self._ask, request, then, args)

@@ -1,34 +1,26 @@
-"""Kafka's controller of ZooKeeper mode, as of 3.9 (KafkaController.scala and what it uses).
+"""Kafka's ZooKeeper-mode controller, as of 3.9 (KafkaController.scala and the classes that it uses).
 
-How it fits into a broker process, in the order of a start-up:
+A broker process uses these parts, in start-up order:
 
-1. `KafkaZkClient(node, config.zookeeper_max_in_flight_requests, make_session)` is the process's one way to ZooKeeper;
-   `make_session(listener)` returns a new `ZooKeeperClient` each time, for a session that ended is never revived. Others
-   of the process may use it too: `request_all`, `change_handlers`, `child_handlers`, `session_listeners`.
-   Before the first use of a chroot, `create_chroot` by a client without one.
-2. `create_persistent_paths(client, callback)`, then `BrokerRegistrar.register(callback)`. An error NODEEXISTS means
-   that another session holds /brokers/ids/<id>: the process ends, and its supervisor starts it again.
-   `BrokerRegistrar.broker_epoch` is the process's broker epoch from then on; it rises by itself when the session has
-   expired, for the controller's event RegisterBrokerAndReelect registers anew.
-3. `ZkController(node, config, client, registrar, composer)`, made before step 2 and started after it with `start()`.
-   It sets the node's handlers for AlterPartition, AllocateProducerIds and ControlledShutdown; `elect_leader`,
-   `reassign` and `on_unclean_election_enabled` are called by the process; `active_controller_id` says where to send
-   requests; `slow_down` is a fault.
+1. `KafkaZkClient` is the process's only connection to ZooKeeper. Its `make_session(listener)` must return a new
+   `ZooKeeperClient` each time, because an ended session is never reused. A chroot must first be created with
+   `create_chroot`, by a client without a chroot.
+2. `create_persistent_paths`, then `BrokerRegistrar.register`. NODEEXISTS means that another session holds
+   /brokers/ids/<id>: the process exits, and its supervisor restarts it. `BrokerRegistrar.broker_epoch` rises after
+   each session expiry, because the event RegisterBrokerAndReelect registers the broker again.
+3. `ZkController` is created before step 2 and started after it. It handles AlterPartition, AllocateProducerIds and
+   ControlledShutdown. The process calls `elect_leader`, `reassign` and `on_unclean_election_enabled`.
+4. `ZkAdminManager.execute` runs admin requests. Up to inter.broker.protocol.version 2.6, `ZkIsrManager` replaces the
+   AlterPartition channel.
 
-4. `ZkAdminManager(...).execute(operation, arguments, done)` carries out what clients ask of the administration. Up to
-   inter.broker.protocol.version 2.6 (`uses_alter_partition` is False), `ZkIsrManager` stands where the partitions have
-   their channel for AlterPartition.
+The process must provide the handlers of LeaderAndIsr, UpdateMetadata and StopReplica with their epoch checks (requests
+to itself also go through the network), a metadata cache for `ZkAdminManager`, and the watchers of /config/changes and
+/kafka-acl-changes.
 
-What the process provides: handlers of LeaderAndIsr, UpdateMetadata and StopReplica (the network delivers them to itself
-as to others), with the guards of the receiving side; for `ZkAdminManager` a view of what it has been told; whoever
-watches /config/changes and /kafka-acl-changes.
+A ZooKeeper server reports Kafka's committed metadata to the history through `ClusterMetadata`.
 
-A ZooKeeper server reports Kafka's committed metadata by a `ClusterMetadata`: `apply` with each transaction that it
-applies, and `resync` first where its tree has come to another zxid than `last_zxid` by other ways.
+Only the controller's thread changes the controller's state. `event_manager` explains how that blocking thread is
+modelled. The run's composer creates every class with a safety check, so that a known bug can replace it.
 
-Outside the controller's thread nothing here changes its state. `event_manager` explains how a thread that blocks is
-modelled; every class that holds guards is made by the run's composer.
-
-Left out: log directories that fail (their notifications are deleted at a fail-over, as in Kafka, and never written),
-features, KRaft controllers that claim /controller, metrics.
+Not modelled: features and metrics. `fencepost.model.migration` has the KRaft controller that claims /controller.
 """

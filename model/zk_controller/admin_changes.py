@@ -1,4 +1,4 @@
-"""What administration makes of a znode's data: pure functions for `ZnodeUpdate`, and where replicas go."""
+"""Pure functions that compute a znode's new data for `ZnodeUpdate`, and the placement of new replicas."""
 
 from typing import Any
 
@@ -12,7 +12,7 @@ Entry = tuple[str, str, str]
 
 
 def striped(broker_ids: list[int], partitions: int, factor: int, stream: Stream, placement: Placement) -> Assignments:
-    """Leaders go round from a drawn start, followers at a drawn distance that grows with each round (AdminUtils)."""
+    """Place leaders round-robin from a random start. Followers use a random shift that grows (AdminUtils)."""
     count = len(broker_ids)
     start, shift = stream.below(count), stream.below(count)
     if placement.has_racks(broker_ids):
@@ -31,7 +31,7 @@ def more_partitions(
     present: TopicZnode | None, count: int, broker_ids: list[int], stream: Stream, placement: Placement,
     found: dict[str, str],
 ) -> Any:
-    """The topic with `count` partitions; `found` is told its id, or why not."""
+    """Return the topic with `count` partitions. The topic id, or the error, is stored in `found`."""
     if present is None:
         found["error"] = errors.UNKNOWN_TOPIC_OR_PARTITION
         return KEEP
@@ -49,8 +49,10 @@ def more_partitions(
 
 
 def changed_setting(present: ConfigZnode | None, name: str, value: str | None) -> Any:
-    """The configuration with a value set, or (None) deleted: written also where it seems to be so already
-    (AdminZkClient.changeEntityConfig)."""
+    """Return the configuration with a value set, or deleted if it is None.
+
+    It is written even if nothing seems to change (AdminZkClient.changeEntityConfig).
+    """
     entries = {} if present is None else dict(present.entries)
     if value is None:
         entries.pop(name, None)
@@ -60,13 +62,13 @@ def changed_setting(present: ConfigZnode | None, name: str, value: str | None) -
 
 
 def added_entry(present: AclZnode | None, entry: Entry) -> Any:
-    """The list with the entry; one that seems to be there is not written again (AclAuthorizer.updateResourceAcls)."""
+    """Return the ACL with the entry, or KEEP if the entry seems to exist (AclAuthorizer.updateResourceAcls)."""
     entries = () if present is None else present.entries
     return KEEP if entry in entries else AclZnode(tuple(sorted({*entries, entry})))
 
 
 def removed_entry(present: AclZnode | None, entry: Entry) -> Any:
-    """The list without the entry; an empty list's znode goes."""
+    """Return the ACL without the entry. The znode of an empty ACL is deleted."""
     if present is None or entry not in present.entries:
         return KEEP
     rest = tuple(each for each in present.entries if each != entry)

@@ -1,14 +1,13 @@
-"""Administration in ZooKeeper mode: writes of znodes that the controller, or every broker, is told of by a watch
-(ZkAdminManager, AdminZkClient, AclAuthorizer).
+"""Admin requests in ZooKeeper mode (ZkAdminManager, AdminZkClient, AclAuthorizer).
 
-Topics are created and deleted at the active controller's broker, but not by the controller's thread nor under its epoch
-check: the znodes under /brokers/topics and /admin/delete_topics are what the controller acts on. The answer comes when
-that has happened, or is REQUEST_TIMED_OUT. Configurations and ACLs may be changed at any broker; a sequential znode
-under /config/changes or /kafka-acl-changes tells the others to read them.
+Each request writes znodes that the controller or the brokers watch. The active controller's broker creates and deletes
+topics, but outside the controller's thread and without its epoch check. It writes under /brokers/topics or
+/admin/delete_topics, and responds when the controller has acted, or with REQUEST_TIMED_OUT. Any broker may change
+configurations and ACLs. A sequential znode under /config/changes or /kafka-acl-changes notifies the others.
 
-Two things are done more carefully than in 3.9, so that no update is lost: the topic's znode and configurations are
-written by compare and set, and a deletion is answered when the topic's znode is gone, not when this broker has
-forgotten the topic (in between, a creation meets TOPIC_ALREADY_EXISTS).
+The model is more careful than 3.9 in two ways, so that no update is lost. It writes topic and configuration znodes by
+compare-and-set. And it acknowledges a deletion when the topic's znode is gone, not when this broker's cache has dropped
+the topic (in between, a creation would get TOPIC_ALREADY_EXISTS).
 """
 
 from typing import Any, Protocol
@@ -35,19 +34,19 @@ from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
 from fencepost.model.zk_controller.metadata_records import offset_of
 from fencepost.model.zk_controller.znode_update import ZnodeUpdate
 
-#: How often a topic's creation or deletion is looked at.
+#: How often the progress of a topic creation or deletion is checked.
 POLL_US = 5_000
 
 
 class TopicView(Protocol):
-    """What the process has been told by UpdateMetadata."""
+    """The metadata that the broker has received in UpdateMetadata requests."""
 
     def has_leaders(self, topic: str, partitions: int) -> bool:
         """Whether that many partitions of the topic have leaders."""
 
 
 class ZkAdminManager:
-    """Carries out the operations of `AdminRequest`; the process has authorised them."""
+    """Executes the operations of `AdminRequest`. The process has already authorized them."""
 
     def __init__(
         self, node: Node, config: KafkaConfig, client: KafkaZkClient, controller: ZkController, view: TopicView,
@@ -66,7 +65,7 @@ class ZkAdminManager:
         }
 
     def execute(self, operation: str, arguments: dict[str, Any], done: AdminCallback) -> None:
-        """Carry an operation out; `done(response)` follows once."""
+        """Execute an operation, and call `done(response)` exactly once."""
         handler = self._operations.get(operation)
         if handler is None:
             done(AdminResponse(errors.INVALID_REQUEST))
@@ -76,7 +75,7 @@ class ZkAdminManager:
             handler(arguments, done)
 
     def update(self, client: KafkaZkClient, path: str, *how: Any) -> ZnodeUpdate:
-        """How a znode is changed."""
+        """Create the update of a znode. A migrating broker overrides this."""
         return ZnodeUpdate(client, path, *how)
 
     # --- creating a topic -------------------------------------------------------------------------------------------
@@ -109,7 +108,7 @@ class ZkAdminManager:
             (name, topic, done)).run()
 
     def _assignments(self, arguments: dict[str, Any], broker_ids: list[int]) -> list[tuple[int, ...]] | str:
-        """Each partition's replicas, or the error; -1 and absence stand for the defaults."""
+        """Return each partition's replicas, or an error. A missing or -1 argument means the default."""
         if arguments.get("assignments"):
             chosen = [tuple(replicas) for replicas in arguments["assignments"]]
             valid = all(
@@ -157,7 +156,7 @@ class ZkAdminManager:
     def _recognise_topic(
         self, outcomes: list[Outcome], name: str, topic: znodes.TopicZnode, done: AdminCallback
     ) -> None:
-        """The lost attempt has created it, if it bears the id that was drawn."""
+        """Succeed if the znode has our topic id, because then the attempt whose response was lost created it."""
         found = outcomes[0].result.value
         if found is not None and found.topic_id == topic.topic_id:
             self._await_leaders(name, topic.topic_id, len(topic.replicas), -1, self._deadline_us(), done)
@@ -215,7 +214,7 @@ class ZkAdminManager:
     def _on_deletion_requested(
         self, outcomes: list[Outcome], name: str, topic_id: str, done: AdminCallback
     ) -> None:
-        """A deletion that is under way already is waited for as well."""
+        """Wait for the deletion, even if another request started it."""
         if outcomes[0].result.error not in (None, zk.NODEEXISTS):
             done(AdminResponse(errors.UNKNOWN_SERVER_ERROR))
         else:
@@ -287,7 +286,7 @@ class ZkAdminManager:
             (f"{znodes.ACL_CHANGES}/acl_changes_", znodes.AclChangeZnode(kind, name), done)).run()
 
     def _notify(self, error: str | None, zxid: int, prefix: str, data: Any, done: AdminCallback) -> None:
-        """The change is written; a notification makes the brokers read it."""
+        """Create the notification that makes the brokers read the written change."""
         if error is not None:
             done(AdminResponse(errors.UNKNOWN_SERVER_ERROR))
         else:

@@ -1,8 +1,8 @@
-"""Brokers come, go, come back and shut down (KafkaController.processBrokerChange, doControlledShutdown).
+"""Handles broker start-up, failure, bounce and shutdown (KafkaController.processBrokerChange, doControlledShutdown).
 
-The list of brokers is compared with the one known by id and by broker epoch: a broker that is there with a later epoch
-has bounced, which is a failure and a start-up (KIP-380). A broker that fails has its leaderships moved first; then its
-replicas leave their ISRs.
+The registered brokers are compared with the known ones by id and by broker epoch. A broker with a higher epoch has
+bounced, which counts as a failure followed by a start-up (KIP-380). When a broker fails, its partitions first get new
+leaders. Then its replicas leave their ISRs.
 """
 
 from fencepost.model.kernel.connection import Reply
@@ -22,13 +22,11 @@ from fencepost.model.zk_controller.context import (
     Replica,
 )
 from fencepost.model.zk_controller.election import elect_for_controlled_shutdown
-from fencepost.model.zk_controller.kafka_zk_client import Outcome
+from fencepost.model.zk_controller.kafka_zk_client import Outcome, ignore_results
 from fencepost.model.zk_controller.parts import ControllerParts
 
 
 class BrokerEvents:
-    """The events about brokers."""
-
     def __init__(self, parts: ControllerParts) -> None:
         self._parts = parts
         self._context = parts.context
@@ -36,7 +34,7 @@ class BrokerEvents:
     # --- reading the list -------------------------------------------------------------------------------------------
 
     def read_brokers(self) -> None:
-        """Plan: the brokers at a fail-over become the live ones."""
+        """Plan: read the live brokers during a failover."""
         self._parts.zk.ask([zk.GetChildrenOp(znodes.BROKER_IDS)], self._read_each, True)
 
     def on_broker_change(self) -> None:
@@ -70,7 +68,7 @@ class BrokerEvents:
             self._apply(epochs, new, bounced, dead)
 
     def has_bounced(self, broker_epoch: int, known_epoch: int) -> bool:
-        """The broker has registered anew since it was last seen: its log may have lost its tail (KAFKA-7235)."""
+        """Whether the broker has registered again. Its log may then have lost its tail (KAFKA-7235)."""
         return broker_epoch > known_epoch
 
     def _apply(self, epochs: dict[int, int], new: list[int], bounced: list[int], dead: list[int]) -> None:
@@ -97,7 +95,7 @@ class BrokerEvents:
         for broker_id in broker_ids:
             self._context.live_brokers.pop(broker_id, None)
 
-    # --- coming -----------------------------------------------------------------------------------------------------
+    # --- start-up ---------------------------------------------------------------------------------------------------
 
     def _on_start_up(self, broker_ids: list[int]) -> None:
         parts, context = self._parts, self._context
@@ -120,25 +118,25 @@ class BrokerEvents:
                 self._parts.reassignment.proceed(partition, assignment)
 
     def watch_brokers(self, broker_ids: list[int]) -> None:
-        """Plan: be told when these brokers' own znodes change."""
+        """Plan: watch the znodes of these brokers."""
         for broker_id in broker_ids:
             self._parts.client.change_handlers[znodes.broker_path(broker_id)] = self._on_broker_znode
-        self._parts.zk.ask([zk.ExistsOp(znodes.broker_path(broker_id)) for broker_id in broker_ids], _ignore)
+        self._parts.zk.ask([zk.ExistsOp(znodes.broker_path(broker_id)) for broker_id in broker_ids], ignore_results)
 
     def _on_broker_znode(self, event: zk.WatchEvent) -> None:
         if event.type == zk.CHANGED:
             self._parts.events.put(self.on_broker_modifications, int(event.path.rpartition("/")[2]))
 
     def on_broker_modifications(self, broker_id: int) -> None:
-        """Event BrokerModifications: a broker's endpoints or features changed, which everybody is told."""
+        """Event BrokerModifications: a broker's endpoints or features changed, so update all brokers."""
         if self._parts.is_active:
-            self._parts.zk.ask([zk.GetDataOp(znodes.broker_path(broker_id))], _ignore)
+            self._parts.zk.ask([zk.GetDataOp(znodes.broker_path(broker_id))], ignore_results)
             self._parts.events.do(self._tell_all)
 
     def _tell_all(self) -> None:
         self._parts.send_update_metadata(self._context.live_or_shutting_down(), [])
 
-    # --- going ------------------------------------------------------------------------------------------------------
+    # --- failure ----------------------------------------------------------------------------------------------------
 
     def _on_failure(self, broker_ids: list[int]) -> None:
         parts, context = self._parts, self._context
@@ -164,7 +162,7 @@ class BrokerEvents:
     # --- controlled shutdown -----------------------------------------------------------------------------------------
 
     def on_controlled_shutdown(self, request: ControlledShutdownRequest, reply: Reply) -> None:
-        """Event ControlledShutdown: move what the broker leads, take it out of the ISRs where it follows."""
+        """Event ControlledShutdown: move the broker's leaderships, and remove it from the ISRs of the others."""
         error = self._controlled_shutdown_error(request)
         if error is not None:
             reply.send(ControlledShutdownResponse(error))
@@ -195,7 +193,7 @@ class BrokerEvents:
         return errors.STALE_BROKER_EPOCH if self.is_stale_shutdown(request.broker_epoch, known) else None
 
     def is_stale_shutdown(self, broker_epoch: int, known_epoch: int) -> bool:
-        """The request is that of an earlier incarnation of the broker; a later one's may pass."""
+        """Whether the request comes from an earlier incarnation of the broker. A later one is accepted."""
         return broker_epoch < known_epoch
 
     def _answer_controlled_shutdown(self, broker_id: int, concerned: list[TopicPartition], reply: Reply) -> None:
@@ -204,7 +202,3 @@ class BrokerEvents:
             partition for partition in concerned
             if partition in leadership and leadership[partition].leader == broker_id)
         reply.send(ControlledShutdownResponse(None, remaining))
-
-
-def _ignore(outcomes: list[Outcome]) -> None:
-    """The read was made to arm the watch."""

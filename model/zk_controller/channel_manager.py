@@ -1,9 +1,8 @@
 """The controller's channels to the brokers (ControllerChannelManager, RequestSendThread).
 
-One queue for each registered broker, first in, first out, with one request in flight: it is sent again, unchanged, over
-a new connection until it is answered (the broker's own request.timeout.ms says when to give up waiting), or until the
-broker is removed (its death or bounce, or the controller's resignation), which drops the queue. An answer with
-STALE_CONTROLLER_EPOCH or STALE_BROKER_EPOCH is an answer.
+Each registered broker has a FIFO queue with one request in flight. After request.timeout.ms, the request is resent
+unchanged over a new connection, until a response arrives. STALE_CONTROLLER_EPOCH and STALE_BROKER_EPOCH count as
+responses. The queue is dropped when the broker dies or bounces, or when the controller resigns.
 """
 
 from collections import deque
@@ -29,7 +28,7 @@ class BrokerChannel:
 
 
 class ControllerChannelManager:
-    """All channels; `on_response(broker id, request, response)` is called for every answer."""
+    """All channels. Calls `on_response(broker id, request, response)` for every response."""
 
     def __init__(self, node: Node, config: KafkaConfig, on_response: Callable[[int, Any, Any], None]) -> None:
         self._node = node
@@ -39,7 +38,7 @@ class ControllerChannelManager:
         self._channels: dict[int, BrokerChannel] = {}
 
     def add_broker(self, broker_id: int) -> None:
-        """Open a channel; harmless when there is one."""
+        """Open a channel, unless one exists."""
         if broker_id not in self._channels:
             self._channels[broker_id] = BrokerChannel(broker_id)
 
@@ -57,7 +56,7 @@ class ControllerChannelManager:
             self.remove_broker(broker_id)
 
     def send(self, broker_id: int, request: Any) -> None:
-        """Queue a request; one to a broker without a channel is dropped."""
+        """Queue a request. It is dropped if the broker has no channel."""
         channel = self._channels.get(broker_id)
         if channel is not None:
             channel.queue.append(request)
@@ -65,7 +64,7 @@ class ControllerChannelManager:
                 self._send_next(channel)
 
     def queued(self, broker_id: int) -> int:
-        """Requests that are not answered yet."""
+        """Return the number of requests that have no response yet."""
         channel = self._channels.get(broker_id)
         return 0 if channel is None else len(channel.queue)
 

@@ -1,7 +1,7 @@
-"""Kafka's metadata as one ZooKeeper server has applied it: the `metadata-applied` of ZooKeeper mode.
+"""Reports the Kafka metadata that a ZooKeeper server has applied, as `metadata-applied` observations.
 
-The server stands in for a quorum controller of KRaft mode: it tells of each committed transaction that changes Kafka's
-metadata, with its records and the digest of the image that follows, under the epoch of the zxid.
+The server plays the role of a KRaft controller for the checkers. It reports each committed transaction that changes
+Kafka's metadata, with the records and the digest of the resulting image, under the epoch of the zxid.
 """
 
 from collections.abc import Iterable
@@ -15,12 +15,11 @@ from fencepost.model.zookeeper.transactions import Transaction, epoch_of
 
 
 class ClusterMetadata:
-    """Follows one cluster (its chroot) in what a server applies.
+    """Tracks the metadata of one Kafka cluster (one chroot) on one server.
 
-    node: the server that tells of it.
-    image: what the transactions so far come to; a broker epoch is a czxid, a partition epoch a state's version.
-    last_zxid: of the last transaction followed. Where the server's tree was elsewhere before it applied the next one,
-        `resync` comes first.
+    node: the ZooKeeper server.
+    image: the result of the transactions so far. A broker epoch is a czxid; a partition epoch is a znode version.
+    last_zxid: the last tracked transaction. If the server's tree is at another zxid, call `resync` before `apply`.
     """
 
     def __init__(self, node: Node, chroot: str = "") -> None:
@@ -30,17 +29,17 @@ class ClusterMetadata:
         self.last_zxid = 0
 
     def load(self, tree: Iterable[TreeNode], last_zxid: int) -> None:
-        """Begin from a whole tree; nothing is reported."""
+        """Initialize from a whole tree, without reporting it."""
         for offset, record in self._records.resync(tree, last_zxid):
             self.image.apply(record, offset)
         self.last_zxid = last_zxid
 
     def resync(self, tree: Iterable[TreeNode], last_zxid: int) -> None:
-        """The server's tree has come to `last_zxid` by more than single transactions: a snapshot, the disk's log."""
+        """Catch up with a tree that jumped to `last_zxid`, by a snapshot or by replaying the log on disk."""
         self._report(self._records.resync(tree, last_zxid), last_zxid, offset_of(last_zxid + 1))
 
     def apply(self, transaction: Transaction) -> None:
-        """The server has applied the transaction that follows `last_zxid`."""
+        """Report the transaction that follows `last_zxid`."""
         records = self._records.apply(transaction.zxid, transaction.body)
         self._report(records, transaction.zxid, records[-1][0] + 1 if records else 0)
 

@@ -1,5 +1,4 @@
-"""What the active controller knows (ControllerContext.scala): all of it read from ZooKeeper at fail-over, none of it
-kept when the controller resigns."""
+"""The active controller's cache (ControllerContext.scala). It is loaded at failover and dropped at resignation."""
 
 from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
@@ -34,7 +33,7 @@ class LeaderAndIsr(NamedTuple):
 
     @classmethod
     def of(cls, znode: PartitionStateZnode, version: int) -> "LeaderAndIsr":
-        """What a read of the znode says."""
+        """Build the state from a znode and its version."""
         return cls(
             znode.leader, znode.leader_epoch, znode.isr, znode.leader_recovery_state, version, znode.controller_epoch)
 
@@ -46,14 +45,14 @@ class LeaderAndIsr(NamedTuple):
     def with_leader(
         self, leader: int, isr: tuple[int, ...], leader_recovery_state: str | None = None
     ) -> "LeaderAndIsr":
-        """Another leader or ISR by the controller's decision: the leader epoch rises, whoever leads."""
+        """Return the state with a new leader or ISR. The leader epoch rises even if the leader stays."""
         return self._replace(
             leader=leader, isr=isr, leader_epoch=self.leader_epoch + 1,
             leader_recovery_state=leader_recovery_state or self.leader_recovery_state)
 
 
 class ReplicaAssignment(NamedTuple):
-    """A partition's replicas, those being added and those being removed included (KIP-455)."""
+    """A partition's replicas, including those being added or removed (KIP-455)."""
 
     replicas: tuple[int, ...]
     adding: tuple[int, ...] = ()
@@ -66,11 +65,11 @@ class ReplicaAssignment(NamedTuple):
 
     @property
     def target(self) -> tuple[int, ...]:
-        """The replicas after it."""
+        """The replicas after the reassignment."""
         return tuple(replica for replica in self.replicas if replica not in self.removing)
 
     def reassign_to(self, target: tuple[int, ...]) -> "ReplicaAssignment":
-        """The assignment on the way from where the partition stands to `target`."""
+        """Return the intermediate assignment for a move from the original replicas to `target`."""
         origin = self.origin
         return ReplicaAssignment(
             target + tuple(replica for replica in origin if replica not in target),
@@ -79,14 +78,15 @@ class ReplicaAssignment(NamedTuple):
 
 
 class ControllerContext:
-    """The tables. Dictionaries with None as value are sets in the order of insertion.
+    """The controller's tables. A dictionary with None values is an insertion-ordered set.
 
-    epoch, epoch_zk_version: the controller epoch that this controller won, and the version of /controller_epoch then;
-        0 and -1 before it has won one.
-    live_brokers: broker id -> broker epoch, of brokers in /brokers/ids; those that shut down included.
-    shutting_down: brokers that asked for a controlled shutdown.
+    epoch, epoch_zk_version: the controller epoch that this controller won, and the version of /controller_epoch at that
+    time; 0 and -1 before it has won.
+    live_brokers: broker id -> broker epoch, for all brokers in /brokers/ids, including those that are shutting down.
+    shutting_down: the brokers that requested a controlled shutdown.
     on_offline_directories: broker id -> its partitions in failed log directories.
-    topics: topic -> topic id; assignments: topic -> partition -> replicas.
+    topics: topic -> topic id.
+    assignments: topic -> partition -> replicas.
     leadership: topic-partition -> the last state that this controller has read or written.
     """
 
@@ -96,7 +96,7 @@ class ControllerContext:
         self.reset()
 
     def reset(self) -> None:
-        """Forget everything (resetContext)."""
+        """Clear all state (resetContext)."""
         self.epoch, self.epoch_zk_version = 0, -1
         self.live_brokers: dict[int, int] = {}
         self.shutting_down: dict[int, None] = {}
@@ -114,16 +114,12 @@ class ControllerContext:
     # --- brokers -----------------------------------------------------------------------------------------------------
 
     def is_live(self, broker_id: int) -> bool:
-        """The broker is registered and does not shut down."""
+        """Whether the broker is registered and is not shutting down."""
         return broker_id in self.live_brokers and broker_id not in self.shutting_down
 
     def is_online(self, broker_id: int, partition: TopicPartition) -> bool:
-        """The broker is live, and its replica of the partition is in no failed log directory (isReplicaOnline)."""
+        """Whether the broker is live and its replica is not in a failed log directory (isReplicaOnline)."""
         return self.is_live(broker_id) and partition not in self.on_offline_directories.get(broker_id, ())
-
-    def live_broker_ids(self) -> list[int]:
-        """Registered brokers that do not shut down, sorted."""
-        return [broker_id for broker_id in sorted(self.live_brokers) if broker_id not in self.shutting_down]
 
     def live_or_shutting_down(self) -> list[int]:
         """Every registered broker, sorted."""
@@ -132,29 +128,24 @@ class ControllerContext:
     # --- partitions and replicas -------------------------------------------------------------------------------------
 
     def partitions(self) -> Iterator[TopicPartition]:
-        """Every partition."""
         for topic, assignments in self.assignments.items():
             for partition in assignments:
                 yield topic, partition
 
     def partitions_of(self, topics: Iterable[str]) -> list[TopicPartition]:
-        """The partitions of some topics."""
         return [(topic, partition) for topic in topics for partition in self.assignments.get(topic, ())]
 
     def assignment(self, partition: TopicPartition) -> ReplicaAssignment:
-        """The partition's replicas; none for an unknown partition."""
+        """Return the partition's replicas; empty for an unknown partition."""
         return self.assignments.get(partition[0], {}).get(partition[1]) or ReplicaAssignment(())
 
     def assign(self, partition: TopicPartition, assignment: ReplicaAssignment) -> None:
-        """Set the partition's replicas."""
         self.assignments.setdefault(partition[0], {})[partition[1]] = assignment
 
     def replicas_of(self, partitions: Iterable[TopicPartition]) -> list[Replica]:
-        """All replicas of some partitions."""
         return [(partition, broker) for partition in partitions for broker in self.assignment(partition).replicas]
 
     def replicas_on(self, broker_ids: Collection[int]) -> list[Replica]:
-        """All replicas on some brokers."""
         return [
             (partition, broker) for broker in sorted(broker_ids) for partition in self.partitions()
             if broker in self.assignment(partition).replicas
@@ -165,13 +156,13 @@ class ControllerContext:
         return [partition for partition in self.partitions() if broker_id in self.assignment(partition).replicas]
 
     def has_offline_leader(self, partition: TopicPartition) -> bool:
-        """The partition's leader, if it has one, is not alive, and the topic is not being deleted."""
+        """Whether the partition's leader is offline, unless the topic is being deleted."""
         state = self.leadership.get(partition)
         is_offline = state is not None and not self.is_online(state.leader, partition)
         return is_offline and partition[0] not in self.topics_to_be_deleted
 
     def remove_topic(self, topic: str) -> None:
-        """Forget a topic that is gone."""
+        """Drop all state of a deleted topic."""
         for partition in self.partitions_of((topic,)):
             for broker in self.assignment(partition).replicas:
                 self.replica_states.pop((partition, broker), None)
@@ -190,5 +181,5 @@ class ControllerContext:
         return [replica for replica in replicas if self.replica_states.get(replica) == state]
 
     def leads_nothing(self, state: LeaderAndIsr | None) -> bool:
-        """Nobody leads, or somebody who is not alive."""
+        """Whether the partition has no live leader."""
         return state is None or state.leader == NO_LEADER or not self.is_live(state.leader)

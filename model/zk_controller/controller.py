@@ -1,5 +1,4 @@
-"""The controller of one broker process in ZooKeeper mode (KafkaController.scala): the race for /controller, fail-over,
-resignation, and which event follows from what happens."""
+"""The controller of one ZooKeeper-mode broker (KafkaController.scala): election, failover, resignation and events."""
 
 from collections.abc import Callable
 from functools import partial
@@ -31,23 +30,23 @@ from fencepost.model.zk_controller.broker_events import BrokerEvents
 from fencepost.model.zk_controller.controller_election import ControllerElection
 from fencepost.model.zk_controller.election_events import AdminCallback, ElectionEvents
 from fencepost.model.zk_controller.isr_events import IsrEvents
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome, ignore_results
 from fencepost.model.zk_controller.log_directory_events import LogDirectoryEvents
 from fencepost.model.zk_controller.parts import NOBODY, ControllerParts
 from fencepost.model.zk_controller.registration import BrokerRegistrar
 from fencepost.model.zk_controller.topic_events import TopicEvents
 
-#: Znodes whose changes concern an active controller only.
+#: The znodes that only an active controller watches.
 _WATCHED_IN_OFFICE = (
     f"{znodes.BROKERS}/", znodes.PREFERRED_ELECTION, znodes.REASSIGN_PARTITIONS)
-#: The first look at the balance comes so long after a fail-over (Kafka: 5 s of 300 s).
+#: The first leader balance check comes this fraction of the interval after a failover (Kafka: 5 s of 300 s).
 FIRST_BALANCE_CHECK_DIVISOR = 60
 
 
 class ZkController:
-    """One process's controller, active or not. See the package for what the process calls and provides.
+    """The controller of one broker process, active or not. The package docstring explains how the process uses it.
 
-    fail_overs: how often this process has taken office.
+    failovers: how often this process has become the active controller.
     """
 
     def __init__(
@@ -76,7 +75,7 @@ class ZkController:
         })
 
     def start(self) -> None:
-        """Take part in the race; the broker is registered by now."""
+        """Enter the controller election. The broker must already be registered."""
         self.parts.events.put(self._on_startup)
 
     @property
@@ -86,7 +85,7 @@ class ZkController:
 
     @property
     def active_controller_id(self) -> int:
-        """Who is in office as far as this process has read; -1 for nobody."""
+        """The active controller that this process last read from ZooKeeper; -1 for none."""
         return self.parts.active_controller_id
 
     def describe(self) -> dict[str, Any]:
@@ -106,45 +105,42 @@ class ZkController:
         }
 
     def slow_down(self, delay_us: int) -> None:
-        """The thread takes so much longer for each event; 0 ends it (a fault)."""
+        """Inject a fault: add this delay to each event. 0 removes it."""
         self.parts.events.delay_us = delay_us
 
     # --- requests -------------------------------------------------------------------------------------------------
 
     def handle_alter_partition(self, request: AlterPartitionRequest, reply: Reply) -> None:
-        """AlterPartition of a leader."""
         failed = partial(_answer_error, reply.send, AlterPartitionResponse)
         if not self._late.is_overtaken(request, reply):
             self.parts.events.put(self.isrs.on_alter_partition, request, reply, failed=failed)
 
     def handle_allocate_producer_ids(self, request: AllocateProducerIdsRequest, reply: Reply) -> None:
-        """AllocateProducerIds of a broker."""
         failed = partial(_answer_error, reply.send, AllocateProducerIdsResponse)
         self.parts.events.put(self.isrs.on_allocate_producer_ids, request, reply, failed=failed)
 
     def handle_controlled_shutdown(self, request: ControlledShutdownRequest, reply: Reply) -> None:
-        """ControlledShutdown of a broker."""
         failed = partial(_answer_error, reply.send, ControlledShutdownResponse)
         self.parts.events.put(self.brokers.on_controlled_shutdown, request, reply, failed=failed)
 
     def elect_leader(self, arguments: dict[str, Any], done: AdminCallback) -> None:
-        """The administration's elect-leader; `done(response)` follows once."""
+        """Queue the admin operation elect-leader. Calls `done(response)` exactly once."""
         failed = partial(_answer_error, done, AdminResponse)
         self.parts.events.put(self.elections.on_elect_leader, arguments, done, failed=failed)
 
     def reassign(self, arguments: dict[str, Any], done: AdminCallback) -> None:
-        """The administration's reassign; `done(response)` follows once."""
+        """Queue the admin operation reassign. Calls `done(response)` exactly once."""
         failed = partial(_answer_error, done, AdminResponse)
         self.parts.events.put(self.elections.on_reassign, arguments, done, failed=failed)
 
     def on_unclean_election_enabled(self, topic: str | None) -> None:
-        """The process has read that unclean elections are allowed now, for a topic or (None) for all."""
+        """Queue elections after unclean election was enabled for a topic, or for all topics if it is None."""
         self.parts.events.put(self.elections.on_unclean_election_enabled, topic)
 
     def _on_answer(self, broker_id: int, request: Any, response: Any) -> None:
-        """Deletions are waited for, and the response to a LeaderAndIsr names offline replicas.
+        """Handle the responses that matter: replica deletions, and offline replicas in a LeaderAndIsr response.
 
-        A refusal of the whole request, such as STALE_BROKER_EPOCH, names no partitions and is ignored.
+        An error for the whole request, such as STALE_BROKER_EPOCH, names no partitions and is ignored.
         """
         if isinstance(request, LeaderAndIsrRequest):
             self._log_directories.on_response(broker_id, request, response)
@@ -171,20 +167,19 @@ class ZkController:
     # --- the session -------------------------------------------------------------------------------------------------
 
     def before_initializing_session(self, proceed: Any) -> None:
-        """See `SessionListener`: what waits is dropped; the new session waits until the event Expire begins."""
+        """Drop the queued events. The new session waits until the event Expire begins."""
         self.parts.events.clear_and_put(self._on_expire, proceed)
 
     def after_initializing_session(self) -> None:
-        """See `SessionListener`."""
         self.parts.events.put(self._on_register_broker_and_reelect)
 
     def _on_expire(self) -> None:
-        """Event Expire: out of office, whoever is in it."""
+        """Event Expire: resign, and forget which controller is active."""
         self.parts.active_controller_id = NOBODY
         self._resign()
 
     def _on_register_broker_and_reelect(self) -> None:
-        """Event RegisterBrokerAndReelect: a new broker epoch, then the race."""
+        """Event RegisterBrokerAndReelect: get a new broker epoch, then enter the election."""
         self.parts.events.block()
         self._registrar.register(self._on_registered)
 
@@ -203,10 +198,10 @@ class ZkController:
         deleted = event.type == zk.DELETED
         self.parts.events.put(self._election.reelect if deleted else self._election.maybe_resign)
 
-    # --- taking office -----------------------------------------------------------------------------------------------
+    # --- failover ----------------------------------------------------------------------------------------------------
 
     def _fail_over(self) -> None:
-        """Plan: everything a new controller does, in order (onControllerFailover)."""
+        """Plan: the start-up steps of a new active controller (onControllerFailover)."""
         store, events, parts = self.parts.zk, self.parts.events, self.parts
         self.fail_overs += 1
         self._late.note_claim()
@@ -234,21 +229,21 @@ class ZkController:
 
     def _ensure_feature(self, outcomes: list[Outcome]) -> None:
         if outcomes[0].result.error == zk.NONODE:
-            self.parts.zk.ask([zk.CreateOp(znodes.FEATURE, znodes.FeatureZnode())], _ignore)
+            self.parts.zk.ask([zk.CreateOp(znodes.FEATURE, znodes.FeatureZnode())], ignore_results)
 
     def must_register_handlers(self) -> bool:
-        """A new session has no watches, and resigning has dropped the handlers: every fail-over starts anew."""
+        """Every failover registers the handlers: a new session has no watches, and resigning drops the handlers."""
         return True
 
     def register_handlers(self) -> None:
-        """Before anything is read, so that no change is missed (KAFKA-928); the reads arm the watches."""
+        """Register the watch handlers before any read, so that no change is missed (KAFKA-928)."""
         self._client.child_handlers.update({
             path: partial(self._put_event, event) for path, event in (
                 (znodes.BROKER_IDS, self.brokers.on_broker_change), (znodes.TOPICS, self.topics.on_topic_change),
                 (znodes.DELETE_TOPICS, self.topics.on_topic_deletion),
                 (znodes.ISR_CHANGES, self.topics.on_isr_change_notification))
         })
-        if self._config.log_directories > 1:  # a broker with one directory stops, and notifies nobody
+        if self._config.log_directories > 1:  # a broker with one directory just stops when it fails
             notified = partial(self._put_event, self._log_directories.on_notification)
             self._client.child_handlers[znodes.LOG_DIR_EVENTS] = notified
         self._client.change_handlers.update({
@@ -256,7 +251,7 @@ class ZkController:
             znodes.REASSIGN_PARTITIONS: partial(self._put_event, self.elections.on_reassignment_znode),
         })
         self.parts.zk.ask(
-            [zk.ExistsOp(znodes.PREFERRED_ELECTION), zk.ExistsOp(znodes.REASSIGN_PARTITIONS)], _ignore)
+            [zk.ExistsOp(znodes.PREFERRED_ELECTION), zk.ExistsOp(znodes.REASSIGN_PARTITIONS)], ignore_results)
 
     def _put_event(self, process: Any, event: zk.WatchEvent) -> None:
         if event.type != zk.DELETED:
@@ -268,7 +263,7 @@ class ZkController:
 
     def _delete_notifications(self, outcomes: list[Outcome], parent: str) -> None:
         paths = [f"{parent}/{name}" for name in outcomes[0].result.value or ()]
-        self.parts.zk.write([zk.DeleteOp(path) for path in paths], _ignore)
+        self.parts.zk.write([zk.DeleteOp(path) for path in paths], ignore_results)
 
     def _read_states(self) -> None:
         self.brokers.watch_brokers(self.parts.context.live_or_shutting_down())
@@ -291,10 +286,10 @@ class ZkController:
         self._node.observe("controller-ready", value=value, controller_epoch=context.epoch)
         self._node.at_point("controller.ready")
 
-    # --- leaving office ----------------------------------------------------------------------------------------------
+    # --- resignation -------------------------------------------------------------------------------------------------
 
     def _resign(self) -> None:
-        """Forget everything, and tell nobody anything any more (onControllerResignation)."""
+        """Drop all state, watch handlers and channels (onControllerResignation)."""
         parts, epoch = self.parts, self.parts.context.epoch
         for path in (znodes.BROKER_IDS, znodes.TOPICS, znodes.DELETE_TOPICS, znodes.ISR_CHANGES, znodes.LOG_DIR_EVENTS):
             self._client.child_handlers.pop(path, None)
@@ -319,9 +314,5 @@ def _answer_error(send: Callable[[Any], None], response_type: Any, error: str) -
     send(response_type(error))
 
 
-def _ignore(outcomes: list[Outcome]) -> None:
-    """Done by somebody else, or a read that only arms the watch."""
-
-
 def _give_up() -> None:
-    """The registration failed, which ends the event; the broker stays unregistered until its session ends anew."""
+    """End the event after a failed registration. The broker stays unregistered until its next session expiry."""

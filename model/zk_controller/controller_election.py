@@ -1,8 +1,8 @@
-"""The race for /controller (KafkaController.elect, KafkaZkClient.registerControllerAndIncrementControllerEpoch).
+"""The controller election (KafkaController.elect, KafkaZkClient.registerControllerAndIncrementControllerEpoch).
 
-/controller is created and /controller_epoch raised in one multi, against the version of /controller_epoch that was read
-before: nobody wins an epoch twice, and the version is what every later write is checked with. Where the multi fails the
-znodes are read again: the own id with the epoch that was wanted is a victory whose news got lost.
+One multi creates /controller and increments /controller_epoch, conditional on the version that was read before. So each
+epoch has only one winner, and every later write is checked against the new version. If the multi fails, both znodes are
+read again. Our own id with the expected epoch means that we won and the response was lost.
 """
 
 from collections.abc import Callable
@@ -10,13 +10,13 @@ from collections.abc import Callable
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.event_manager import ControllerMovedError
-from fencepost.model.zk_controller.kafka_zk_client import Outcome, WatchHandler
+from fencepost.model.zk_controller.kafka_zk_client import Outcome, WatchHandler, ignore_results
 from fencepost.model.zk_controller.metadata_records import offset_of
 from fencepost.model.zk_controller.parts import NOBODY, ControllerParts
 
 
 class ControllerElection:
-    """Steps of the controller's events. `fail_over` and `resign` are what taking and leaving office means."""
+    """The election steps. Calls `failover` when this broker becomes active, and `resign` when it is replaced."""
 
     def __init__(self, parts: ControllerParts, fail_over: Callable[[], None], resign: Callable[[], None]) -> None:
         self._parts = parts
@@ -24,13 +24,13 @@ class ControllerElection:
         self._resign = resign
 
     def start(self, on_controller_znode: WatchHandler) -> None:
-        """Plan: watch /controller, then race."""
+        """Plan: watch /controller, then try to get elected."""
         self._parts.client.change_handlers[znodes.CONTROLLER] = on_controller_znode
-        self._parts.zk.ask([zk.ExistsOp(znodes.CONTROLLER)], _ignore)
+        self._parts.zk.ask([zk.ExistsOp(znodes.CONTROLLER)], ignore_results)
         self._parts.events.do(self.elect)
 
     def maybe_resign(self) -> None:
-        """Event ControllerChange: who is in office? Resign if it is no longer this process."""
+        """Event ControllerChange: read /controller, and resign if it no longer names this broker."""
         was_active = self._parts.is_active
         self._parts.zk.ask(
             [zk.ExistsOp(znodes.CONTROLLER), zk.GetDataOp(znodes.CONTROLLER)], self._on_controller_read, was_active)
@@ -49,7 +49,7 @@ class ControllerElection:
         znode = outcome.result.value
         self._parts.active_controller_id = NOBODY if znode is None else znode.broker_id
 
-    # --- the race ---------------------------------------------------------------------------------------------------
+    # --- the election -----------------------------------------------------------------------------------------------
 
     def elect(self) -> None:
         """Plan: try to become the controller if there is none."""
@@ -64,7 +64,7 @@ class ControllerElection:
         result = outcomes[0].result
         if result.stat is None:
             create = zk.CreateOp(znodes.CONTROLLER_EPOCH, znodes.INITIAL_CONTROLLER_EPOCH)
-            self._parts.zk.ask([create], _ignore)
+            self._parts.zk.ask([create], ignore_results)
             self._parts.zk.ask([zk.GetDataOp(znodes.CONTROLLER_EPOCH)], self._on_epoch_read)
             return
         epoch, version = int(result.value) + 1, result.stat.version
@@ -99,7 +99,3 @@ class ControllerElection:
         parts.node.observe("controller-claimed", value=value, controller_epoch=epoch)
         parts.node.at_point("controller.claimed")
         self._fail_over()
-
-
-def _ignore(outcomes: list[Outcome]) -> None:
-    """Somebody else was first, or a read that only arms the watch."""

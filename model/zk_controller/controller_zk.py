@@ -1,10 +1,10 @@
-"""The controller's reads and writes of ZooKeeper, as steps of its event (the controller's part of KafkaZkClient).
+"""The controller's ZooKeeper reads and writes, as steps of an event (the controller's part of KafkaZkClient).
 
-Every write that the active controller makes is a multi with a check of the version that /controller_epoch had when it
-was elected, so that a zombie's writes fail (KAFKA-6082). Partition states are written by compare and set on the
-znode's version as well. Where an attempt was lost with its connection and the next one fails, the znode is read again:
-a state that is just what was written, one version on, is the own first attempt's, and counts as success (3.9 takes it
-for another's and sticks).
+Every write of the active controller is a multi that checks the version of /controller_epoch from its election, so that
+a zombie's writes fail (KAFKA-6082). Partition states also use compare-and-set on their own version.
+
+If an attempt was lost with its connection and the retry fails, the znode is read again. If it holds the intended state
+at the next version, the first attempt succeeded. Kafka 3.9 treats that as another writer's change and gets stuck.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -21,15 +21,14 @@ from fencepost.model.zk_controller.event_manager import (
     ControllerMovedError,
     SessionExpiredError,
 )
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome, ignore_results
 from fencepost.model.zk_controller.metadata_records import offset_of
 
 WRITTEN, CONFLICT, FAILED = "written", "conflict", "failed"
 
 
 class StateWrite(NamedTuple):
-    """What became of a write of a partition's state: WRITTEN (the state with its new version), CONFLICT (another
-    version than expected) or FAILED."""
+    """The result of writing a partition state: WRITTEN (with the new version), CONFLICT (wrong version) or FAILED."""
 
     status: str
     partition: TopicPartition
@@ -37,7 +36,7 @@ class StateWrite(NamedTuple):
 
 
 class ControllerZk:
-    """Runs on the controller's thread: results are given to a step that runs before what was planned after the call."""
+    """Runs on the controller's thread. Each result callback runs before the steps that were planned after the call."""
 
     def __init__(
         self, node: Node, config: KafkaConfig, client: KafkaZkClient, events: ControllerEventManager,
@@ -63,7 +62,7 @@ class ControllerZk:
         self._client.request_all(operations, self._answered, then, context)
 
     def _answered(self, outcomes: list[Outcome], then: Callable[..., None], context: tuple[Any, ...]) -> None:
-        """All answers are there; the thread wakes up and works through them."""
+        """Wake the thread once all responses have arrived, after the simulated time to process them."""
         work_us = self._znode_work_us * len(outcomes)
         if work_us:
             self._node.schedule(work_us, self._events.unblock, self._take, outcomes, then, context)
@@ -80,7 +79,7 @@ class ControllerZk:
     def write(
         self, operations: Sequence[zk.CreateOp | zk.DeleteOp | zk.SetDataOp], then: Callable[..., None], *context: Any
     ) -> None:
-        """As `ask`, for writes of the active controller; ends the event where the controller has moved."""
+        """Plan: like `ask`, with the controller epoch check. Ends the event if the controller has moved."""
         if self.must_check_controller_epoch():
             check = zk.CheckOp(znodes.CONTROLLER_EPOCH, self._context.epoch_zk_version)
             guarded: list[zk.Operation] = [zk.MultiOp((check, operation)) for operation in operations]
@@ -89,7 +88,7 @@ class ControllerZk:
             self.ask(operations, then, *context)
 
     def must_check_controller_epoch(self) -> bool:
-        """A write of a controller that has been replaced must fail, whatever it believes (KAFKA-6082)."""
+        """A replaced controller's writes must fail, even if it believes that it is active (KAFKA-6082)."""
         return True
 
     def _unwrap(self, outcomes: list[Outcome], then: Callable[..., None], context: tuple[Any, ...]) -> None:
@@ -106,7 +105,7 @@ class ControllerZk:
     # --- partition states --------------------------------------------------------------------------------------------
 
     def read_states(self, partitions: Sequence[TopicPartition], then: Callable[..., None], *context: Any) -> None:
-        """Plan: `then({partition: state or None}, *context)`."""
+        """Plan: read the states, then call `then({partition: state or None}, *context)`."""
         reads = [zk.GetDataOp(znodes.state_path(*partition)) for partition in partitions]
         self.ask(reads, self._decode_states, partitions, then, context)
 
@@ -154,8 +153,8 @@ class ControllerZk:
         """Plan: create the znodes of new partitions, level by level; `then([a StateWrite for each], *context)`."""
         topics = dict.fromkeys(topic for topic, _ in states)
         levels = [zk.CreateOp(znodes.partitions_path(topic), None) for topic in topics]
-        self.write(levels, _ignore)
-        self.write([zk.CreateOp(znodes.partition_path(*partition), None) for partition in states], _ignore)
+        self.write(levels, ignore_results)
+        self.write([zk.CreateOp(znodes.partition_path(*partition), None) for partition in states], ignore_results)
         epoch = self._context.epoch
         creates = [
             zk.CreateOp(znodes.state_path(*partition), state.znode(epoch)) for partition, state in states.items()]
@@ -178,17 +177,17 @@ class ControllerZk:
         self.resolve(writes, doubtful, then, context)
 
     def must_recognise_own_update(self) -> bool:
-        """A BADVERSION after a lost answer may come from the own first attempt (3.9 does not look)."""
+        """A BADVERSION after a lost response may be caused by our first attempt. Kafka 3.9 does not check."""
         return True
 
     def must_recognise_own_creation(self) -> bool:
-        """A NODEEXISTS after a lost answer may come from the own first attempt (3.9 does not look)."""
+        """A NODEEXISTS after a lost response may be caused by our first attempt. Kafka 3.9 does not check."""
         return True
 
     def resolve(
         self, writes: list[StateWrite], doubtful: list[int], then: Callable[..., None], context: tuple[Any, ...]
     ) -> None:
-        """Plan: read again what may be the own first attempt, then `then(writes, *context)`."""
+        """Plan: reread the writes whose first attempt may have succeeded, then call `then(writes, *context)`."""
         partitions = [writes[place].partition for place in doubtful]
         self.read_states(partitions, self._recognise, writes, doubtful, then, context)
 
@@ -204,10 +203,10 @@ class ControllerZk:
                 writes[place] = StateWrite(WRITTEN, write.partition, mine)
         then(writes, *context)
 
-    # --- evidence -------------------------------------------------------------------------------------------------
+    # --- observations -------------------------------------------------------------------------------------------------
 
     def observe_states(self, states: Sequence[tuple[TopicPartition, LeaderAndIsr]], zxid: int) -> None:
-        """Leave evidence of states written in one transaction; zxid -1 where the answer did not tell."""
+        """Record the states that one transaction wrote. `zxid` is -1 if the response did not have it."""
         records = []
         for (topic, partition), state in states:
             assignment = self._context.assignment((topic, partition))
@@ -221,7 +220,7 @@ class ControllerZk:
         self.observe_write(records, zxid)
 
     def observe_write(self, records: list[Any], zxid: int) -> None:
-        """Leave evidence of a controller's write."""
+        """Record a controller write in the history."""
         base_offset = offset_of(zxid) if zxid >= 0 else -1
         end_offset = base_offset + len(records) if zxid >= 0 else -1
         value = {"base_offset": base_offset, "end_offset": end_offset, "records": records}
@@ -230,11 +229,7 @@ class ControllerZk:
 
 
 def state_of(outcome: Outcome) -> LeaderAndIsr | None:
-    """A partition's state by a read of its znode; None where there is none."""
+    """Return the partition state from a read of its znode; None if the read failed."""
     result = outcome.result
     return None if result.error is not None or result.stat is None else LeaderAndIsr.of(
         result.value, result.stat.version)
-
-
-def _ignore(outcomes: list[Outcome]) -> None:
-    """The levels above a state znode may be there already."""

@@ -1,8 +1,8 @@
-"""How a leader is chosen (Election.scala, PartitionLeaderElectionAlgorithms).
+"""The partition leader election algorithms (Election.scala, PartitionLeaderElectionAlgorithms).
 
-Each function takes the controller's context, the partition and its present state, and gives the new state, or None
-where nobody may lead. Every election raises the leader epoch by one. A broker that shuts down is not live here,
-nor is a replica in a failed log directory.
+Each function takes the controller's context, the partition and its current state. It returns the new state, or None if
+no replica may lead. Every election increments the leader epoch. A replica does not count as live if its broker is
+shutting down or its log directory has failed.
 """
 
 from collections.abc import Callable
@@ -16,7 +16,10 @@ Election = Callable[[ControllerContext, TopicPartition, LeaderAndIsr], LeaderAnd
 def elect_offline(
     context: ControllerContext, partition: TopicPartition, state: LeaderAndIsr, unclean: bool = False,
 ) -> LeaderAndIsr | None:
-    """The first live replica in the ISR; with `unclean`, else the first live one, alone in the ISR and recovering."""
+    """Elect the first live ISR member. If there is none and `unclean` is set, elect the first live replica.
+
+    After an unclean election, the leader is the only ISR member and is RECOVERING.
+    """
     replicas = context.assignment(partition).replicas
     for replica in replicas:
         if replica in state.isr and context.is_online(replica, partition):
@@ -31,7 +34,7 @@ def elect_offline(
 def elect_for_reassignment(
     context: ControllerContext, partition: TopicPartition, state: LeaderAndIsr,
 ) -> LeaderAndIsr | None:
-    """The first replica of the target that is live and in the ISR."""
+    """Elect the first target replica that is live and in the ISR."""
     for replica in context.assignment(partition).target:
         if replica in state.isr and context.is_online(replica, partition):
             return state.with_leader(replica, state.isr)
@@ -41,7 +44,7 @@ def elect_for_reassignment(
 def elect_preferred(
     context: ControllerContext, partition: TopicPartition, state: LeaderAndIsr,
 ) -> LeaderAndIsr | None:
-    """The first replica of the assignment, if it is live and in the ISR."""
+    """Elect the first replica of the assignment, if it is live and in the ISR."""
     replica = context.assignment(partition).replicas[0]
     is_electable = replica in state.isr and context.is_online(replica, partition)
     return state.with_leader(replica, state.isr) if is_electable else None
@@ -50,7 +53,7 @@ def elect_preferred(
 def elect_for_controlled_shutdown(
     context: ControllerContext, partition: TopicPartition, state: LeaderAndIsr,
 ) -> LeaderAndIsr | None:
-    """The first live ISR member that does not shut down; those that do leave the ISR."""
+    """Elect the first live ISR member, and remove the brokers that are shutting down from the ISR."""
     for replica in context.assignment(partition).replicas:
         if replica in state.isr and context.is_online(replica, partition):
             isr = tuple(member for member in state.isr if member not in context.shutting_down)

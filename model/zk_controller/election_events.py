@@ -1,9 +1,14 @@
-"""Elections and reassignments that somebody asks for (KafkaController.processReplicaLeaderElection,
-processApiPartitionReassignment, checkAndTriggerAutoLeaderRebalance).
+"""Requested leader elections and reassignments.
 
-Who asks: an administrator through the controller's broker, one who writes /admin/preferred_replica_election or
-/admin/reassign_partitions by hand, or the controller itself, every leader.imbalance.check.interval.seconds, for brokers
-of whose preferred leaderships more than leader.imbalance.per.broker.percentage are elsewhere.
+A request comes from an admin client, or from the controller itself.
+Every leader.imbalance.check.interval.seconds, the controller rebalances each broker that does not
+lead more than leader.imbalance.per.broker.percentage of its preferred partitions.
+
+Not modelled: requests through /admin/preferred_replica_election and /admin/reassign_partitions. The controller reads
+and watches these znodes as Kafka does, but nothing in the model writes them.
+
+Source: KafkaController.processReplicaLeaderElection, processApiPartitionReassignment and
+checkAndTriggerAutoLeaderRebalance.
 """
 
 from collections.abc import Callable
@@ -17,7 +22,7 @@ from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.context import ONLINE_PARTITION
 from fencepost.model.zk_controller.election import elect_offline, elect_preferred
-from fencepost.model.zk_controller.kafka_zk_client import Outcome
+from fencepost.model.zk_controller.kafka_zk_client import ignore_results
 from fencepost.model.zk_controller.partition_states import Elected
 from fencepost.model.zk_controller.parts import ControllerParts
 
@@ -27,8 +32,6 @@ AdminCallback = Callable[[AdminResponse], None]
 
 
 class ElectionEvents:
-    """The events about elections and reassignments."""
-
     def __init__(self, parts: ControllerParts) -> None:
         self._parts = parts
         self._context = parts.context
@@ -37,7 +40,7 @@ class ElectionEvents:
     # --- elections that an administrator asks for --------------------------------------------------------------------
 
     def on_elect_leader(self, arguments: dict[str, Any], done: AdminCallback) -> None:
-        """Event ReplicaLeaderElection by an administrator, of one partition."""
+        """Event ReplicaLeaderElection for one partition, from an admin client."""
         partition, unclean = (arguments["topic"], arguments["partition"]), arguments["election_type"] == UNCLEAN
         error = self._election_error(partition, unclean)
         if error is not None:
@@ -80,28 +83,19 @@ class ElectionEvents:
     # --- elections by znode ------------------------------------------------------------------------------------------
 
     def on_preferred_election_znode(self) -> None:
-        """Event ReplicaLeaderElection by /admin/preferred_replica_election; also at a fail-over."""
+        """Plan: read /admin/preferred_replica_election, as Kafka does during a failover."""
         if self._parts.is_active:
-            self._parts.zk.ask([zk.GetDataOp(znodes.PREFERRED_ELECTION)], self._elect_preferred)
-
-    def _elect_preferred(self, outcomes: list[Outcome]) -> None:
-        if outcomes[0].result.value is None:
-            return
-        partitions = [p for p in outcomes[0].result.value.partitions if self._election_error(p, False) is None]
-        self._parts.partitions.change(partitions, ONLINE_PARTITION, elect_preferred)
-        self._parts.zk.write([zk.DeleteOp(znodes.PREFERRED_ELECTION)], _ignore)
-        self._parts.zk.ask([zk.ExistsOp(znodes.PREFERRED_ELECTION)], _ignore)
+            self._parts.zk.ask([zk.GetDataOp(znodes.PREFERRED_ELECTION)], ignore_results)
 
     # --- balance -----------------------------------------------------------------------------------------------------
 
     def schedule_balance(self, delay_us: int) -> None:
-        """Look at the balance after a while, and again and again from then on."""
+        """Schedule the next leader balance check, which schedules the one after it."""
         cancel(self._timer)
         if self._parts.config.auto_leader_rebalance_enable:
             self._timer = self._parts.node.schedule(delay_us, self._parts.events.put, self.on_balance)
 
     def stop_balance(self) -> None:
-        """The controller resigns."""
         cancel(self._timer)
 
     def on_balance(self) -> None:
@@ -133,7 +127,7 @@ class ElectionEvents:
     # --- reassignment ------------------------------------------------------------------------------------------------
 
     def on_reassign(self, arguments: dict[str, Any], done: AdminCallback) -> None:
-        """Event ApiPartitionReassignment, of one partition; answered when the reassignment has begun."""
+        """Event ApiPartitionReassignment for one partition. Responds once the reassignment has begun."""
         if not self._parts.is_active:
             done(AdminResponse(errors.NOT_CONTROLLER))
             return
@@ -146,22 +140,12 @@ class ElectionEvents:
         self._parts.events.do(done, AdminResponse(None, {"topic_id": self._context.topics[partition[0]]}))
 
     def on_reassignment_znode(self) -> None:
-        """Event ZkPartitionReassignment: /admin/reassign_partitions was written; also at a fail-over."""
+        """Plan: read /admin/reassign_partitions, as Kafka does during a failover."""
         if self._parts.is_active:
-            self._parts.zk.ask([zk.GetDataOp(znodes.REASSIGN_PARTITIONS)], self._reassign_by_znode)
-
-    def _reassign_by_znode(self, outcomes: list[Outcome]) -> None:
-        if outcomes[0].result.value is None:
-            return
-        for topic, partition, replicas in outcomes[0].result.value.partitions:
-            wanted = self._parts.reassignment.wanted((topic, partition), replicas)
-            if not isinstance(wanted, str):
-                self._parts.reassignment.proceed((topic, partition), wanted)
-        self._parts.zk.write([zk.DeleteOp(znodes.REASSIGN_PARTITIONS)], _ignore)
-        self._parts.zk.ask([zk.ExistsOp(znodes.REASSIGN_PARTITIONS)], _ignore)
+            self._parts.zk.ask([zk.GetDataOp(znodes.REASSIGN_PARTITIONS)], ignore_results)
 
     def resume_reassignments(self) -> None:
-        """Plan: go on with what was under way, at a fail-over."""
+        """Plan: continue the reassignments in progress after a failover."""
         for partition in list(self._context.being_reassigned):
             self._parts.reassignment.proceed(partition, self._context.assignment(partition))
 
@@ -169,7 +153,3 @@ class ElectionEvents:
         """Event PartitionReassignmentIsrChange (up to 2.6): a reassigned partition's state has changed."""
         if self._parts.is_active:
             self._parts.reassignment.finish_if_complete(partition)
-
-
-def _ignore(outcomes: list[Outcome]) -> None:
-    """Deleted by somebody else, or a read that only arms the watch."""

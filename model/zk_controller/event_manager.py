@@ -1,12 +1,13 @@
-"""The controller's event queue and its one thread (ControllerEventManager).
+"""The controller's event queue and its single thread (ControllerEventManager).
 
-An event is processed to its end before the next one begins; an expiry of the session does not interrupt it. Kafka's
-thread blocks while it waits for ZooKeeper. Here an event is a stack of steps: a step runs, and the steps that it plans
-with `do` run after it, in order, before whatever had been planned earlier by its callers - as statements and calls do.
-A step that waits (`block`) holds everything behind it back until `unblock`.
+Each event runs to its end before the next begins, even if the session expires. Kafka's thread blocks while it waits for
+ZooKeeper. The model represents an event as a stack of steps instead. A step *plans* further steps with `do`. They run
+after it, in order, and before the steps that its callers planned earlier, like nested function calls. A step that calls
+`block` holds back all later steps until `unblock`. A docstring that starts with "Plan:" marks a method that plans its
+work.
 
-An event that finds the controller's epoch outdated ends at once, and the controller looks who is in office
-(ControllerMovedException); one that meets a dead session just ends.
+An event that finds its controller epoch outdated ends at once, and the controller checks which broker is active
+(ControllerMovedException). An event that finds its session expired just ends.
 """
 
 from collections import deque
@@ -20,7 +21,7 @@ Step = tuple[Callable[..., None], tuple[Any, ...]]
 
 
 class ControllerMovedError(Exception):
-    """Another controller may be in office: the version of /controller_epoch is not that of the own election."""
+    """Another controller may be active: /controller_epoch has changed since this controller's election."""
 
 
 class SessionExpiredError(Exception):
@@ -28,8 +29,11 @@ class SessionExpiredError(Exception):
 
 
 class ControllerEvent(NamedTuple):
-    """A queued event. `started` is called when its processing begins; `failed` with an error where it is dropped from
-    the queue (NOT_CONTROLLER) or ends before its time (UNKNOWN_SERVER_ERROR)."""
+    """A queued event.
+
+    started: called when its processing begins.
+    failed: called with NOT_CONTROLLER if it is dropped from the queue, or UNKNOWN_SERVER_ERROR if it is aborted.
+    """
 
     process: Callable[..., None]
     args: tuple[Any, ...]
@@ -38,9 +42,10 @@ class ControllerEvent(NamedTuple):
 
 
 class ControllerEventManager:
-    """The queue. `on_moved` is the step that runs after a ControllerMovedError.
+    """The event queue.
 
-    delay_us: what a slow thread adds before each event; set by the nemesis.
+    on_moved: the step that runs after a ControllerMovedError.
+    delay_us: the extra delay before each event, which the nemesis sets to simulate a slow thread.
     """
 
     def __init__(self, node: Node) -> None:
@@ -57,7 +62,7 @@ class ControllerEventManager:
 
     @property
     def size(self) -> int:
-        """Events that wait, the one under way included."""
+        """The number of queued events, including the running one."""
         return len(self._queue) + (self._event is not None)
 
     # --- the queue ------------------------------------------------------------------------------------------------
@@ -68,7 +73,7 @@ class ControllerEventManager:
         self._schedule()
 
     def clear_and_put(self, process: Callable[..., None], started: Callable[[], None]) -> None:
-        """Drop what waits, not what is under way, and add this event; `started` is called when it begins."""
+        """Drop the queued events, but not the running one, and add this event. Calls `started` when it begins."""
         dropped, self._queue = self._queue, deque()
         for event in dropped:
             if event.failed is not None:
@@ -94,15 +99,15 @@ class ControllerEventManager:
     # --- the thread -------------------------------------------------------------------------------------------------
 
     def do(self, step: Callable[..., None], *args: Any) -> None:
-        """Plan a step of the event under way: after the present step, and after those that it has planned already."""
+        """Plan a step. It runs after the current step and the steps that this has already planned."""
         self._plan.append((step, args))
 
     def block(self) -> None:
-        """The present step waits: nothing runs until `unblock`."""
+        """Suspend the event until `unblock`."""
         self._blocked = True
 
     def unblock(self, step: Callable[..., None], *args: Any) -> None:
-        """Go on with this step, and then with what was planned."""
+        """Resume with this step, followed by the planned ones."""
         self._blocked = False
         self._plan.append((step, args))
         if not self._running:
@@ -134,7 +139,7 @@ class ControllerEventManager:
             self._plan.clear()
 
     def _abandon(self, instead: Callable[[], None] | None) -> None:
-        """End the event under way; `instead` is what is still done in it."""
+        """Abort the running event. `instead` runs as its last step."""
         self._stack.clear()
         self._plan.clear()
         event = self._event

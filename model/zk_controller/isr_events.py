@@ -1,9 +1,8 @@
-"""AlterPartition and blocks of producer ids (KafkaController.processAlterPartition, processAllocateProducerIds).
+"""AlterPartition and AllocateProducerIds (KafkaController.processAlterPartition, processAllocateProducerIds).
 
-The checks come in the order of 3.9: active, broker epoch, epochs ahead (this controller is probably deposed), leader
-epoch, a change that has been made already (which is answered as a success, so a retry is harmless), partition epoch,
-recovery state, eligible members. Broker epochs within the ISR are dropped in ZooKeeper mode. The write is a compare and
-set that is not tried again.
+AlterPartition is checked in the order of 3.9: active controller, broker epoch, epochs ahead of the controller's, leader
+epoch, change already applied (a success, so that retries are harmless), partition epoch, recovery state, eligible
+members. ZooKeeper mode ignores the broker epochs of ISR members. The write is a compare-and-set and is not retried.
 """
 
 from functools import partial
@@ -29,8 +28,6 @@ PRODUCER_ID_BLOCK_SIZE = 1000
 
 
 class IsrEvents:
-    """The events of brokers' requests that change what the controller keeps for them."""
-
     def __init__(self, parts: ControllerParts) -> None:
         self._parts = parts
         self._context = parts.context
@@ -61,7 +58,7 @@ class IsrEvents:
         return (topic, request.partition) if self._context.topics.get(topic) == request.topic_id else None
 
     def _alter_partition_error(self, request: AlterPartitionRequest, current: LeaderAndIsr | None) -> str | None:
-        """What is checked before idempotence."""
+        """Run the checks that come before the test for an already applied change."""
         if not self._parts.is_active:
             return errors.NOT_CONTROLLER
         if self.is_stale_broker_epoch(request.broker_id, request.broker_epoch):
@@ -76,7 +73,7 @@ class IsrEvents:
         return error
 
     def _late_error(self, request: AlterPartitionRequest, current: LeaderAndIsr) -> str | None:
-        """What is checked after idempotence."""
+        """Run the checks that come after the test for an already applied change."""
         if self.is_stale_partition_epoch(request, current):
             return errors.INVALID_UPDATE_VERSION
         recovering = request.leader_recovery_state == RECOVERING
@@ -87,31 +84,30 @@ class IsrEvents:
         return None
 
     def is_stale_broker_epoch(self, broker_id: int, broker_epoch: int) -> bool:
-        """The sender is not registered, or not in this epoch (KIP-380)."""
+        """Whether the sender is unregistered, or registered with another epoch (KIP-380)."""
         return self._context.live_brokers.get(broker_id) != broker_epoch
 
     def error_for_epochs_ahead(self, request: AlterPartitionRequest, current: LeaderAndIsr) -> str | None:
-        """A leader that knows newer epochs shows that this controller is probably deposed (KAFKA-14154)."""
+        """Return NOT_CONTROLLER if the leader has newer epochs: this controller is probably replaced (KAFKA-14154)."""
         ahead = request.leader_epoch > current.leader_epoch or request.partition_epoch > current.partition_epoch
         return errors.NOT_CONTROLLER if ahead else None
 
     def is_stale_leader_epoch(self, request: AlterPartitionRequest, current: LeaderAndIsr) -> bool:
-        """The sender leads in an older epoch."""
         return request.leader_epoch < current.leader_epoch
 
     def is_already_made(self, request: AlterPartitionRequest, current: LeaderAndIsr) -> bool:
-        """The partition is as wanted, perhaps by an earlier attempt (equalsAllowStalePartitionEpoch)."""
+        """Whether the change is already applied, perhaps by an earlier attempt (equalsAllowStalePartitionEpoch)."""
         return (
             request.broker_id == current.leader and tuple(member for member, _ in request.new_isr) == current.isr
             and request.leader_recovery_state == current.leader_recovery_state
         )
 
     def is_stale_partition_epoch(self, request: AlterPartitionRequest, current: LeaderAndIsr) -> bool:
-        """The sender decided from an older state of the partition."""
+        """Whether the request is based on an older state of the partition."""
         return request.partition_epoch < current.partition_epoch
 
     def is_ineligible_member(self, broker_id: int) -> bool:
-        """The member is not alive, or shuts down (KIP-841)."""
+        """Whether the broker is dead or shutting down (KIP-841)."""
         return not self._context.is_live(broker_id)
 
     def _on_written(
@@ -168,7 +164,7 @@ class IsrEvents:
     # --- producer ids ------------------------------------------------------------------------------------------------
 
     def on_allocate_producer_ids(self, request: AllocateProducerIdsRequest, reply: Reply) -> None:
-        """Event AllocateProducerIds: hand out the next block by compare and set, as often as it takes."""
+        """Event AllocateProducerIds: allocate the next block by compare-and-set, and retry on conflict."""
         if not self._parts.is_active:
             reply.send(AllocateProducerIdsResponse(errors.NOT_CONTROLLER))
         elif self.is_stale_broker_epoch(request.broker_id, request.broker_epoch):
@@ -187,7 +183,7 @@ class IsrEvents:
         self.write_block(zk.SetDataOp(znodes.PRODUCER_ID_BLOCK, block, result.stat.version), block, reply)
 
     def write_block(self, write: zk.SetDataOp, block: znodes.ProducerIdBlockZnode, reply: Reply) -> None:
-        """Plan: write the block that is handed out. Whoever else hands one out does so by this znode, too."""
+        """Plan: write the allocated block. Every other allocator uses the same znode."""
         self._parts.zk.ask([write], self._on_block_written, block, reply)
 
     def _on_block_written(

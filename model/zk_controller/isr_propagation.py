@@ -1,8 +1,8 @@
 """How a leader changes its ISR up to inter.broker.protocol.version 2.6 (ZkIsrManager, ReplicationUtils).
 
-The leader writes the partition's state itself, by compare and set on the version that it knows. The controller is told
-by a sequential znode under /isr_change_notification, which names all partitions changed since the last one: written
-once nothing has changed for the linger time, at the latest after the longest time, looked at in a fixed period.
+The leader writes the partition state itself, by compare-and-set on its cached version. It notifies the controller with
+a sequential znode under /isr_change_notification that lists all partitions changed since the last notification. A
+periodic check writes that znode once no ISR has changed for the linger time, or after the maximum delay.
 """
 
 from collections.abc import Callable
@@ -20,7 +20,7 @@ from fencepost.model.zk_controller.topic_znodes import topic_of
 
 
 class ZkIsrManager:
-    """Takes the place of the channel to the controller: an AlterPartition request in, its response out."""
+    """Replaces the channel to the controller: takes an AlterPartition request and produces its response."""
 
     def __init__(self, node: Node, config: KafkaConfig, client: KafkaZkClient) -> None:
         self._node = node
@@ -31,12 +31,12 @@ class ZkIsrManager:
         self._last_propagation_us = 0
 
     def start(self) -> None:
-        """Begin to look for changes to tell of."""
+        """Start the periodic check for changes to propagate."""
         self._last_propagation_us = self._node.now_us
         self._node.schedule(self._config.isr_change_check_interval_us, self._propagate)
 
     def send(self, request: AlterPartitionRequest, callback: Callable[..., None], *context: Any) -> None:
-        """Change the ISR; `callback(response or None, *context)` follows once: None where the session has expired."""
+        """Change the ISR, and call `callback(response, *context)` once. The response is None if the session expired."""
         path = znodes.state_path(topic_of(request.topic_id), request.partition)
         self._client.request_all([zk.GetDataOp(path)], self._on_read, request, callback, context)
 
@@ -64,7 +64,7 @@ class ZkIsrManager:
             self._client.request_all([write], self._on_written, request, wanted, callback, context)
 
     def is_stale_version(self, request: AlterPartitionRequest, version: int) -> bool:
-        """The state has changed since the leader learnt it ("Cached zkVersion not equal to that in zookeeper")."""
+        """Whether the state has changed since the leader cached it ("Cached zkVersion not equal to that in ...")."""
         return request.partition_epoch != version
 
     def _on_written(
@@ -87,7 +87,7 @@ class ZkIsrManager:
         self, outcomes: list[Outcome], request: AlterPartitionRequest, wanted: znodes.PartitionStateZnode,
         callback: Callable[..., None], context: tuple[Any, ...],
     ) -> None:
-        """The lost attempt has written it, if the state is just what was wanted (checkLeaderAndIsrZkData)."""
+        """Succeed if the state is the intended one, because the lost attempt wrote it (checkLeaderAndIsrZkData)."""
         result = outcomes[0].result
         if result.stat is not None and result.value == wanted and result.stat.version == request.partition_epoch + 1:
             self._succeed(request, wanted, callback, context)
@@ -104,7 +104,7 @@ class ZkIsrManager:
             None, state.leader, state.leader_epoch, state.isr, request.partition_epoch + 1)
         callback(response, *context)
 
-    # --- telling the controller -------------------------------------------------------------------------------------
+    # --- notifying the controller -----------------------------------------------------------------------------------
 
     def _propagate(self) -> None:
         config, now_us = self._config, self._node.now_us
@@ -119,6 +119,6 @@ class ZkIsrManager:
         self._node.schedule(config.isr_change_check_interval_us, self._propagate)
 
     def _on_propagated(self, outcomes: list[Outcome], partitions: tuple[TopicPartition, ...]) -> None:
-        """What could not be told is told the next time."""
+        """If the notification failed, include its partitions in the next one."""
         if outcomes[0].result.error is not None:
             self._changed.update(dict.fromkeys(partitions))

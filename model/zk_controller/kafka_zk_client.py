@@ -1,14 +1,14 @@
 """Kafka's layer over the ZooKeeper client (kafka.zookeeper.ZooKeeperClient, KafkaZkClient.retryRequestsUntilConnected).
 
-Operations go out in batches, zookeeper.max.in.flight.requests at a time over all callers of the process. What is
-answered CONNECTIONLOSS is sent again once the connection is back, blindly: an `Outcome` tells of it, so that a caller
-may recognise its own first attempt in a NODEEXISTS or a BADVERSION. While the session is over every operation is
-answered SESSIONEXPIRED at once, until all session listeners have let the new session begin.
+Operations are sent in batches, with at most zookeeper.max.in.flight.requests in flight for the whole process. An
+operation that gets CONNECTIONLOSS is resent blindly after the reconnect. `Outcome.resent` records that, so that a
+caller can recognize its own first attempt behind a NODEEXISTS or BADVERSION. After a session expiry, every operation
+fails at once with SESSIONEXPIRED, until all session listeners allow the new session.
 
-Handlers are registered by path, locally; the next read of the path arms the watch. They stay over a new session, where
-the watches are armed by the reads of whoever starts over.
+Watch handlers are registered locally by path, and the next read of the path sets the watch. Handlers survive a new
+session, but the watches must be set again by new reads.
 
-Left out: the authentication that fails (nobody authenticates).
+Not modelled: authentication.
 """
 
 from collections import deque
@@ -26,7 +26,7 @@ WatchHandler = Callable[[zk.WatchEvent], None]
 
 
 class ZkSession(Protocol):
-    """What is needed of `fencepost.model.zookeeper.client.ZooKeeperClient`: one session, answers in order."""
+    """The interface of `fencepost.model.zookeeper.client.ZooKeeperClient`: one session, with ordered responses."""
 
     @property
     def session_id(self) -> int:
@@ -34,22 +34,22 @@ class ZkSession(Protocol):
 
     @property
     def last_zxid(self) -> int:
-        """How far the server had come that gave the last answer."""
+        """The server's zxid in the last response."""
 
     def abandon(self) -> None:
-        """Be gone, and let the session expire."""
+        """Disconnect without closing, so that the session expires."""
 
     def connect(self) -> None:
-        """Begin."""
+        ...
 
     def close(self) -> None:
-        """End the session: its ephemerals go."""
+        """End the session, which deletes its ephemeral znodes."""
 
     def create(
         self, path: str, data: Any, callback: Callable[..., None], *context: Any, ephemeral: bool = False,
         sequential: bool = False, acl: zk.Acls = zk.OPEN_ACL,
     ) -> None:
-        """See ZooKeeper's own documentation, as for the others."""
+        ...
 
     def delete(self, path: str, version: int, callback: Callable[..., None], *context: Any) -> None:
         """Version -1 matches any."""
@@ -58,41 +58,45 @@ class ZkSession(Protocol):
         """Version -1 matches any."""
 
     def get_data(self, path: str, callback: Callable[..., None], *context: Any, watch: bool = False) -> None:
-        """Data and stat."""
+        ...
 
     def exists(self, path: str, callback: Callable[..., None], *context: Any, watch: bool = False) -> None:
-        """The stat."""
+        ...
 
     def get_children(self, path: str, callback: Callable[..., None], *context: Any, watch: bool = False) -> None:
-        """The children's names."""
+        ...
 
     def multi(self, operations: tuple[zk.MultiPart, ...], callback: Callable[..., None], *context: Any) -> None:
-        """All or nothing."""
+        """Apply all operations atomically."""
 
     def sync(self, path: str, callback: Callable[..., None], *context: Any) -> None:
-        """Let the server catch up with the leader before it serves what comes next."""
+        """Make the server catch up with the leader before it serves the next request."""
 
 
 class SessionListener(Protocol):
-    """Somebody who has to start over with a new session (StateChangeHandler)."""
+    """A component that must reinitialize with each new session (StateChangeHandler)."""
 
     def before_initializing_session(self, proceed: Callable[[], None]) -> None:
-        """The session is over; the new one is not begun before `proceed` is called, once."""
+        """Handle an expiry. The new session starts only after one call of `proceed`."""
 
     def after_initializing_session(self) -> None:
-        """The new session is begun; it connects by and by."""
+        """Handle the start of the new session, which may not be connected yet."""
 
 
 class Outcome(NamedTuple):
-    """An answered operation. resent: an earlier attempt was lost, and may have taken effect."""
+    """An operation and its result. `resent` means that an earlier attempt was lost, and may have taken effect."""
 
     operation: zk.Operation
     result: zk.ZkResult
     resent: bool
 
 
+def ignore_results(outcomes: list[Outcome]) -> None:
+    """The callback of a read that only sets a watch, or of a write whose failure needs no handling."""
+
+
 class Batch:
-    """Operations of one caller that are answered together."""
+    """Operations of one caller whose results are returned together."""
 
     __slots__ = ("callback", "context", "lost", "open", "operations", "resent", "results")
 
@@ -109,10 +113,11 @@ class Batch:
 
 
 class KafkaZkClient:
-    """One process's way to ZooKeeper. `make_session(listener)` gives a new, unconnected client.
+    """One process's connection to ZooKeeper. `make_session(listener)` returns a new, unconnected client.
 
-    change_handlers, child_handlers: path -> who is told of changes of the znode, and of its list of children.
-    session_listeners: told of expiry in their order.
+    change_handlers: path -> the handler for changes of the znode.
+    child_handlers: path -> the handler for changes of its list of children.
+    session_listeners: notified of a session expiry, in order.
     """
 
     def __init__(self, node: Node, max_in_flight: int, make_session: Callable[["KafkaZkClient"], ZkSession]) -> None:
@@ -136,12 +141,12 @@ class KafkaZkClient:
         self._session.close()
 
     def abandon(self) -> None:
-        """Be gone as by a crash; what was asked is answered SESSIONEXPIRED."""
+        """Disconnect as in a crash. Pending operations fail with SESSIONEXPIRED."""
         self._session.abandon()
 
     @property
     def last_zxid(self) -> int:
-        """How far the server had come that gave the last answer of the present session."""
+        """The server's zxid in the last response of the current session."""
         return self._session.last_zxid
 
     @property
@@ -149,17 +154,12 @@ class KafkaZkClient:
         """The present session's id, 0 before it has one."""
         return self._session.session_id
 
-    @property
-    def is_expired(self) -> bool:
-        """The session is over and the next one has not begun."""
-        return self._state == EXPIRED
-
     # --- operations -----------------------------------------------------------------------------------------------
 
     def request_all(
         self, operations: Sequence[zk.Operation], callback: Callable[..., None], *context: Any
     ) -> None:
-        """Send the operations; `callback([an Outcome for each], *context)` follows once."""
+        """Send the operations, and call `callback([an Outcome for each], *context)` exactly once."""
         batch = Batch(operations, callback, context)
         self._waiting.extend((batch, index) for index in range(len(operations)))
         self._send_on()
@@ -195,7 +195,7 @@ class KafkaZkClient:
             case zk.MultiOp(operations):
                 session.multi(operations, back, batch, index, session)
             case _:
-                raise TypeError(f"not an operation of Kafka's: {operation}")
+                raise TypeError(f"Kafka does not use this ZooKeeper operation: {operation}")
 
     def _answered(self, result: zk.ZkResult, batch: Batch, index: int, session: ZkSession) -> None:
         if session is self._session:
@@ -206,7 +206,7 @@ class KafkaZkClient:
         self._send_on()
 
     def _complete(self, batch: Batch, index: int, result: zk.ZkResult) -> None:
-        """Note an answer; with the last one, send again what was lost, or give the batch back."""
+        """Record a result. After the last one, resend the lost operations or complete the batch."""
         batch.results[index] = result
         batch.open -= 1
         if batch.open:
@@ -225,10 +225,10 @@ class KafkaZkClient:
         ]
         batch.callback(outcomes, *batch.context)
 
-    # --- what the session tells -----------------------------------------------------------------------------------
+    # --- session events -------------------------------------------------------------------------------------------
 
     def on_session_state(self, state: str) -> None:
-        """Told by the ZooKeeper client: connected, disconnected, expired."""
+        """Handle a state change of the ZooKeeper client: connected, disconnected or expired."""
         self._state = state
         if state == EXPIRED:
             self._tell_of_expiry(0)
@@ -246,7 +246,7 @@ class KafkaZkClient:
             listener.after_initializing_session()
 
     def on_watch(self, event: zk.WatchEvent) -> None:
-        """Told by the ZooKeeper client: a watch has fired."""
+        """Pass a watch event to its handler."""
         handlers = self.child_handlers if event.type == zk.CHILD else self.change_handlers
         handler = handlers.get(event.path)
         if handler is not None:
@@ -254,7 +254,7 @@ class KafkaZkClient:
 
 
 class _Once:
-    """A callable with its argument, for a single call."""
+    """Calls a function with its argument at most once."""
 
     __slots__ = ("_argument", "_function")
 

@@ -1,8 +1,8 @@
-"""A broker's log directory fails (KIP-112; KafkaController.processLogDirEventNotification).
+"""Handles a failed log directory (KIP-112; KafkaController.processLogDirEventNotification).
 
-The broker leaves its id in a znode under /log_dir_event_notification. The controller sends it a LeaderAndIsr for all
-its replicas, and learns from KAFKA_STORAGE_ERROR in the response which are offline. It handles those as it handles the
-replicas of a dead broker. It keeps that in memory only: the next controller learns it from its own first LeaderAndIsr.
+The broker writes its id to a znode under /log_dir_event_notification. The controller sends it a LeaderAndIsr for all
+its replicas, and KAFKA_STORAGE_ERROR in the response marks the offline ones. These are handled like the replicas of a
+dead broker. The controller keeps this only in memory; the next controller learns it from its own first LeaderAndIsr.
 """
 
 from fencepost.model.protocol import errors
@@ -11,17 +11,17 @@ from fencepost.model.protocol.zk_controller import LeaderAndIsrRequest, LeaderAn
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.broker_events import BrokerEvents
 from fencepost.model.zk_controller.context import ONLINE_REPLICA
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome, ignore_results
 from fencepost.model.zk_controller.parts import ControllerParts
 
 
 def notify_controller(client: KafkaZkClient, broker_id: int) -> None:
-    """The broker's side: create the notification (KafkaZkClient.propagateLogDirEvent).
+    """Create the notification, on the broker's side (KafkaZkClient.propagateLogDirEvent).
 
-    It fails only with the session. The broker then registers again, and gets a LeaderAndIsr for that.
+    This fails only if the session expires. The broker then registers again, which also triggers a LeaderAndIsr.
     """
     create = zk.CreateOp(f"{znodes.LOG_DIR_EVENTS}/log_dir_event_", str(broker_id), sequential=True)
-    client.request_all([create], _ignore)
+    client.request_all([create], ignore_results)
 
 
 class LogDirectoryEvents:
@@ -44,10 +44,10 @@ class LogDirectoryEvents:
         parts = self._parts
         broker_ids = sorted({int(outcome.result.value) for outcome in outcomes if outcome.result.value is not None})
         parts.replicas.change(parts.context.replicas_on(broker_ids), ONLINE_REPLICA)
-        parts.zk.write([zk.DeleteOp(path) for path in paths], _ignore)
+        parts.zk.write([zk.DeleteOp(path) for path in paths], ignore_results)
 
     def on_response(self, broker_id: int, request: LeaderAndIsrRequest, response: LeaderAndIsrResponse) -> None:
-        """A broker has answered a LeaderAndIsr."""
+        """Queue an event if a LeaderAndIsr response reports offline replicas."""
         offline = [partition for partition, error in response.partition_errors if error == errors.KAFKA_STORAGE_ERROR]
         if offline:
             self._parts.events.put(self._on_offline_replicas, broker_id, request.broker_epoch, offline)
@@ -63,7 +63,3 @@ class LogDirectoryEvents:
         if new:
             context.on_offline_directories.setdefault(broker_id, {}).update((partition, None) for partition, _ in new)
             self._brokers.on_replicas_offline(new)
-
-
-def _ignore(outcomes: list[Outcome]) -> None:
-    """Nothing depends on the outcome."""

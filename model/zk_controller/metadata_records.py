@@ -1,12 +1,12 @@
-"""What committed transactions of ZooKeeper say about Kafka's metadata, as the records that KRaft would have written.
+"""Translates committed ZooKeeper transactions into the metadata records that KRaft would have written.
 
-With this the metadata of both modes is one vocabulary for the checkers: a server that applies a transaction asks for
-its records and reports them as `metadata-applied`. A partition's state and its assignment are two znodes, so that each
-change of either gives a whole PartitionRecord, with the leader epoch and the partition epoch (the state's version) as
-they are then. A broker's registration is a RegisterBrokerRecord, never fenced, whose broker epoch is the czxid; the end
-of its session is an UnregisterBrokerRecord, though the broker stays in its ISRs until a controller has handled that.
+This lets the checkers use one vocabulary for both modes: a server reports the records of each transaction as
+`metadata-applied`. A partition's state and its assignment are two znodes. A change of either gives a complete
+PartitionRecord with the current leader epoch and partition epoch (the state's version). A broker's registration is a
+RegisterBrokerRecord that is never fenced, with the czxid as broker epoch. The end of its session is an
+UnregisterBrokerRecord, although the broker stays in its ISRs until a controller removes it.
 
-A transaction may make several records, so offsets are its zxid times `RECORDS_PER_TRANSACTION` and on from there.
+A transaction may produce several records, so their offsets start at its zxid times `RECORDS_PER_TRANSACTION`.
 """
 
 from collections.abc import Callable, Iterable
@@ -44,7 +44,7 @@ def offset_of(zxid: int) -> int:
 
 
 class MetadataRecords:
-    """Follows one Kafka cluster's znodes, transaction by transaction. `chroot` is "" or the path above them."""
+    """Tracks the znodes of one Kafka cluster, transaction by transaction. `chroot` is their parent path, or ""."""
 
     def __init__(self, chroot: str = "") -> None:
         self._chroot = chroot.rstrip("/")
@@ -58,17 +58,17 @@ class MetadataRecords:
         self._acls: dict[tuple[str, str], tuple[tuple[str, str, str], ...]] = {}
 
     def apply(self, zxid: int, body: Any) -> list[tuple[int, Any]]:
-        """(offset, record) for everything that the transaction changes in Kafka's metadata."""
+        """Return (offset, record) for each change that the transaction makes to Kafka's metadata."""
         numbered: list[tuple[int, Any]] = []
         for change in self._changes(body):
             self._note(numbered, offset_of(zxid), zxid, change)
         return numbered
 
     def resync(self, tree: Iterable[TreeNode], last_zxid: int) -> list[tuple[int, Any]]:
-        """As `apply`, for transactions that were not seen one by one, from the tree that they led to.
+        """Like `apply`, but derive the records from the resulting tree, for transactions that were not seen one by one.
 
-        A znode's last change stands for all of them. When a znode went is not known: at the latest before it was
-        created anew, or with the last transaction; its record gets an offset that no other has.
+        A znode's last change represents all its changes. The time of a deletion is unknown, so it is placed just before
+        the znode's re-creation, or in the last transaction. Its record gets an otherwise unused offset.
         """
         found = {local: node for path, *node in tree if (local := self._local(path)) is not None}
         changes: list[tuple[int, int, Change]] = []
@@ -89,7 +89,7 @@ class MetadataRecords:
     def _note(
         self, numbered: list[tuple[int, Any]], offset: int, zxid: int, change: Change, czxid: int | None = None,
     ) -> None:
-        """Add the records of a change, at the offset or behind those that are there already."""
+        """Add the records of a change at `offset`, or after the existing records if those reach it."""
         path, data, version, deleted = change
         known = self._seen.pop(path, (0, zxid))[1]
         if not deleted:
@@ -129,7 +129,7 @@ class MetadataRecords:
     # --- kinds of znodes ----------------------------------------------------------------------------------------------
 
     def _on_broker(self, zxid: int, path: str, data: Any, version: int) -> list[Any]:
-        """The data that the registration sets once more in the same transaction is no second registration."""
+        """A registration sets its data again in the same transaction. That is not a second registration."""
         broker_id = int(path.rpartition("/")[2])
         known = self._brokers.pop(broker_id, None)
         if data is None:

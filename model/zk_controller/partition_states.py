@@ -1,9 +1,9 @@
-"""Partitions' states and the elections of their leaders (PartitionStateMachine.scala).
+"""The partition state machine and leader elections (PartitionStateMachine.scala).
 
-NonExistent -> New -> Online <-> Offline -> NonExistent. A new partition comes online with its first live replicas as
-ISR, in znodes of its own. Every other way online is an election: read the states, choose, write by compare and set, and
-try again where the version was another. A state that a later controller wrote is left alone. What was written is told
-to the replicas.
+NonExistent -> New -> Online <-> Offline -> NonExistent. A new partition goes online with its live replicas as the ISR,
+and gets its own znodes. Every other transition to Online is an election: read the states, choose leaders, write by
+compare-and-set, and retry on a version conflict. A state that a later controller wrote is not changed. The replicas
+receive the new state in a LeaderAndIsr request.
 """
 
 from collections.abc import Callable, Sequence
@@ -38,12 +38,12 @@ VALID_PREVIOUS = {
 
 UNCLEAN_ELECTION = "unclean.leader.election.enable"
 
-#: What became of an election: the new state, or None where nobody could be elected.
+#: The result of each election: the new state, or None if no leader could be elected.
 Elected = dict[TopicPartition, LeaderAndIsr | None]
 
 
 class PartitionStateMachine:
-    """Moves partitions between states; everything is planned as steps of the event under way."""
+    """Moves partitions between states, by planning steps of the running event."""
 
     def __init__(
         self, config: KafkaConfig, context: ControllerContext, store: ControllerZk, events: ControllerEventManager,
@@ -56,7 +56,7 @@ class PartitionStateMachine:
         self._batch = batch
 
     def start_up(self) -> None:
-        """Take the states from what was read, then elect where nobody leads."""
+        """Derive the states from the cache, then elect leaders for the partitions without one."""
         context = self._context
         for partition in context.partitions():
             state = context.leadership.get(partition)
@@ -81,9 +81,9 @@ class PartitionStateMachine:
         self, partitions: Sequence[TopicPartition], target: str, election: Election | None = None,
         elected: Elected | None = None, unclean: bool = False,
     ) -> None:
-        """Plan: move the partitions to a state (handleStateChanges); `elected` is filled by elections.
+        """Plan: move the partitions to a state (handleStateChanges). Elections store their results in `elected`.
 
-        unclean: an administrator allows a leader from outside the ISR; else the topics' configuration decides.
+        unclean: an admin request allows a leader from outside the ISR. Otherwise the topic's configuration decides.
         """
         if partitions:
             self._events.do(self._change, partitions, target, election, {} if elected is None else elected, unclean)
@@ -112,7 +112,7 @@ class PartitionStateMachine:
     # --- new partitions ---------------------------------------------------------------------------------------------
 
     def _initialise(self, partitions: list[TopicPartition]) -> None:
-        """The first leader is the first live replica, the ISR is all of them (initializeLeaderAndIsrForPartitions)."""
+        """Make all live replicas the ISR, and the first of them the leader (initializeLeaderAndIsrForPartitions)."""
         states = {}
         for partition in partitions:
             isr = tuple(replica for replica in self._context.assignment(partition).replicas
@@ -156,7 +156,7 @@ class PartitionStateMachine:
         self._zk.ask(reads if topics else [], self._on_configs_read, tuple(topics), readable, elected)
 
     def is_of_later_controller(self, state: LeaderAndIsr) -> bool:
-        """Another controller has written the state since: this one is deposed and must not decide from it."""
+        """Whether a later controller wrote the state. This controller is then replaced, and must not act on it."""
         return state.controller_epoch > self._context.epoch
 
     def _on_configs_read(

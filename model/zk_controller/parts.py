@@ -1,4 +1,4 @@
-"""The parts of which a controller is made, put together once."""
+"""Creates and connects the components of a controller."""
 
 from collections.abc import Callable
 from typing import Any
@@ -18,14 +18,14 @@ from fencepost.model.zk_controller.replica_states import ReplicaStateMachine
 from fencepost.model.zk_controller.request_batch import ControllerBrokerRequestBatch
 from fencepost.model.zk_controller.topic_deletion import TopicDeletionManager
 
-#: active_controller_id while nobody is known to be in office.
+#: The value of `active_controller_id` while no active controller is known.
 NOBODY = -1
 
 
 class ControllerParts:
-    """What the controller's events work on.
+    """The components that the controller's events use.
 
-    active_controller_id: who is in office as far as this process has read; itself from the moment it has won.
+    active_controller_id: the active controller that this process last read, or its own id once it has won.
     """
 
     def __init__(
@@ -55,7 +55,7 @@ class ControllerParts:
         return self.active_controller_id == self.node.node_id
 
     def send_update_metadata(self, broker_ids: list[int], partitions: list[TopicPartition]) -> None:
-        """Tell these brokers of the live brokers and of these partitions, now."""
+        """Send the live brokers and these partitions to these brokers at once."""
         self.batch.begin()
         self.batch.add_update_metadata(broker_ids, partitions)
         self.batch.send()

@@ -1,9 +1,9 @@
-"""Moving partitions to other replicas (KIP-455; KafkaController.onPartitionReassignment).
+"""Moves partitions to other replicas (KIP-455; KafkaController.onPartitionReassignment).
 
-While the target is not wholly in the ISR, the partition has the replicas of both sides: the leader is told, with a
-raised epoch, and the new replicas begin to fetch. Once it is, the new replicas go online, a leader from the target is
-elected where it must be, the removed replicas are stopped and deleted, and the target becomes the assignment. A
-reassignment is in /brokers/topics/<topic> from its beginning, so that the next controller goes on with it.
+Until all target replicas are in the ISR, the partition has both the old and the new replicas. The controller raises the
+leader epoch and sends LeaderAndIsr, and the new replicas begin to fetch. Then the new replicas go online, a target
+replica is elected if necessary, the removed replicas are stopped and deleted, and the target becomes the assignment. A
+reassignment is stored in /brokers/topics/<topic> from the start, so that the next controller can continue it.
 """
 
 from collections.abc import Sequence
@@ -28,7 +28,7 @@ from fencepost.model.zk_controller.context import (
 from fencepost.model.zk_controller.controller_zk import CONFLICT, WRITTEN, ControllerZk, StateWrite
 from fencepost.model.zk_controller.election import elect_for_reassignment, elect_offline
 from fencepost.model.zk_controller.event_manager import ControllerEventManager
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome, WatchHandler
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, WatchHandler, ignore_results
 from fencepost.model.zk_controller.partition_states import PartitionStateMachine
 from fencepost.model.zk_controller.replica_states import ReplicaStateMachine
 from fencepost.model.zk_controller.request_batch import ControllerBrokerRequestBatch
@@ -37,9 +37,9 @@ from fencepost.model.zk_controller.topic_znodes import encode_assignments
 
 
 class PartitionReassignment:
-    """Everything is planned as steps of the event under way.
+    """Runs reassignments by planning steps of the running event.
 
-    isr_watch: with ISR changes by compare and set (up to 2.6), who is told when a reassigned partition's state changes.
+    isr_watch: up to protocol version 2.6, the handler for changes of a reassigned partition's state znode.
     """
 
     def __init__(
@@ -57,10 +57,10 @@ class PartitionReassignment:
         self._deletion = deletion
         self._isr_watch = isr_watch
 
-    # --- being asked -------------------------------------------------------------------------------------------------
+    # --- validation --------------------------------------------------------------------------------------------------
 
     def wanted(self, partition: TopicPartition, target: tuple[int, ...] | None) -> ReplicaAssignment | str:
-        """The assignment on the way to `target` (None: back), or the error."""
+        """Return the intermediate assignment for a move to `target`, or an error. None cancels the reassignment."""
         context = self._context
         current = context.assignment(partition)
         if not current.replicas or partition[0] in context.topics_to_be_deleted:
@@ -76,12 +76,14 @@ class PartitionReassignment:
         return errors.INVALID_REPLICA_ASSIGNMENT if self.leaves_no_copy(partition, wanted) else wanted
 
     def leaves_no_copy(self, partition: TopicPartition, wanted: ReplicaAssignment) -> bool:
-        """Whether nobody who is in the ISR would be a replica any more. Kafka does not ask that here, and deletes the
-        last in-sync replica; with a quorum it refuses the change."""
+        """Whether the change would remove every ISR member.
+
+        Kafka's ZooKeeper mode does not check this, and deletes the last in-sync replica. KRaft rejects the change.
+        """
         state = self._context.leadership.get(partition)
         return state is not None and not any(replica in wanted.replicas for replica in state.isr)
 
-    # --- on the way --------------------------------------------------------------------------------------------------
+    # --- progress ----------------------------------------------------------------------------------------------------
 
     def proceed(self, partition: TopicPartition, assignment: ReplicaAssignment) -> None:
         """Plan: begin, or finish if the target is in the ISR."""
@@ -90,7 +92,7 @@ class PartitionReassignment:
         self._zk.read_states([partition], self._decide, partition, assignment)
 
     def finish_if_complete(self, partition: TopicPartition) -> None:
-        """Plan: the partition's ISR has changed; if its reassignment waited for that, finish it."""
+        """Plan: after an ISR change, finish the partition's reassignment if it is complete."""
         if partition in self._context.being_reassigned:
             self._zk.read_states([partition], self._finish_if_complete, partition)
 
@@ -114,8 +116,10 @@ class PartitionReassignment:
         context.being_reassigned[partition] = None
 
     def replace_stopped_leader(self, partition: TopicPartition) -> None:
-        """Plan: a leader that the new target needs no more has a successor at once. Kafka waits until the target is in
-        the ISR, which takes a leader."""
+        """Plan: elect a new leader at once if the new target dropped the old one.
+
+        Kafka waits until the target is in the ISR, which cannot happen without a leader.
+        """
         state = self._context.leadership.get(partition)
         if state is not None and state.leader == NO_LEADER:
             self._partitions.change([partition], ONLINE_PARTITION, elect_offline)
@@ -148,7 +152,7 @@ class PartitionReassignment:
             self._partitions.change([partition], ONLINE_PARTITION, elect_for_reassignment)
 
     def _stop_replicas(self, partition: TopicPartition, removed: Sequence[int]) -> None:
-        """Out of the ISR, and deleted; nobody waits for the deletion."""
+        """Remove the replicas from the ISR and delete them, without waiting for the deletion."""
         replicas = [(partition, replica) for replica in removed]
         for target in (OFFLINE_REPLICA, DELETION_STARTED, DELETION_SUCCESSFUL, NON_EXISTENT_REPLICA):
             self._replicas.change(replicas, target)
@@ -191,21 +195,17 @@ class PartitionReassignment:
     # --- the assignment's znode --------------------------------------------------------------------------------------
 
     def _write_assignment(self, partition: TopicPartition, assignment: ReplicaAssignment) -> None:
-        """Plan: the topic's assignments with this one changed."""
+        """Plan: write the topic's assignments with this one changed."""
         self._events.do(self._write_topic, partition, assignment)
 
     def _write_topic(self, partition: TopicPartition, assignment: ReplicaAssignment) -> None:
         topic = partition[0]
         assignments = {**self._context.assignments[topic], partition[1]: assignment}
         data = encode_assignments(self._context.topics[topic], assignments)
-        self._zk.write([zk.SetDataOp(znodes.topic_path(topic), data)], _ignore)
+        self._zk.write([zk.SetDataOp(znodes.topic_path(topic), data)], ignore_results)
 
 
 def _is_complete(state: LeaderAndIsr | None, assignment: ReplicaAssignment) -> bool:
-    """The whole target is in the ISR; or it is what the partition has, and whoever is not in the ISR may come later."""
+    """Whether all target replicas are in the ISR, or no replica is being added or removed."""
     is_under_way = bool(assignment.adding or assignment.removing)
     return not is_under_way or (state is not None and all(replica in state.isr for replica in assignment.target))
-
-
-def _ignore(outcomes: list[Outcome]) -> None:
-    """A topic that somebody has deleted by hand takes its reassignment with it."""

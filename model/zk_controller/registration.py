@@ -1,9 +1,11 @@
 """A broker's registration in /brokers/ids (KafkaZkClient.registerBroker, CheckedEphemeral).
 
-The znode is created ephemeral, and its data set once, in one multi; its czxid is the broker epoch. Where the znode is
-there already, its owner decides: the session that this process had before (it does not die by itself at times,
-ZOOKEEPER-2985) - delete it and create it anew; the present session - the own create, whose answer was lost; any other -
-another process of the same id, or this broker's last one: the registration fails.
+One multi creates the ephemeral znode and sets its data. Its czxid is the broker epoch. If the znode already exists, the
+action depends on its owner:
+
+- This process's previous session, whose znodes sometimes linger (ZOOKEEPER-2985): delete the znode and create it again.
+- The current session: keep it, because our own create succeeded and its response was lost.
+- Any other session, such as this broker's previous process or another with the same id: fail.
 """
 
 from collections.abc import Callable
@@ -14,15 +16,15 @@ from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
 from fencepost.model.zk_controller.znodes import BrokerZnode, broker_path
 
-#: What is found where the znode exists already.
+#: The actions for a znode that already exists.
 RECREATE, ADOPT, REFUSE = "recreate", "adopt", "refuse"
 
 
 class BrokerRegistrar:
-    """Registers one broker process, at its start and after every expiry of its session.
+    """Registers one broker process, at its start and after every session expiry.
 
-    broker_epoch: of the last registration, -1 before.
-    listeners: told of the broker epoch, each time.
+    broker_epoch: the epoch of the last registration; -1 before the first.
+    listeners: called with each new broker epoch.
     """
 
     def __init__(self, node: Node, client: KafkaZkClient, incarnation_id: str) -> None:
@@ -35,8 +37,10 @@ class BrokerRegistrar:
         self.listeners: list[Callable[[int], None]] = []
 
     def register(self, callback: Callable[..., None], *context: Any) -> None:
-        """Register; `callback(error or None, *context)`: None, NODEEXISTS (another session owns the znode), or the
-        error of a dead session."""
+        """Register, then call `callback(error, *context)`.
+
+        The error is None, NODEEXISTS if another session owns the znode, or the error of an expired session.
+        """
         operations = (zk.CreateOp(self._path, self._data, ephemeral=True), zk.SetDataOp(self._path, self._data, 0))
         self._client.request_all([zk.MultiOp(operations)], self._on_created, callback, context)
 
@@ -67,7 +71,7 @@ class BrokerRegistrar:
                 callback(zk.NODEEXISTS, *context)
 
     def judge_existing(self, owner: int) -> str:
-        """What to do with a znode that the session `owner` holds (KAFKA-7165)."""
+        """Choose the action for a znode that the session `owner` holds (KAFKA-7165)."""
         if owner == self._client.session_id:
             return ADOPT
         return RECREATE if owner == self._registered_session and owner != 0 else REFUSE

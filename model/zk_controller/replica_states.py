@@ -1,8 +1,8 @@
-"""Replicas' states (ReplicaStateMachine.scala).
+"""The replica state machine (ReplicaStateMachine.scala).
 
-New -> Online <-> Offline -> ReplicaDeletionStarted -> ReplicaDeletionSuccessful -> NonExistent, with
-ReplicaDeletionIneligible beside them. To go offline is to be stopped and to leave the ISR, which raises the leader
-epoch; the last member stays in it, and nobody leads.
+New -> Online <-> Offline -> ReplicaDeletionStarted -> ReplicaDeletionSuccessful -> NonExistent, plus
+ReplicaDeletionIneligible. A replica that goes offline is stopped and leaves the ISR, which raises the leader epoch. The
+last member stays in the ISR, and the partition then has no leader.
 """
 
 from collections.abc import Sequence
@@ -40,7 +40,7 @@ VALID_PREVIOUS = {
 
 
 class ReplicaStateMachine:
-    """Moves replicas between states; everything is planned as steps of the event under way."""
+    """Moves replicas between states, by planning steps of the running event."""
 
     def __init__(
         self, context: ControllerContext, store: ControllerZk, events: ControllerEventManager,
@@ -52,7 +52,7 @@ class ReplicaStateMachine:
         self._batch = batch
 
     def start_up(self) -> None:
-        """Every replica on a live broker is online, the others leave their ISRs."""
+        """Bring the replicas on live brokers online, and remove the others from their ISRs."""
         context = self._context
         online: list[Replica] = []
         offline: list[Replica] = []
@@ -146,8 +146,7 @@ class ReplicaStateMachine:
         self._zk.write_states(updates, self._on_removed, broker_id)
 
     def must_raise_leader_epoch(self) -> bool:
-        """The leader takes over what the controller has changed, and with it the partition epoch, only under a higher
-        leader epoch (KAFKA-2729)."""
+        """A leader accepts the controller's change and partition epoch only with a higher leader epoch (KAFKA-2729)."""
         return True
 
     def _on_removed(self, writes: list[StateWrite], broker_id: int) -> None:
@@ -162,7 +161,7 @@ class ReplicaStateMachine:
             self._zk.read_states(again, self._remove_from_isr, broker_id)
 
     def _tell(self, broker_id: int, partition: TopicPartition, state: LeaderAndIsr) -> None:
-        """The other replicas hear of it, unless the topic is being deleted."""
+        """Send the state to the other replicas, unless the topic is being deleted."""
         if partition[0] not in self._context.topics_to_be_deleted:
             others = [r for r in self._context.assignment(partition).replicas if r != broker_id]
             self._batch.add_leader_and_isr(others, partition, state)

@@ -1,9 +1,8 @@
-"""Requests to brokers that are gathered during one change of states and sent together
-(ControllerBrokerRequestBatch).
+"""Collects the control requests of one state change and sends them together (ControllerBrokerRequestBatch).
 
-For each broker the order is LeaderAndIsr, UpdateMetadata, StopReplica. Whoever gets a LeaderAndIsr is not alone to
-hear of it: every broker gets the same partitions in an UpdateMetadata. Requests go to registered brokers only, each
-with the epoch of the registration that the controller knows.
+Each broker gets LeaderAndIsr, UpdateMetadata and StopReplica, in that order. The partitions of a LeaderAndIsr also go
+to every broker in an UpdateMetadata. Requests go only to registered brokers, with the broker epoch that the controller
+knows.
 """
 
 from collections.abc import Iterable
@@ -28,7 +27,7 @@ LEADER_DURING_DELETE = -2
 
 
 class ControllerBrokerRequestBatch:
-    """Gather with `add_...`, then `send`; `begin` forgets what an abandoned event has left."""
+    """Collect requests with `add_...`, then `send` them. `begin` discards what an aborted event left behind."""
 
     def __init__(self, node: Node, context: ControllerContext, channels: ControllerChannelManager) -> None:
         self._node = node
@@ -48,7 +47,7 @@ class ControllerBrokerRequestBatch:
     def add_leader_and_isr(
         self, broker_ids: Iterable[int], partition: TopicPartition, state: LeaderAndIsr, is_new: bool = False
     ) -> None:
-        """Tell these brokers their role, and all brokers of the partition."""
+        """Add a LeaderAndIsr for these brokers, and an UpdateMetadata for all brokers."""
         for broker_id in broker_ids:
             states = self._leader_and_isr.setdefault(broker_id, {})
             known = states.get(partition)
@@ -57,7 +56,7 @@ class ControllerBrokerRequestBatch:
         self.add_update_metadata(self._context.live_or_shutting_down(), (partition,))
 
     def add_stop_replica(self, broker_id: int, partition: TopicPartition, delete: bool) -> None:
-        """Tell a broker to stop, and perhaps delete, its replica."""
+        """Add a StopReplica that stops the broker's replica, and deletes it if `delete` is set."""
         state = self._context.leadership.get(partition)
         epoch = NO_EPOCH if state is None else state.leader_epoch
         if partition[0] in self._context.topics_to_be_deleted:
@@ -67,7 +66,7 @@ class ControllerBrokerRequestBatch:
         stops[partition] = StopReplicaState(*partition, epoch, delete or (known is not None and known.delete_partition))
 
     def add_update_metadata(self, broker_ids: Iterable[int], partitions: Iterable[TopicPartition]) -> None:
-        """Tell these brokers of all live brokers and of these partitions."""
+        """Add an UpdateMetadata with all live brokers and these partitions."""
         self._update_brokers.update(dict.fromkeys(broker_ids))
         self._update.update(dict.fromkeys(partitions))
 
@@ -121,5 +120,5 @@ class ControllerBrokerRequestBatch:
         self._channels.send(broker_id, request)
 
     def broker_epoch(self, broker_id: int) -> int:
-        """Whom the request is meant for: the registration that this controller knows (KIP-380)."""
+        """Return the broker epoch for a request: that of the registration that this controller knows (KIP-380)."""
         return self._context.live_brokers[broker_id]

@@ -1,10 +1,11 @@
-"""Deleting topics (TopicDeletionManager.scala).
+"""Deletes topics (TopicDeletionManager.scala).
 
-A topic queued under /admin/delete_topics goes in steps: its partitions cease to exist, brokers are told to stop serving
-it, every replica on a live broker is stopped and deleted, and when all have answered its znodes go. A dead replica, a
-failed answer or a reassignment makes the topic ineligible until that is over; then the deletion is resumed.
-A broker that comes back resumes a deletion even during a reassignment, which ends with it (3.9 goes on with the
-reassignment, and may hold the deletion back for good).
+A topic queued under /admin/delete_topics is deleted in steps. Its partitions become non-existent, the brokers stop
+serving it, and every replica on a live broker is stopped and deleted. When all replicas have responded, its znodes are
+deleted. A dead replica, an error response or a reassignment makes the topic ineligible for deletion until that ends.
+
+A returning broker resumes a deletion even during a reassignment, which is then dropped. Kafka 3.9 continues the
+reassignment, and may block the deletion forever.
 """
 
 from collections.abc import Collection, Iterable
@@ -26,14 +27,14 @@ from fencepost.model.zk_controller.context import (
 )
 from fencepost.model.zk_controller.controller_zk import ControllerZk
 from fencepost.model.zk_controller.event_manager import ControllerEventManager
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome, ignore_results
 from fencepost.model.zk_controller.partition_states import PartitionStateMachine
 from fencepost.model.zk_controller.replica_states import ReplicaStateMachine
 from fencepost.model.zk_controller.request_batch import ControllerBrokerRequestBatch
 
 
 class TopicDeletionManager:
-    """Queues, retries and completes deletions; everything is planned as steps of the event under way."""
+    """Queues, retries and completes deletions, by planning steps of the running event."""
 
     def __init__(
         self, node: Node, context: ControllerContext, client: KafkaZkClient, store: ControllerZk,
@@ -52,7 +53,7 @@ class TopicDeletionManager:
     # --- what is to be deleted --------------------------------------------------------------------------------------
 
     def start(self, topics: Iterable[str], ineligible: Iterable[str]) -> None:
-        """Take over the deletions under way at a fail-over."""
+        """Take over the deletions in progress during a failover."""
         context = self._context
         context.topics_to_be_deleted = dict.fromkeys(topics)
         context.topics_ineligible_for_deletion = {
@@ -64,13 +65,13 @@ class TopicDeletionManager:
         self.resume_deletions()
 
     def mark_ineligible(self, topics: Iterable[str]) -> None:
-        """Wait with these topics."""
+        """Pause the deletion of these topics."""
         context = self._context
         context.topics_ineligible_for_deletion.update(
             {topic: None for topic in topics if topic in context.topics_to_be_deleted})
 
     def resume_for(self, topics: Collection[str]) -> None:
-        """What held these topics back is over."""
+        """Resume the deletion of these topics."""
         resumed = [topic for topic in topics if topic in self._context.topics_to_be_deleted]
         for topic in resumed:
             self._context.topics_ineligible_for_deletion.pop(topic, None)
@@ -80,7 +81,7 @@ class TopicDeletionManager:
     # --- replicas' answers -------------------------------------------------------------------------------------------
 
     def fail_replicas(self, replicas: Iterable[Replica]) -> None:
-        """These replicas could not be deleted."""
+        """Record that these replicas could not be deleted."""
         failed = self._queued(replicas)
         if failed:
             self._replicas.change(failed, DELETION_INELIGIBLE)
@@ -88,7 +89,7 @@ class TopicDeletionManager:
             self.resume_deletions()
 
     def complete_replicas(self, replicas: Iterable[Replica]) -> None:
-        """These replicas are deleted."""
+        """Record that these replicas were deleted."""
         deleted = self._queued(replicas)
         self._replicas.change(deleted, DELETION_SUCCESSFUL)
         self.resume_deletions()
@@ -99,7 +100,7 @@ class TopicDeletionManager:
     # --- the work ----------------------------------------------------------------------------------------------------
 
     def resume_deletions(self) -> None:
-        """Plan: do for every queued topic what can be done now."""
+        """Plan: advance the deletion of every queued topic as far as possible."""
         self._events.do(self._resume_deletions)
 
     def _resume_deletions(self) -> None:
@@ -153,7 +154,7 @@ class TopicDeletionManager:
     # --- the znodes --------------------------------------------------------------------------------------------------
 
     def _complete(self, topic: str) -> None:
-        """Every replica is gone: forget them, then delete the topic's znodes from the leaves up."""
+        """Drop the deleted replicas from the cache, then delete the topic's znodes, children first."""
         context = self._context
         self._client.change_handlers.pop(znodes.topic_path(topic), None)
         partitions = context.partitions_of((topic,))
@@ -168,7 +169,7 @@ class TopicDeletionManager:
         self._events.do(context.remove_topic, topic)
 
     def _on_deleted(self, outcomes: list[Outcome], topic: str) -> None:
-        """What is gone already is as good; the topic's own znode is what counts as its deletion."""
+        """Record the deletion when the topic's own znode is deleted. Missing znodes are ignored."""
         for outcome in outcomes:
             assert isinstance(outcome.operation, zk.DeleteOp)
             if outcome.result.error is None and outcome.operation.path == znodes.topic_path(topic):
@@ -176,10 +177,6 @@ class TopicDeletionManager:
                 self._zk.observe_write([["RemoveTopicRecord", {"topic_id": topic_id}]], -1)
 
     def delete_requests(self, topics: Iterable[str]) -> None:
-        """Plan: take back what is queued for topics that do not exist."""
+        """Plan: remove the deletion requests for topics that do not exist."""
         self._zk.write(
-            [zk.DeleteOp(znodes.delete_topic_path(topic)) for topic in topics], _ignore)
-
-
-def _ignore(outcomes: list[Outcome]) -> None:
-    """Whoever deleted it before has done the same."""
+            [zk.DeleteOp(znodes.delete_topic_path(topic)) for topic in topics], ignore_results)

@@ -1,5 +1,8 @@
-"""Topics and partitions come and go, and leaders change ISRs by themselves (KafkaController.processTopicChange,
-processPartitionModifications, processTopicDeletion, processIsrChangeNotification)."""
+"""Handles topic creation and deletion, new partitions, and the ISR changes that leaders write themselves.
+
+Source: KafkaController.processTopicChange, processPartitionModifications, processTopicDeletion and
+processIsrChangeNotification.
+"""
 
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.zk_controller import TopicPartition
@@ -7,7 +10,7 @@ from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.context import NEW_PARTITION, NEW_REPLICA, ONLINE_PARTITION, ONLINE_REPLICA
 from fencepost.model.zk_controller.controller_zk import state_of
 from fencepost.model.zk_controller.election import elect_offline
-from fencepost.model.zk_controller.kafka_zk_client import Outcome
+from fencepost.model.zk_controller.kafka_zk_client import Outcome, ignore_results
 from fencepost.model.zk_controller.parts import ControllerParts
 from fencepost.model.zk_controller.topic_znodes import decode_assignments
 
@@ -15,7 +18,7 @@ from fencepost.model.zk_controller.topic_znodes import decode_assignments
 class TopicEvents:
     """The events about topics.
 
-    Left out: partitions that were added to a topic which is being deleted are not taken out of its znode again.
+    Not modelled: Kafka removes partitions that were added to a topic during its deletion from the topic's znode.
     """
 
     def __init__(self, parts: ControllerParts) -> None:
@@ -25,7 +28,7 @@ class TopicEvents:
     # --- the list of topics -----------------------------------------------------------------------------------------
 
     def read_topics(self) -> None:
-        """Plan: every topic and its assignments, at a fail-over."""
+        """Plan: read every topic and its assignments during a failover."""
         self._parts.zk.ask([zk.GetChildrenOp(znodes.TOPICS)], self._read_new_topics)
 
     def on_topic_change(self) -> None:
@@ -86,7 +89,7 @@ class TopicEvents:
         self._create([(topic, partition) for partition in added])
 
     def _create(self, partitions: list[TopicPartition]) -> None:
-        """Plan: partitions and replicas through New to Online (onNewPartitionCreation)."""
+        """Plan: move the partitions and their replicas through New to Online (onNewPartitionCreation)."""
         parts = self._parts
         replicas = self._context.replicas_of(partitions)
         parts.partitions.change(partitions, NEW_PARTITION)
@@ -97,10 +100,10 @@ class TopicEvents:
     # --- deletion ----------------------------------------------------------------------------------------------------
 
     def read_deletions(self) -> None:
-        """Plan: the deletions under way, at a fail-over; those with a dead replica must wait.
+        """Plan: read the deletions in progress during a failover. Those with a dead replica must wait.
 
-        They end reassignments of their topics: a deletion that had begun has left no leader to go on with (in 3.9 the
-        deletion waits for the reassignment, perhaps for good).
+        A deletion cancels the topic's reassignments, because it may already have removed the leaders that they need. In
+        Kafka 3.9 the deletion waits for the reassignment, possibly forever.
         """
         self._parts.zk.ask([zk.GetChildrenOp(znodes.DELETE_TOPICS)], self._take_deletions)
 
@@ -136,14 +139,14 @@ class TopicEvents:
     # --- ISRs changed by compare and set (up to 2.6) -----------------------------------------------------------------
 
     def on_isr_change_notification(self) -> None:
-        """Event IsrChangeNotification: read the states that leaders have changed, and tell everybody."""
+        """Event IsrChangeNotification: read the states that leaders have changed, and send them to all brokers."""
         if self._parts.is_active:
             self._parts.zk.ask([zk.GetChildrenOp(znodes.ISR_CHANGES)], self._read_notifications)
 
     def _read_notifications(self, outcomes: list[Outcome]) -> None:
         paths = [f"{znodes.ISR_CHANGES}/{name}" for name in outcomes[0].result.value or ()]
         self._parts.zk.ask([zk.GetDataOp(path) for path in paths], self._read_changed_states)
-        self._parts.zk.write([zk.DeleteOp(path) for path in paths], _ignore)
+        self._parts.zk.write([zk.DeleteOp(path) for path in paths], ignore_results)
 
     def _read_changed_states(self, outcomes: list[Outcome]) -> None:
         partitions = list(dict.fromkeys(
@@ -154,7 +157,7 @@ class TopicEvents:
         self._parts.events.do(self._tell, partitions)
 
     def take_states(self, outcomes: list[Outcome], partitions: list[TopicPartition]) -> None:
-        """Remember the states read (updateLeaderAndIsrCache)."""
+        """Cache the states that were read (updateLeaderAndIsrCache)."""
         for partition, outcome in zip(partitions, outcomes, strict=True):
             state = state_of(outcome)
             if state is not None and partition[0] in self._context.topics:
@@ -165,7 +168,3 @@ class TopicEvents:
             self._parts.send_update_metadata(self._context.live_or_shutting_down(), partitions)
             for partition in partitions:
                 self._parts.reassignment.finish_if_complete(partition)
-
-
-def _ignore(outcomes: list[Outcome]) -> None:
-    """A notification that is gone has been dealt with."""

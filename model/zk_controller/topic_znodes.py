@@ -1,11 +1,10 @@
-"""Between a topic's znode and the controller's assignments (TopicZNode); topic ids."""
+"""Converts between a topic's znode and the controller's assignments (TopicZNode)."""
 
 from fencepost.model.zk_controller.context import ReplicaAssignment
 from fencepost.model.zk_controller.znodes import TopicZnode
 
 
 def encode_assignments(topic_id: str, assignments: dict[int, ReplicaAssignment]) -> TopicZnode:
-    """The znode's data."""
     ordered = sorted(assignments.items())
     return TopicZnode(
         topic_id, tuple((partition, each.replicas) for partition, each in ordered),
@@ -14,7 +13,7 @@ def encode_assignments(topic_id: str, assignments: dict[int, ReplicaAssignment])
 
 
 def decode_assignments(znode: TopicZnode) -> dict[int, ReplicaAssignment]:
-    """Partition -> replicas."""
+    """Return the assignment of each partition."""
     adding, removing = dict(znode.adding), dict(znode.removing)
     return {
         partition: ReplicaAssignment(replicas, adding.get(partition, ()), removing.get(partition, ()))
@@ -23,5 +22,5 @@ def decode_assignments(znode: TopicZnode) -> dict[int, ReplicaAssignment]:
 
 
 def topic_of(topic_id: str) -> str:
-    """The topic's name, with which ids begin in the model ("orders@1f3a")."""
+    """Return the name of a topic. In the model, a topic id begins with the name ("orders@1f3a")."""
     return topic_id.rpartition("@")[0]

@@ -1,4 +1,4 @@
-"""Reading a znode, working out what it should hold, and writing that by compare and set, as often as it takes."""
+"""A read-modify-write of a znode by compare-and-set, retried on conflict."""
 
 from collections.abc import Callable
 from typing import Any
@@ -6,18 +6,18 @@ from typing import Any
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
 
-#: (present data or None, *arguments) -> the data wanted, None for no znode, or KEEP.
+#: (current data or None, *arguments) -> the new data, None to delete the znode, or KEEP.
 Change = Callable[..., Any]
 
-#: What a change gives where nothing is to be written.
+#: Returned by a change if nothing must be written.
 KEEP = object()
 
 
 class ZnodeUpdate:
-    """One update; begin it with `run`. `done(error or None, zxid or -1, *context)` follows once.
+    """One update. Start it with `run`; it calls `done(error or None, zxid or -1, *context)` exactly once.
 
-    What is read may be old, for any server of the ensemble answers; a write meets the znode's version, and begins anew
-    where that was so. A change that gives KEEP relies on what was read.
+    The read may be stale, because any server of the ensemble can serve it. The write checks the znode's version, and
+    starts again on a conflict. A change that returns KEEP relies on the possibly stale read.
     """
 
     __slots__ = ("_arguments", "_change", "_client", "_context", "_done", "_path")
@@ -63,5 +63,5 @@ class ZnodeUpdate:
 
     @staticmethod
     def _was_update(outcomes: list[Outcome]) -> bool:
-        """A znode that is gone is created anew; a missing parent is an error."""
+        """Whether the write expected the znode to exist. NONODE for a create means a missing parent, an error."""
         return not isinstance(outcomes[0].operation, zk.CreateOp)

@@ -1,8 +1,8 @@
-"""Kafka's znodes: where they are and what they hold (ZkData.scala).
+"""The paths and contents of Kafka's znodes (ZkData.scala).
 
-What Kafka writes as JSON is a named tuple here; `None` stands for no data. Paths are relative to the chroot.
+Kafka's JSON is a named tuple here, and `None` means no data. Paths are relative to the chroot.
 
-Left out: endpoints, racks and features of brokers, delegation tokens.
+Not modelled: endpoints, racks and features of brokers; delegation tokens.
 """
 
 from typing import NamedTuple
@@ -28,11 +28,10 @@ ACLS = "/kafka-acl"
 ACL_CHANGES = "/kafka-acl-changes"
 PRODUCER_ID_BLOCK = "/latest_producer_id_block"
 FEATURE = "/feature"
-CLUSTER_ID = "/cluster/id"
 CONSUMERS = "/consumers"
 MIGRATION = "/migration"
 
-#: What every broker makes sure of when it starts (ZkData.PersistentZkPaths), parents first, and the authorizer's paths.
+#: The paths that every broker creates at start-up (ZkData.PersistentZkPaths) and the authorizer's, parents first.
 PERSISTENT_PATHS = (
     CONSUMERS, BROKERS, BROKER_IDS, TOPICS, CONFIG, CONFIG_CHANGES, "/admin", DELETE_TOPICS, BROKER_SEQUENCE,
     ISR_CHANGES, PRODUCER_ID_BLOCK, LOG_DIR_EVENTS, TOPIC_CONFIGS, BROKER_CONFIGS, CLIENT_CONFIGS, USER_CONFIGS,
@@ -41,26 +40,26 @@ PERSISTENT_PATHS = (
 
 #: The entity under /config/brokers that stands for all brokers' dynamic default.
 DEFAULT_ENTITY = "<default>"
-#: What /controller_epoch, a decimal number, holds before the first election.
+#: The value of /controller_epoch, a decimal number, before the first election.
 INITIAL_CONTROLLER_EPOCH = "0"
 
 
 class ControllerZnode(NamedTuple):
-    """/controller: ephemeral; persistent where a controller of a quorum, with that epoch, has claimed it."""
+    """/controller. Ephemeral, or persistent if a KRaft controller with `kraft_controller_epoch` has claimed it."""
 
     broker_id: int
     kraft_controller_epoch: int = -1
 
 
 class BrokerZnode(NamedTuple):
-    """/brokers/ids/<id>, ephemeral. `incarnation_id` is drawn by each process (Kafka's holds its start time)."""
+    """/brokers/ids/<id>, ephemeral. `incarnation_id` is random for each process (Kafka stores the start time)."""
 
     broker_id: int
     incarnation_id: str
 
 
 class TopicZnode(NamedTuple):
-    """/brokers/topics/<topic>: replicas by partition, ((partition, (replica, ...)), ...), and reassignments' parts."""
+    """/brokers/topics/<topic>. Each list has the form ((partition, (replica, ...)), ...)."""
 
     topic_id: str
     replicas: tuple[tuple[int, tuple[int, ...]], ...]
@@ -79,7 +78,7 @@ class PartitionStateZnode(NamedTuple):
 
 
 class ConfigZnode(NamedTuple):
-    """What `config_path` holds: ((name, value), ...), sorted. Of a user: quotas and credentials, side by side."""
+    """The data at `config_path`: ((name, value), ...), sorted. A user's znode holds both quotas and credentials."""
 
     entries: tuple[tuple[str, str], ...]
 
@@ -92,18 +91,6 @@ class ConfigChangeZnode(NamedTuple):
 
 class IsrChangeZnode(NamedTuple):
     """/isr_change_notification/isr_change_<n>: the (topic, partition) pairs whose ISR a leader has changed."""
-
-    partitions: tuple[tuple[str, int], ...]
-
-
-class ReassignPartitionsZnode(NamedTuple):
-    """/admin/reassign_partitions: ((topic, partition, (replica, ...)), ...)."""
-
-    partitions: tuple[tuple[str, int, tuple[int, ...]], ...]
-
-
-class PreferredElectionZnode(NamedTuple):
-    """/admin/preferred_replica_election: (topic, partition) pairs."""
 
     partitions: tuple[tuple[str, int], ...]
 
@@ -122,7 +109,7 @@ class AclChangeZnode(NamedTuple):
 
 
 class ProducerIdBlockZnode(NamedTuple):
-    """/latest_producer_id_block: the block handed out last."""
+    """/latest_producer_id_block: the last allocated block."""
 
     broker_id: int
     first_producer_id: int
@@ -130,8 +117,7 @@ class ProducerIdBlockZnode(NamedTuple):
 
 
 class MigrationZnode(NamedTuple):
-    """/migration: up to which offset ZooKeeper holds the quorum's metadata (-1: nothing is migrated), and whose word
-    that is."""
+    """/migration: the last KRaft metadata offset written to ZooKeeper (-1: none), and the controller that wrote it."""
 
     kraft_controller_id: int = -1
     kraft_controller_epoch: int = -1
@@ -176,7 +162,7 @@ def delete_topic_path(topic: str) -> str:
 
 
 def config_path(resource_type: str, resource_name: str) -> str:
-    """/config/<topics, brokers, users or clients>/<name>; the empty name is the default of all."""
+    """/config/<topics, brokers, users or clients>/<name>. The empty name means the default entity."""
     return f"{CONFIG}/{resource_type}s/{resource_name or DEFAULT_ENTITY}"
 
 
