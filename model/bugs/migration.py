@@ -16,7 +16,7 @@ from fencepost.model.zk_controller import znodes
 class SkipsSyncToZooKeeper(MigrationDriver):
     """A new controller skips SYNC_KRAFT_TO_ZK, and writes only new changes to ZooKeeper."""
 
-    def state_after_fail_over(self) -> str:
+    def state_after_failover(self) -> str:
         return KRAFT_CONTROLLER_TO_BROKER_COMM
 
 
@@ -69,7 +69,7 @@ class IgnoresEqualEpoch(HybridControlRequests):
 class SkipsNewTopics(MigrationPropagator):
     """New topics are left out of the requests to ZooKeeper-mode brokers."""
 
-    def must_tell(self, topic_id: str) -> bool:
+    def must_send_topic(self, topic_id: str) -> bool:
         return topic_id in self._context.topics.values()
 
 

@@ -11,7 +11,7 @@ from fencepost.model.migration.guarded_admin import GuardedAdminManager, Guarded
 from fencepost.model.migration.hybrid_requests import HybridControlRequests, RolledBackRequests
 from fencepost.model.migration.migration_zk import MigrationZk
 from fencepost.model.migration.propagator import MigrationPropagator
-from fencepost.model.migration.way_back import QuorumRemoval
+from fencepost.model.migration.rollback import QuorumRemoval
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zk_broker.control_requests import ControlRequests
 from fencepost.model.zk_controller import znodes
@@ -101,7 +101,7 @@ class WritesAclsUnguarded(GuardedAdminManager):
 class SendsNoFullLeaderAndIsr(MigrationPropagator):
     """A restarted broker gets an incremental LeaderAndIsr instead of a full one."""
 
-    def must_name_all_on_return(self) -> bool:
+    def must_send_full_on_return(self) -> bool:
         return False
 
 

@@ -8,7 +8,7 @@ from fencepost.model.zk_controller.broker_events import BrokerEvents
 from fencepost.model.zk_controller.context import ReplicaAssignment
 from fencepost.model.zk_controller.controller import ZkController
 from fencepost.model.zk_controller.controller_zk import ControllerZk
-from fencepost.model.zk_controller.kafka_zk_client import Outcome
+from fencepost.model.zk_controller.kafka_zk_client import ZkOutcome
 from fencepost.model.zk_controller.reassignment import PartitionReassignment
 from fencepost.model.zk_controller.registration import ADOPT, BrokerRegistrar
 from fencepost.model.zk_controller.replica_states import ReplicaStateMachine
@@ -26,7 +26,7 @@ class AdoptsWatchedEpoch(ZkController):
     def _on_epoch_changed(self, event: zk.WatchEvent) -> None:
         self._client.request_all([zk.GetDataOp(znodes.CONTROLLER_EPOCH)], self._adopt)
 
-    def _adopt(self, outcomes: list[Outcome]) -> None:
+    def _adopt(self, outcomes: list[ZkOutcome]) -> None:
         if self.is_active and outcomes[0].result.error is None:
             self.parts.context.epoch = int(outcomes[0].result.value)
 
@@ -55,7 +55,7 @@ class ComparesBrokerIdsOnly(BrokerEvents):
 class AdoptsForeignRegistration(BrokerRegistrar):
     """A broker adopts an existing registration znode, whichever session owns it."""
 
-    def judge_existing(self, owner: int) -> str:
+    def action_for_existing(self, owner: int) -> str:
         return ADOPT
 
 
@@ -70,7 +70,7 @@ class WatchesOnlyOnce(ZkController):
     """Watch handlers are registered only at the first election of the process."""
 
     def must_register_handlers(self) -> bool:
-        return self.fail_overs <= 1
+        return self.failovers <= 1
 
 
 class MistakesOwnUpdate(ControllerZk):

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.group import partition_name
 from fencepost.model.zk_client.offset_znodes import NO_OFFSET
-from fencepost.model.zk_client.znodes import OFFSETS, OWNERS, place_of
+from fencepost.model.zk_client.znodes import OFFSETS, OWNERS, partition_of
 from fencepost.model.zookeeper.transactions import (
     Body,
     CloseSessionTxn,
@@ -49,7 +49,7 @@ def _changes(body: Body) -> Iterator[CreateTxn | DeleteTxn | SetDataTxn]:
 
 
 def _observe_offset(node: Node, change: CreateTxn | SetDataTxn, transaction: Transaction) -> None:
-    found = place_of(change.path, OFFSETS)
+    found = partition_of(change.path, OFFSETS)
     if found is None or int(change.data) == NO_OFFSET:
         return
     group, place = found
@@ -61,7 +61,7 @@ def _observe_offset(node: Node, change: CreateTxn | SetDataTxn, transaction: Tra
 
 
 def _observe_owner(node: Node, path: str, owner: str | None, transaction: Transaction) -> None:
-    found = place_of(path, OWNERS)
+    found = partition_of(path, OWNERS)
     if found is not None:
         group, place = found
         value = {

@@ -31,9 +31,9 @@ class DriverMetadata(MetadataLoader):
 
     def handle_leader_change(self, leader_id: int | None, epoch: int) -> None:
         """Queue the leader change after the records that were committed before it."""
-        self._enqueue(self._tell_leader, leader_id, epoch)
+        self._enqueue(self._notify_driver, leader_id, epoch)
 
-    def _tell_leader(self, leader_id: int | None, epoch: int) -> None:
+    def _notify_driver(self, leader_id: int | None, epoch: int) -> None:
         self._driver.on_leader_change(leader_id == self._node.node_id, epoch)
 
     def observe_applied(self, end_offset: int, epoch: int) -> None:
@@ -81,14 +81,14 @@ class MigrationControllerNode(KafkaNode):
             self.driver.start()
 
     @property
-    def decides(self) -> bool:
+    def is_migrated(self) -> bool:
         """Whether this controller considers the metadata migrated."""
         return self.controller is not None and self.controller.migration_state in (MIGRATION, POST_MIGRATION)
 
     @property
     def has_written_everything(self) -> bool:
         """Whether this controller has written all committed metadata to ZooKeeper."""
-        return self.driver is not None and self.raft is not None and self.driver.is_level(self.raft.high_watermark)
+        return self.driver is not None and self.raft is not None and self.driver.is_caught_up(self.raft.high_watermark)
 
     def _make_session(self, listener: KafkaZkClient) -> ZooKeeperClient:
         return ZooKeeperClient(self, self._timeouts, self._servers, "", listener)

@@ -36,7 +36,7 @@ from fencepost.model.protocol.controller import AdminResponse
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.channel_manager import ControllerChannelManager
 from fencepost.model.zk_controller.event_manager import ControllerEventManager
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
 from fencepost.model.zk_controller.persistent_paths import create_persistent_paths
 
 INACTIVE, WAIT_FOR_CONTROLLER_QUORUM, WAIT_FOR_BROKERS, BECOME_CONTROLLER = (
@@ -90,7 +90,7 @@ class MigrationDriver:
         self._steps: dict[str, Callable[[], None]] = {
             WAIT_FOR_CONTROLLER_QUORUM: self._wait_for_quorum, WAIT_FOR_BROKERS: self._wait_for_brokers,
             BECOME_CONTROLLER: self._become_controller, ZK_MIGRATION: self._migrate,
-            SYNC_KRAFT_TO_ZK: self._synchronise, KRAFT_CONTROLLER_TO_BROKER_COMM: self._tell_brokers,
+            SYNC_KRAFT_TO_ZK: self._synchronise, KRAFT_CONTROLLER_TO_BROKER_COMM: self._update_brokers,
             DUAL_WRITE: self._write_behind}
 
     def start(self) -> None:
@@ -104,7 +104,7 @@ class MigrationDriver:
         """The driver's state as plain data."""
         return {"state": self.state, "zk_controller_epoch": self._context.epoch, "behind": len(self._changes)}
 
-    def is_level(self, end_offset: int | None) -> bool:
+    def is_caught_up(self, end_offset: int | None) -> bool:
         """Whether ZooKeeper holds all metadata up to that offset (ZkWriteBehindLag is 0)."""
         is_idle = not self._changes and not self._is_behind and not self._events.size
         return self.state == DUAL_WRITE and is_idle and self._image.next_offset == end_offset
@@ -187,7 +187,7 @@ class MigrationDriver:
     def _become_controller(self) -> None:
         self._zk.ask([_CREATE_MIGRATION, zk.GetDataOp(znodes.MIGRATION)], self._claim)
 
-    def _claim(self, outcomes: list[Outcome]) -> None:
+    def _claim(self, outcomes: list[ZkOutcome]) -> None:
         """Take over /migration, whichever controller wrote it last, and claim /controller."""
         found = outcomes[1].result.value or znodes.MigrationZnode()
         self._zk.migration_version = -1 if outcomes[1].result.stat is None else outcomes[1].result.stat.version
@@ -196,9 +196,9 @@ class MigrationDriver:
 
     def _on_claimed(self) -> None:
         self._zk.learn_version(
-            self._written, self._enter, self.state_after_fail_over() if self._is_taken_over else ZK_MIGRATION)
+            self._written, self._enter, self.state_after_failover() if self._is_taken_over else ZK_MIGRATION)
 
-    def state_after_fail_over(self) -> str:
+    def state_after_failover(self) -> str:
         """A new controller first writes to ZooKeeper what its predecessor may have missed (KAFKA-15010)."""
         return SYNC_KRAFT_TO_ZK
 
@@ -268,8 +268,8 @@ class MigrationDriver:
         self._is_behind = False
         then(*context)
 
-    def _tell_brokers(self) -> None:
-        self._propagator.tell_everything(self._image)
+    def _update_brokers(self) -> None:
+        self._propagator.send_full_state(self._image)
         self._enter(DUAL_WRITE)
 
     def _write_behind(self) -> None:
@@ -280,11 +280,11 @@ class MigrationDriver:
             changes, self._changes = self._changes, {}
             if self.can_write(changes):
                 self._is_behind = True
-                self._compare(mirror.paths_of(self._image, changes), self._tell_changes, changes)
+                self._compare(mirror.paths_of(self._image, changes), self._send_changes, changes)
 
-    def _tell_changes(self, written: dict[tuple[str, Any], None]) -> None:
+    def _send_changes(self, written: dict[tuple[str, Any], None]) -> None:
         """Include the newer changes, so that a restarted broker does not get the roles of its previous process."""
-        self._propagator.tell_changes(self._image, {**written, **self._changes})
+        self._propagator.send_changes(self._image, {**written, **self._changes})
 
     def can_write(self, changes: dict[tuple[str, Any], None]) -> bool:
         """Every change can be written, including one that leaves an entity empty."""

@@ -19,7 +19,7 @@ from fencepost.model.protocol.controller import AllocateProducerIdsResponse
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.admin_manager import ZkAdminManager
 from fencepost.model.zk_controller.isr_events import IsrEvents
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
 from fencepost.model.zk_controller.znode_update import ZnodeUpdate
 
 
@@ -33,7 +33,7 @@ class GuardedUpdate(ZnodeUpdate):
         reads = [zk.GetDataOp(znodes.CONTROLLER_EPOCH), zk.GetDataOp(znodes.CONTROLLER), zk.GetDataOp(self._path)]
         self._client.request_all(reads, self._on_control_read)
 
-    def _on_control_read(self, outcomes: list[Outcome]) -> None:
+    def _on_control_read(self, outcomes: list[ZkOutcome]) -> None:
         epoch, controller = outcomes[0].result, outcomes[1].result.value
         if epoch.stat is None or (controller is not None and controller.kraft_controller_epoch >= 0):
             self._done(epoch.error or zk.BADVERSION, -1, *self._context)
@@ -46,12 +46,12 @@ class GuardedUpdate(ZnodeUpdate):
         assert isinstance(operation, zk.CreateOp | zk.DeleteOp | zk.SetDataOp)
         return zk.MultiOp((zk.CheckOp(znodes.CONTROLLER_EPOCH, self._epoch_version), operation))
 
-    def _on_written(self, outcomes: list[Outcome]) -> None:
+    def _on_written(self, outcomes: list[ZkOutcome]) -> None:
         result, operation = outcomes[0].result, outcomes[0].operation
         assert isinstance(operation, zk.MultiOp)
         if result.results is not None:
             result = result.results[1] if result.results[0].error is None else result.results[0]
-        super()._on_written([Outcome(operation.operations[1], result, outcomes[0].resent)])
+        super()._on_written([ZkOutcome(operation.operations[1], result, outcomes[0].resent)])
 
 
 class GuardedAdminManager(ZkAdminManager):
@@ -69,14 +69,14 @@ class GuardedProducerIds(IsrEvents):
         self._parts.zk.ask([zk.MultiOp((check, write))], self._on_block_guarded, write, block, reply)
 
     def _on_block_guarded(
-        self, outcomes: list[Outcome], write: zk.SetDataOp, block: znodes.ProducerIdBlockZnode, reply: Reply
+        self, outcomes: list[ZkOutcome], write: zk.SetDataOp, block: znodes.ProducerIdBlockZnode, reply: Reply
     ) -> None:
         result = outcomes[0].result
         if result.results is not None and result.results[0].error is not None:
             reply.send(AllocateProducerIdsResponse(errors.NOT_CONTROLLER))
             return
         result = result if result.results is None else result.results[1]
-        self._on_block_written([Outcome(write, result, outcomes[0].resent)], block, reply)
+        self._on_block_written([ZkOutcome(write, result, outcomes[0].resent)], block, reply)
 
 
 #: The class replacements for every ZooKeeper-mode broker of a migrating cluster.

@@ -41,9 +41,9 @@ class HybridControlRequests(ControlRequests):
         """Return the broker epoch that the sender of the current request should know."""
         return self._registration.broker_epoch if self._is_from_quorum else self._epoch_in_zookeeper()
 
-    def _refusal(self, request: Any, is_stale: Any) -> str | None:
+    def _rejection(self, request: Any, is_stale: Any) -> str | None:
         self._is_from_quorum = request.is_kraft_controller
-        return super()._refusal(request, is_stale)
+        return super()._rejection(request, is_stale)
 
     def is_stale_broker_epoch(self, broker_epoch: int) -> bool:
         """Also reject KRaft requests before this process has registered: they were meant for the previous process.

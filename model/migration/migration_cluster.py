@@ -126,7 +126,7 @@ class MigrationCluster(ZkCluster):
         roles = super().roles()
         running = [node for node in self.migration_controllers.values() if node.running]
         active = [node.node_id for node in running if node.controller is not None and node.controller.is_active]
-        deciding = [node_id for node_id in active if self.migration_controllers[node_id].decides]
+        deciding = [node_id for node_id in active if self.migration_controllers[node_id].is_migrated]
         return {
             **roles, "active-controller": deciding or roles["active-controller"],
             "raft-leader": [node.node_id for node in running if node.raft is not None and node.raft.is_leader]}

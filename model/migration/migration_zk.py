@@ -20,7 +20,7 @@ from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.controller_zk import ControllerZk
 from fencepost.model.zk_controller.event_manager import ControllerMovedError
-from fencepost.model.zk_controller.kafka_zk_client import Outcome
+from fencepost.model.zk_controller.kafka_zk_client import ZkOutcome
 from fencepost.model.zk_controller.metadata_records import offset_of
 
 Write = zk.CreateOp | zk.DeleteOp | zk.SetDataOp
@@ -42,14 +42,14 @@ class MigrationZk(ControllerZk):
         self.ask(reads, self._on_controller_read, epoch, then, context)
 
     def _on_controller_read(
-        self, outcomes: list[Outcome], epoch: int, then: Callable[..., None], context: tuple[Any, ...]
+        self, outcomes: list[ZkOutcome], epoch: int, then: Callable[..., None], context: tuple[Any, ...]
     ) -> None:
         controller, stored = outcomes[0].result, outcomes[1].result
         own = znodes.ControllerZnode(self._node.node_id, epoch)
         if stored.stat is None or self.is_claimed_since(controller.value, own):
             raise ControllerMovedError
         if controller.value == own:  # our own earlier attempt, whose response was lost
-            self._take_office(int(stored.value), stored.stat, then, context)
+            self._become_active(int(stored.value), stored.stat, then, context)
             return
         new_epoch = self.next_controller_epoch(int(stored.value), epoch)
         operations: list[zk.MultiPart] = [
@@ -68,14 +68,14 @@ class MigrationZk(ControllerZk):
         return max(stored + 1, epoch)
 
     def _on_claimed(
-        self, outcomes: list[Outcome], epoch: int, then: Callable[..., None], context: tuple[Any, ...]
+        self, outcomes: list[ZkOutcome], epoch: int, then: Callable[..., None], context: tuple[Any, ...]
     ) -> None:
         results = outcomes[0].result.results
         if outcomes[0].result.error is not None or results is None or results[0].stat is None:
             raise ControllerMovedError
-        self._take_office(epoch, results[0].stat, then, context)
+        self._become_active(epoch, results[0].stat, then, context)
 
-    def _take_office(self, epoch: int, stat: zk.Stat, then: Callable[..., None], context: tuple[Any, ...]) -> None:
+    def _become_active(self, epoch: int, stat: zk.Stat, then: Callable[..., None], context: tuple[Any, ...]) -> None:
         self._context.epoch, self._context.epoch_zk_version = epoch, stat.version
         value = {"next_offset": offset_of(stat.mzxid + 1), "epoch_start_offset": offset_of(stat.mzxid)}
         self._node.observe("migration-claimed", value=value, controller_epoch=epoch)
@@ -97,7 +97,7 @@ class MigrationZk(ControllerZk):
         return zk.MultiOp((zk.CheckOp(znodes.CONTROLLER_EPOCH, version), *operations))
 
     def _on_version(
-        self, outcomes: list[Outcome], place: int, then: Callable[..., None], context: tuple[Any, ...]
+        self, outcomes: list[ZkOutcome], place: int, then: Callable[..., None], context: tuple[Any, ...]
     ) -> None:
         """Take the version of /migration from the response to the last write."""
         results = outcomes[-1].result.results
@@ -124,7 +124,7 @@ class MigrationZk(ControllerZk):
         else:
             self.ask([*writes[:deletions], *rest], self._on_written, znode, then, context)
 
-    def _on_deleted(self, outcomes: list[Outcome], rest: list[zk.MultiOp], *context: Any) -> None:
+    def _on_deleted(self, outcomes: list[ZkOutcome], rest: list[zk.MultiOp], *context: Any) -> None:
         """Send the rest only now: a resent deletion can be overtaken, and new states must not go into the old topic."""
         if any(outcome.result.error is not None for outcome in outcomes):
             raise ControllerMovedError
@@ -135,13 +135,13 @@ class MigrationZk(ControllerZk):
         return True
 
     def _on_written(
-        self, outcomes: list[Outcome], znode: znodes.MigrationZnode, then: Callable[..., None],
+        self, outcomes: list[ZkOutcome], znode: znodes.MigrationZnode, then: Callable[..., None],
         context: tuple[Any, ...],
     ) -> None:
-        self._on_version(outcomes, 1, self._tell_written, (outcomes, znode))
+        self._on_version(outcomes, 1, self._observe_written, (outcomes, znode))
         then(*context)
 
-    def _tell_written(self, outcomes: list[Outcome], znode: znodes.MigrationZnode) -> None:
+    def _observe_written(self, outcomes: list[ZkOutcome], znode: znodes.MigrationZnode) -> None:
         if len(outcomes) > 1:
             results = outcomes[-1].result.results
             assert results is not None

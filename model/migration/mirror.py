@@ -112,7 +112,7 @@ def writes(
     epochs: the partition epochs, by the path of the state znode.
     times_to_write: maps the number of unwritten changes of a state to the number of writes.
     """
-    gone = {path: None for path in present if _must_go(path, present, target)}
+    gone = {path: None for path in present if _must_delete(path, present, target)}
     operations: list[Write] = [
         zk.DeleteOp(path) for path in sorted(gone, key=lambda path: (-path.count("/"), path))
         if path != znodes.PRODUCER_ID_BLOCK]
@@ -130,7 +130,7 @@ def writes(
     return [*operations, *_notifications(changed)]
 
 
-def _must_go(path: str, present: Found, target: Znodes) -> bool:
+def _must_delete(path: str, present: Found, target: Znodes) -> bool:
     """Whether a znode is obsolete, or belongs to a former topic with the same name."""
     if path not in target:
         return True

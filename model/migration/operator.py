@@ -35,16 +35,16 @@ if TYPE_CHECKING:
     from fencepost.model.migration.migration_cluster import MigrationCluster
 
 PHASES = (START, HYBRID, AWAIT, KRAFT, FINALISE)
-EARLY_WAY_BACK = (ZOOKEEPER, REMOVE)
-LATE_WAY_BACK = (AWAIT, HYBRID, REMOVE_ALL, DELETE, ZOOKEEPER)
+EARLY_ROLLBACK = (ZOOKEEPER, REMOVE)
+LATE_ROLLBACK = (AWAIT, HYBRID, REMOVE_ALL, DELETE, ZOOKEEPER)
 #: The late rollback in the wrong order: the brokers leave before the quorum is removed.
-HASTY_WAY_BACK = (AWAIT, ZOOKEEPER, REMOVE_ALL, DELETE)
-_OF_BROKERS = (ZOOKEEPER, HYBRID, KRAFT)
+HASTY_ROLLBACK = (AWAIT, ZOOKEEPER, REMOVE_ALL, DELETE)
+_BROKER_STEPS = (ZOOKEEPER, HYBRID, KRAFT)
 #: The steps that concern the quorum as a whole.
-_OF_QUORUM = (AWAIT, REMOVE_ALL, DELETE)
+_QUORUM_STEPS = (AWAIT, REMOVE_ALL, DELETE)
 
 #: The operator's polling interval.
-_LOOK_US = 20_000
+_POLL_US = 20_000
 #: The longest pause is `until_us` divided by this.
 _PAUSES = 16
 
@@ -59,15 +59,15 @@ class Operator(Steps):
         self._phases: tuple[str, ...] = PHASES
         self._phase = 0
         #: The phases of a requested rollback that has not begun yet.
-        self._way_back: tuple[str, ...] = ()
+        self._requested_rollback: tuple[str, ...] = ()
         #: The current node and step.
         self._node: int | None = None
         self._step = START
         #: The nodes that are done in this phase.
-        self._dealt_with: dict[int, None] = {}
+        self._done_nodes: dict[int, None] = {}
         #: The brokers that the operator forgets. The key None suspends all steps.
         self._held: dict[int | None, None] = {}
-        self._must_look_again = False
+        self._must_revisit = False
         #: The brokers that get step 4 instead of step 2.
         self._rushed: dict[int, None] = {}
 
@@ -86,14 +86,14 @@ class Operator(Steps):
 
     def roll_back(self, is_hasty: bool) -> str | None:
         """Roll back after the current step, in the wrong order if `is_hasty`. Return a reason if that is impossible."""
-        if self._rolls_back or self._way_back:
+        if self._rolls_back or self._requested_rollback:
             return "the migration is rolled back already"
         if self._is_finalised or self._phases[self._phase:] in ((), (FINALISE,)):
             return "the migration is over, or about to be"
         is_early = not self._is_quorum_in_control() and any(
             self._mode_of(broker_id) == ZOOKEEPER for broker_id in self._cluster.brokers
             if broker_id != self._node or self._is_rushed)
-        self._way_back = EARLY_WAY_BACK if is_early else HASTY_WAY_BACK if is_hasty else LATE_WAY_BACK
+        self._requested_rollback = EARLY_ROLLBACK if is_early else HASTY_ROLLBACK if is_hasty else LATE_ROLLBACK
         return None
 
     def hold(self, node_id: int | None, held: bool) -> None:
@@ -103,34 +103,34 @@ class Operator(Steps):
             return
         self._held.pop(node_id, None)
         if node_id is not None:
-            self._find_out()
+            self._request_revisit()
 
     def rush(self, broker_id: int, rushed: bool) -> str | None:
         """Start or stop giving a broker step 4 instead of step 2. Return a reason if that is impossible."""
         if not rushed:
             del self._rushed[broker_id]
-            self._find_out()
+            self._request_revisit()
         elif self._cluster.mode_of(broker_id) != ZOOKEEPER or broker_id == self._node or broker_id in self._rushed:
             return "the broker has been restarted already"
         else:
             self._rushed[broker_id] = None
         return None
 
-    def _find_out(self) -> None:
-        self._must_look_again = True
+    def _request_revisit(self) -> None:
+        self._must_revisit = True
         if self.is_done:
-            self._look_again()
-            self._cluster.schedule(_LOOK_US, self._work)
+            self._revisit_brokers()
+            self._cluster.schedule(_POLL_US, self._work)
 
-    def _look_again(self) -> None:
+    def _revisit_brokers(self) -> None:
         """Go through all brokers again, to catch up on those that were skipped or rushed."""
-        self._must_look_again = False
+        self._must_revisit = False
         mode = self.mode_of_new_brokers
         first = self._phases.index(HYBRID if mode == ZOOKEEPER and not self._rolls_back else mode)
         if self._phase > first:
             self._phase = first
             self._node = None
-        self._dealt_with.clear()
+        self._done_nodes.clear()
 
     @property
     def mode_of_new_brokers(self) -> str:
@@ -139,7 +139,7 @@ class Operator(Steps):
             return HYBRID if HYBRID in self._phases[self._phase:] else ZOOKEEPER
         if self._is_finalised or any(self._mode_of(broker_id) == KRAFT for broker_id in self._cluster.brokers):
             return KRAFT
-        is_early = self._phases[self._phase:self._phase + 1] == (START,) or self._way_back is EARLY_WAY_BACK
+        is_early = self._phases[self._phase:self._phase + 1] == (START,) or self._requested_rollback is EARLY_ROLLBACK
         return ZOOKEEPER if is_early else HYBRID
 
     def describe(self) -> dict[str, Any]:
@@ -148,50 +148,50 @@ class Operator(Steps):
         return {"next": next_step, "node": self._node, "rolls_back": self._rolls_back}
 
     def _work(self) -> None:
-        pause_us = _LOOK_US
-        if self._must_look_again and (self._node is None or self._phases[self._phase] == AWAIT):
-            self._look_again()
+        pause_us = _POLL_US
+        if self._must_revisit and (self._node is None or self._phases[self._phase] == AWAIT):
+            self._revisit_brokers()
         if self._node is None:
             if None not in self._held:
-                self._turn_back_if_wanted()
+                self._begin_requested_rollback()
                 self._begin_next()
         elif self._is_finished(self._step, self._node):
-            self._dealt_with[self._node] = None
+            self._done_nodes[self._node] = None
             self._node = None
             if self._phases[self._phase] != REMOVE_ALL:  # no pause while the cluster has no controller
                 pause_us = self._pause_us()
         if not self.is_done:
             self._cluster.schedule(pause_us, self._work)
 
-    def _turn_back_if_wanted(self) -> None:
-        if self._way_back:
-            self._phases, self._phase, self._way_back = self._way_back, 0, ()
+    def _begin_requested_rollback(self) -> None:
+        if self._requested_rollback:
+            self._phases, self._phase, self._requested_rollback = self._requested_rollback, 0, ()
             self._rolls_back = True
-            self._dealt_with.clear()
+            self._done_nodes.clear()
 
     def _begin_next(self) -> None:
         """Move to the next node of the phase, or to the next phase."""
-        cluster, what = self._cluster, self._phases[self._phase]
-        left = [node_id for node_id in self._nodes(what) if node_id not in self._dealt_with]
-        if what in _OF_BROKERS:
-            left.sort(key=lambda node_id: self._is_set_up(what, node_id))
+        cluster, step = self._cluster, self._phases[self._phase]
+        left = [node_id for node_id in self._nodes(step) if node_id not in self._done_nodes]
+        if step in _BROKER_STEPS:
+            left.sort(key=lambda node_id: self._is_set_up(step, node_id))
         self._node = left[0] if left else None
         if self._node is None:
             self._phase += 1
-            self._dealt_with.clear()
+            self._done_nodes.clear()
             return
-        self._begun_us, self._asked = cluster.now_us, -1
-        self._is_rushed = what == HYBRID and self._node in self._rushed and not self._rolls_back
-        self._step = KRAFT if self._is_rushed else what
+        self._begun_us, self._requested = cluster.now_us, -1
+        self._is_rushed = step == HYBRID and self._node in self._rushed and not self._rolls_back
+        self._step = KRAFT if self._is_rushed else step
         cluster.recorder.observe(
             cluster.now_us, "migration-step", None, None, {"step": self._step, "node": self._node}, None, None)
 
-    def _nodes(self, what: str) -> tuple[int, ...]:
+    def _nodes(self, step: str) -> tuple[int, ...]:
         """Return the nodes of a phase. The first controller stands for the whole quorum."""
         controllers = self._cluster.controllers
         brokers = tuple(broker_id for broker_id in self._cluster.brokers if broker_id not in self._held)
-        return brokers if what in _OF_BROKERS else controllers[:1] if what in _OF_QUORUM else controllers
+        return brokers if step in _BROKER_STEPS else controllers[:1] if step in _QUORUM_STEPS else controllers
 
     def _pause_us(self) -> int:
         longest_us = self._until_us // _PAUSES
-        return _LOOK_US + (self._stream.below(longest_us) if self._cluster.now_us < self._until_us else 0)
+        return _POLL_US + (self._stream.below(longest_us) if self._cluster.now_us < self._until_us else 0)

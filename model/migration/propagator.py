@@ -77,7 +77,7 @@ class MigrationPropagator:
         self._context.reset()
         self._context.epoch, self._context.epoch_zk_version = epoch, version
 
-    def tell_everything(self, image: MetadataImage) -> None:
+    def send_full_state(self, image: MetadataImage) -> None:
         """Take control of the brokers: send all metadata, then all roles."""
         context, batch = self._context, self._batch
         self._take_brokers(image)
@@ -87,16 +87,16 @@ class MigrationPropagator:
         batch.begin()
         batch.add_update_metadata(context.on_zookeeper, partitions)
         batch.send()
-        self._tell_roles(partitions, context.on_zookeeper, is_full=True)
+        self._send_roles(partitions, context.on_zookeeper, is_full=True)
 
-    def tell_changes(self, image: MetadataImage, changes: Iterable[tuple[str, Any]]) -> None:
+    def send_changes(self, image: MetadataImage, changes: Iterable[tuple[str, Any]]) -> None:
         """Send the changes to the affected brokers, and the full state to newly registered brokers."""
         context, batch = self._context, self._batch
         changed = list(changes)
         new = self._take_brokers(image)
         self._delete_topics([name for name, topic_id in context.topics.items() if image.topics.get(name) != topic_id])
         keys = [key for table, key in changed
-                if table == "partitions" and key in image.partitions and self.must_tell(key[0])]
+                if table == "partitions" and key in image.partitions and self.must_send_topic(key[0])]
         removed = self._removed_replicas(image, keys)
         partitions = [self._take_partition(image, key) for key in keys]
         if any(table == "brokers" for table, _ in changed):
@@ -107,30 +107,30 @@ class MigrationPropagator:
             batch.begin()
             batch.add_update_metadata(new, context.partitions())
             batch.send()
-            self._tell_roles(list(context.partitions()), new, is_full=self.must_name_all_on_return())
+            self._send_roles(list(context.partitions()), new, is_full=self.must_send_full_on_return())
         if partitions:
-            self._tell_roles(partitions, context.on_zookeeper, removed)
+            self._send_roles(partitions, context.on_zookeeper, removed)
 
-    def _tell_roles(
+    def _send_roles(
         self, partitions: Iterable[TopicPartition], brokers: Iterable[int],
         removed: Iterable[tuple[int, TopicPartition]] = (), is_full: bool = False,
     ) -> None:
-        context, batch, told = self._context, self._batch, dict.fromkeys(brokers)
+        context, batch, recipients = self._context, self._batch, dict.fromkeys(brokers)
         batch.begin()
         if is_full:
-            batch.make_full(told)
+            batch.make_full(recipients)
         for partition in partitions:
-            hosts = [replica for replica in context.assignment(partition).replicas if replica in told]
+            hosts = [replica for replica in context.assignment(partition).replicas if replica in recipients]
             batch.add_leader_and_isr(hosts, partition, context.leadership[partition], is_new=True)
         for broker_id, partition in removed:
             batch.add_stop_replica(broker_id, partition, delete=self.must_delete_reassigned())
         batch.send()
 
-    def must_name_all_on_return(self) -> bool:
+    def must_send_full_on_return(self) -> bool:
         """Whether a returning broker gets a full LeaderAndIsr, which makes it delete its other logs."""
         return True
 
-    def must_tell(self, topic_id: str) -> bool:
+    def must_send_topic(self, topic_id: str) -> bool:
         """Whether to send the changed partitions of a topic. That includes new topics (KAFKA-15149)."""
         return True
 

@@ -11,7 +11,7 @@ from fencepost.model.broker.lifecycle import RUNNING
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.migration.driver import DUAL_WRITE
-from fencepost.model.migration.way_back import QuorumRemoval
+from fencepost.model.migration.rollback import QuorumRemoval
 
 if TYPE_CHECKING:
     from fencepost.model.migration.migration_cluster import MigrationCluster
@@ -31,12 +31,12 @@ class Steps:
         self._cluster = cluster
         config = cluster.config
         #: After this time the operator continues with the next node in any case.
-        self._patience_us = 2 * config.broker_session_timeout_us + config.replica_lag_time_max_us
+        self._step_timeout_us = 2 * config.broker_session_timeout_us + config.replica_lag_time_max_us
         self._removal = composer(QuorumRemoval)(cluster)
         self._rolls_back = False
         #: For the current step: its start time, the incarnation that was asked to stop, and whether it is premature.
         self._begun_us = 0
-        self._asked = -1
+        self._requested = -1
         self._is_rushed = False
         #: The brokers that were restarted in KRaft mode prematurely.
         self._too_early: dict[int, None] = {}
@@ -45,40 +45,40 @@ class Steps:
         """Return a broker's mode. A premature KRaft broker counts as not migrated, because the quorum rejects it."""
         return ZOOKEEPER if broker_id in self._too_early else self._cluster.mode_of(broker_id)
 
-    def _is_finished(self, what: str, node_id: int) -> bool:
+    def _is_finished(self, step: str, node_id: int) -> bool:
         """Advance a step, and return whether it is finished."""
-        if what == START:
+        if step == START:
             self._cluster.start_node(node_id)
             return True
-        if what == AWAIT:
+        if step == AWAIT:
             if self._is_quorum_in_control():
                 self._too_early.clear()  # they have no replicas, or the quorum would have waited
             return self._is_quorum_in_control()
-        if what == REMOVE:
+        if step == REMOVE:
             return self._is_removed(node_id)
-        if what == REMOVE_ALL:
+        if step == REMOVE_ALL:
             return self._removal.end_controllers()
-        if what == DELETE:
+        if step == DELETE:
             return self._removal.delete_znodes()
-        if not self._is_set_up(what, node_id):
-            self._restart(what, node_id)
+        if not self._is_set_up(step, node_id):
+            self._restart(step, node_id)
             return False
-        return self._is_out_of_patience() or (self._is_up(node_id) and self._is_healthy())
+        return self._has_step_timed_out() or (self._is_up(node_id) and self._is_healthy())
 
     def _is_quorum_in_control(self) -> bool:
         return any(
             not node.is_migration_enabled or (node.driver is not None and node.driver.state == DUAL_WRITE)
             for node in self._cluster.migration_controllers.values())
 
-    def _is_out_of_patience(self) -> bool:
-        return self._cluster.now_us - self._begun_us > self._patience_us
+    def _has_step_timed_out(self) -> bool:
+        return self._cluster.now_us - self._begun_us > self._step_timeout_us
 
-    def _restart(self, what: str, node_id: int) -> None:
+    def _restart(self, step: str, node_id: int) -> None:
         """Stop the process, reconfigure its host, and start it again."""
         cluster, node = self._cluster, self._cluster.node(node_id)
         if not node.running:
-            was_asked = self._asked == node.incarnation - 1
-            self._set_up(what, node_id)
+            was_asked = self._requested == node.incarnation - 1
+            self._set_up(step, node_id)
             if was_asked:
                 cluster.start_node(node_id)
         else:
@@ -86,11 +86,11 @@ class Steps:
 
     def _end(self, node_id: int) -> None:
         node = self._cluster.node(node_id)
-        if self._is_out_of_patience():
-            self._asked = node.incarnation
+        if self._has_step_timed_out():
+            self._requested = node.incarnation
             self._cluster.kill(node_id)
-        elif self._asked != node.incarnation and not node.paused:
-            self._asked = node.incarnation
+        elif self._requested != node.incarnation and not node.paused:
+            self._requested = node.incarnation
             self._cluster.shut_down(node_id)
 
     def _is_removed(self, node_id: int) -> bool:
@@ -101,17 +101,17 @@ class Steps:
             self._end(node_id)
         return not controller.running
 
-    def _is_set_up(self, what: str, node_id: int) -> bool:
-        if what == FINALISE:
+    def _is_set_up(self, step: str, node_id: int) -> bool:
+        if step == FINALISE:
             return not self._cluster.migration_controllers[node_id].is_migration_enabled
-        return self._cluster.mode_of(node_id) == what or (
-            self._mode_of(node_id) == KRAFT and what == HYBRID and not self._rolls_back)
+        return self._cluster.mode_of(node_id) == step or (
+            self._mode_of(node_id) == KRAFT and step == HYBRID and not self._rolls_back)
 
-    def _set_up(self, what: str, node_id: int) -> None:
-        if what == FINALISE:
+    def _set_up(self, step: str, node_id: int) -> None:
+        if step == FINALISE:
             self._cluster.migration_controllers[node_id].is_migration_enabled = False
         else:
-            self._cluster.set_up(node_id, what)
+            self._cluster.set_up(node_id, step)
             self._too_early.pop(node_id, None)
             if self._is_rushed:
                 self._too_early[node_id] = None

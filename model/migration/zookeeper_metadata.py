@@ -11,7 +11,7 @@ from fencepost.model.metadata.records import ProducerIdsRecord, RegisterBrokerRe
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.controller_zk import ControllerZk
-from fencepost.model.zk_controller.kafka_zk_client import Outcome
+from fencepost.model.zk_controller.kafka_zk_client import ZkOutcome
 from fencepost.model.zk_controller.metadata_records import MetadataRecords, TreeNode
 
 #: The znodes whose children are read: pending deletions, topics, configurations and ACLs.
@@ -35,13 +35,13 @@ class ZooKeeperMetadata:
         """Plan: `then(ids)` of all brokers that are registered or have replicas."""
         self._zk.ask([zk.GetChildrenOp(znodes.BROKER_IDS), zk.GetChildrenOp(znodes.TOPICS)], self._read_topics, then)
 
-    def _read_topics(self, outcomes: list[Outcome], then: Callable[..., None]) -> None:
+    def _read_topics(self, outcomes: list[ZkOutcome], then: Callable[..., None]) -> None:
         registered = dict.fromkeys(int(name) for name in outcomes[0].result.value or ())
         topics = [zk.GetDataOp(znodes.topic_path(name)) for name in outcomes[1].result.value or ()]
         self._zk.ask(topics, self._take_replicas, registered, then)
 
     @staticmethod
-    def _take_replicas(outcomes: list[Outcome], brokers: dict[int, None], then: Callable[..., None]) -> None:
+    def _take_replicas(outcomes: list[ZkOutcome], brokers: dict[int, None], then: Callable[..., None]) -> None:
         for outcome in outcomes:
             for _, replicas in () if outcome.result.value is None else outcome.result.value.replicas:
                 brokers.update(dict.fromkeys(replicas))
@@ -54,7 +54,7 @@ class ZooKeeperMetadata:
         self._zk.ask([zk.GetChildrenOp(parent) for parent in PARENTS], self._take_names, then, context)
 
     @staticmethod
-    def _take_names(outcomes: list[Outcome], then: Callable[..., None], context: tuple[Any, ...]) -> None:
+    def _take_names(outcomes: list[ZkOutcome], then: Callable[..., None], context: tuple[Any, ...]) -> None:
         paths = [
             f"{parent}/{name}" for parent, outcome in zip(PARENTS, outcomes, strict=True)
             for name in outcome.result.value or ()]
@@ -65,7 +65,7 @@ class ZooKeeperMetadata:
         self._zk.ask([zk.GetDataOp(path) for path in paths], self._read_below_topics, then, context)
 
     def _read_below_topics(
-        self, outcomes: list[Outcome], then: Callable[..., None], context: tuple[Any, ...]
+        self, outcomes: list[ZkOutcome], then: Callable[..., None], context: tuple[Any, ...]
     ) -> None:
         found = _found(outcomes)
         below = []
@@ -79,7 +79,7 @@ class ZooKeeperMetadata:
 
     @staticmethod
     def _join(
-        outcomes: list[Outcome], found: Found, then: Callable[..., None],
+        outcomes: list[ZkOutcome], found: Found, then: Callable[..., None],
         context: tuple[Any, ...],
     ) -> None:
         then({**found, **_found(outcomes)}, *context)
@@ -91,7 +91,7 @@ class ZooKeeperMetadata:
         self._zk.ask(
             [zk.GetChildrenOp(znodes.DELETE_TOPICS), zk.GetChildrenOp(znodes.BROKER_IDS)], self._read_kept, then)
 
-    def _read_kept(self, outcomes: list[Outcome], then: Callable[..., None]) -> None:
+    def _read_kept(self, outcomes: list[ZkOutcome], then: Callable[..., None]) -> None:
         deleted, brokers = (dict.fromkeys(outcome.result.value or ()) for outcome in outcomes)
         self.read_names(self._leave_out, deleted, [znodes.broker_path(int(name)) for name in brokers], then)
 
@@ -133,7 +133,7 @@ class ZooKeeperMetadata:
         return block.first_producer_id + block.block_size
 
 
-def _found(outcomes: list[Outcome]) -> Found:
+def _found(outcomes: list[ZkOutcome]) -> Found:
     return {
         outcome.operation.path: (outcome.result.value, outcome.result.stat) for outcome in outcomes
         if isinstance(outcome.operation, zk.GetDataOp) and outcome.result.stat is not None}

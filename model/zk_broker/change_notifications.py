@@ -13,7 +13,7 @@ from typing import Any
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zk_broker.metadata_cache import MetadataCache
 from fencepost.model.zk_controller import znodes
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
 
 #: Called when unclean election becomes enabled for a topic, or (None) by a broker setting.
 OnUnclean = Callable[[str | None], None]
@@ -44,7 +44,7 @@ class ChangeNotifications:
         listings += [zk.GetChildrenOp(f"{znodes.ACLS}/{kind}") for kind in _RESOURCE_TYPES]
         self._client.request_all(listings, self._read_all, callback, context)
 
-    def _read_all(self, outcomes: list[Outcome], callback: Callable[..., None], context: tuple[Any, ...]) -> None:
+    def _read_all(self, outcomes: list[ZkOutcome], callback: Callable[..., None], context: tuple[Any, ...]) -> None:
         if any(outcome.result.error == zk.SESSIONEXPIRED for outcome in outcomes):
             self._unread.append((self.load, (callback, *context)))
             return
@@ -81,13 +81,13 @@ class ChangeNotifications:
     def _list(self, parent: str) -> None:
         self._client.request_all([zk.GetChildrenOp(parent)], self._read_new, parent)
 
-    def _read_new(self, outcomes: list[Outcome], parent: str) -> None:
+    def _read_new(self, outcomes: list[ZkOutcome], parent: str) -> None:
         new = [name for name in sorted(outcomes[0].result.value or ()) if _number(name) > self._seen[parent]]
         if new:
             self._client.request_all(
                 [zk.GetDataOp(f"{parent}/{name}") for name in new], self._read_changed, parent, _number(new[-1]))
 
-    def _read_changed(self, outcomes: list[Outcome], parent: str, number: int) -> None:
+    def _read_changed(self, outcomes: list[ZkOutcome], parent: str, number: int) -> None:
         if any(outcome.result.error == zk.SESSIONEXPIRED for outcome in outcomes):
             return  # the new session lists them again
         self._seen[parent] = max(self._seen[parent], number)
@@ -103,7 +103,7 @@ class ChangeNotifications:
             callback(*context)
 
     def _take(
-        self, outcomes: list[Outcome], paths: list[str], callback: Callable[..., None], context: tuple[Any, ...]
+        self, outcomes: list[ZkOutcome], paths: list[str], callback: Callable[..., None], context: tuple[Any, ...]
     ) -> None:
         again = []
         for path, outcome in zip(paths, outcomes, strict=True):

@@ -138,7 +138,7 @@ class ControlRequests:
         """
         return leader_epoch not in (EPOCH_DURING_DELETE, NO_EPOCH) and leader_epoch < local_epoch
 
-    def _refusal(self, request: Any, is_stale: Callable[[int], bool]) -> str | None:
+    def _rejection(self, request: Any, is_stale: Callable[[int], bool]) -> str | None:
         """Return and record the error that rejects the whole request, or None if the request is accepted."""
         own_broker, own_controller = self._own = self._broker_epoch(), self.controller_epoch
         error = None
@@ -171,7 +171,7 @@ class ControlRequests:
                 known[name] = None if place is None else [place.leader_id, place.leader_epoch]
         return known
 
-    def _observe_obeyed(self, request: Any) -> None:
+    def _observe_accepted(self, request: Any) -> None:
         """Record an accepted request, if its epochs differed from this broker's."""
         own_broker, own_controller = self._own
         if (request.broker_epoch, request.controller_epoch) == self._own:
@@ -190,7 +190,7 @@ class ControlRequests:
     # --- LeaderAndIsr -------------------------------------------------------------------------------------------------
 
     def _leader_and_isr(self, request: LeaderAndIsrRequest, reply: Reply) -> None:
-        error = self._refusal(request, self.is_stale_leader_and_isr)
+        error = self._rejection(request, self.is_stale_leader_and_isr)
         if error is not None:
             reply.send(LeaderAndIsrResponse(error))
             self._done()
@@ -199,11 +199,11 @@ class ControlRequests:
         new = dict.fromkeys(
             state.topic for state in request.partitions if f"{state.topic}-{state.partition}" not in hosted)
         if new:
-            self._read_topics(list(new), self._work_out_roles, request, reply)
+            self._read_topics(list(new), self._process_roles, request, reply)
         else:
-            self._work_out_roles(request, reply)
+            self._process_roles(request, reply)
 
-    def _work_out_roles(self, request: LeaderAndIsrRequest, reply: Reply) -> None:
+    def _process_roles(self, request: LeaderAndIsrRequest, reply: Reply) -> None:
         """Spend the simulated processing time, which grows with the number of new roles, then apply the roles."""
         work_us = self._metadata_work_us * len(request.partitions)
         if self._role_work_us:
@@ -222,7 +222,7 @@ class ControlRequests:
             error = self._take_role(state)
             if error is not None:
                 refused.append(((state.topic, state.partition), error))
-        self._observe_obeyed(request)
+        self._observe_accepted(request)
         reply.send(LeaderAndIsrResponse(None, tuple(refused)))
         self._done()
 
@@ -255,7 +255,7 @@ class ControlRequests:
     # --- UpdateMetadata -----------------------------------------------------------------------------------------------
 
     def _update_metadata(self, request: UpdateMetadataRequest, reply: Reply) -> None:
-        error = self._refusal(request, self.is_stale_update_metadata)
+        error = self._rejection(request, self.is_stale_update_metadata)
         work_us = 0 if error is not None else self._metadata_work_us * len(request.partitions)
         self._work_queue.spend(work_us, self._take_metadata, request, reply, error)
 
@@ -263,21 +263,21 @@ class ControlRequests:
         if error is None:
             for topic in self._cache.update(request):
                 self._on_topic_deleted(topic)
-            self._observe_obeyed(request)
+            self._observe_accepted(request)
         reply.send(UpdateMetadataResponse(error))
         self._done()
 
     # --- StopReplica --------------------------------------------------------------------------------------------------
 
     def _stop_replica(self, request: StopReplicaRequest, reply: Reply) -> None:
-        error = self._refusal(request, self.is_stale_stop_replica)
+        error = self._rejection(request, self.is_stale_stop_replica)
         refused: list[tuple[TopicPartition, str]] = []
         for state in request.partitions if error is None else ():
             partition_error = self._stop(state)
             if partition_error is not None:
                 refused.append(((state.topic, state.partition), partition_error))
         if error is None:
-            self._observe_obeyed(request)
+            self._observe_accepted(request)
         reply.send(StopReplicaResponse(error, tuple(refused)))
         self._done()
 

@@ -19,7 +19,7 @@ from fencepost.model.zk_controller.persistent_paths import create_persistent_pat
 from fencepost.model.zk_controller.registration import BrokerRegistrar
 
 #: How long a process lives on after its last message, so that the message leaves the host.
-GOODBYE_US = 2_000
+EXIT_DELAY_US = 2_000
 
 
 class ZkLifecycleOwner(Protocol):
@@ -107,7 +107,7 @@ class ZkBrokerLifecycle:
         if self.state != SHUTTING_DOWN:
             self._enter(SHUTTING_DOWN)
             self._client.close()
-            self._node.schedule(GOODBYE_US, self._node.shut_down)
+            self._node.schedule(EXIT_DELAY_US, self._node.shut_down)
 
     def _enter(self, state: str) -> None:
         self.state = state

@@ -16,7 +16,7 @@ from fencepost.model.zk_controller.request_batch import LEADER_DURING_DELETE
 from fencepost.model.zk_controller.znodes import AclZnode, ConfigZnode
 
 #: Stands for a partition that no UpdateMetadata has described yet.
-_UNTOLD = PartitionRegistration((), (), (), (), NO_LEADER, -1, -1, "RECOVERED", (), ())
+_UNKNOWN_PARTITION = PartitionRegistration((), (), (), (), NO_LEADER, -1, -1, "RECOVERED", (), ())
 
 
 def registration(state: PartitionState) -> PartitionRegistration:
@@ -61,7 +61,7 @@ class MetadataCache(MetadataImage):
     def topic_partitions(self, topic_id: str) -> list[PartitionRegistration]:
         """Return a topic's partitions by index. Those that are still unknown have no leader."""
         count = self.partition_counts.get(topic_id, 0)
-        return [self.partitions.get((topic_id, index), _UNTOLD) for index in range(count)]
+        return [self.partitions.get((topic_id, index), _UNKNOWN_PARTITION) for index in range(count)]
 
     def acls_offset(self, resource_type: str, resource_name: str) -> int:
         """Return the offset after the transaction that wrote the cached ACLs of the resource."""
@@ -90,10 +90,10 @@ class MetadataCache(MetadataImage):
             if state.leader == LEADER_DURING_DELETE:
                 self._forget_partition(state, gone)
             else:
-                self._tell_partition(state)
+                self._update_partition(state)
         return list(gone)
 
-    def _tell_partition(self, state: PartitionState) -> None:
+    def _update_partition(self, state: PartitionState) -> None:
         known = self.topics.get(state.topic)
         if known is not None and known != state.topic_id:
             self._forget_topic(state.topic, known)

@@ -26,13 +26,13 @@ from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.admin_manager import ZkAdminManager
 from fencepost.model.zk_controller.controller import ZkController, uses_alter_partition
 from fencepost.model.zk_controller.isr_propagation import ZkIsrManager
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
 from fencepost.model.zk_controller.log_directory_events import notify_controller
 from fencepost.model.zk_controller.registration import BrokerRegistrar
 from fencepost.model.zookeeper.client import ClientTimeouts, ZooKeeperClient
 
 #: The admin operations that any broker executes by writing to ZooKeeper. The others go to the controller.
-_ANYWHERE = ("alter-config", "alter-client", "create-acl", "delete-acl")
+_ANY_BROKER_OPERATIONS = ("alter-config", "alter-client", "create-acl", "delete-acl")
 
 
 class ZkBrokerServer(KafkaApis):
@@ -120,7 +120,7 @@ class ZkBrokerServer(KafkaApis):
 
     def administer(self, request: AdminRequest, callback: Callable[..., None], *context: Any) -> None:
         """Execute an admin request, or forward it to the controller's broker."""
-        if request.operation in _ANYWHERE:
+        if request.operation in _ANY_BROKER_OPERATIONS:
             self._admin.execute(request.operation, request.arguments, _Answer(callback, context))
         else:
             self._admin_channel.send(EnvelopeRequest(self._node.node_id, request), callback, *context)
@@ -142,7 +142,7 @@ class ZkBrokerServer(KafkaApis):
             self.client.request_all([zk.GetDataOp(path)], self._answer_describe, reply)
 
     @staticmethod
-    def _answer_describe(outcomes: list[Outcome], reply: Reply) -> None:
+    def _answer_describe(outcomes: list[ZkOutcome], reply: Reply) -> None:
         result = outcomes[0].result
         if result.error in (None, zk.NONODE):
             reply.send(data.DescribeResponse(None, () if result.value is None else tuple(result.value.entries)))
@@ -163,7 +163,7 @@ class ZkBrokerServer(KafkaApis):
     def _ask_for_controller_epoch(self) -> None:
         self.client.request_all([zk.GetDataOp(znodes.CONTROLLER_EPOCH)], self._on_controller_epoch)
 
-    def _on_controller_epoch(self, outcomes: list[Outcome]) -> None:
+    def _on_controller_epoch(self, outcomes: list[ZkOutcome]) -> None:
         written = outcomes[0].result.value
         if written is not None:
             self.control.controller_epoch = self.control.first_controller_epoch(int(written))

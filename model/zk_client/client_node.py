@@ -15,7 +15,7 @@ from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.simulation import Simulation
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zk_client.consumer import ZkConsumer
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
 from fencepost.model.zk_controller.znodes import BROKER_IDS
 from fencepost.model.zookeeper.client import ClientTimeouts, ZooKeeperClient
 
@@ -24,9 +24,9 @@ _MAX_IN_FLIGHT = 10
 
 
 class ZkClientNode(ClientNode):
-    """One client. `servers` is the ZooKeeper ensemble. `keeper` is its own connection, not its consumer's."""
+    """One client. `servers` is the ZooKeeper ensemble. `zk_client` is its own connection, not its consumer's."""
 
-    keeper: KafkaZkClient
+    zk_client: KafkaZkClient
 
     def __init__(
         self, node_id: int, name: str, simulation: Simulation, network: Network, index: int, config: ClientConfig,
@@ -37,26 +37,26 @@ class ZkClientNode(ClientNode):
         self.consumer_config = consumer_config
         self._timeouts = ClientTimeouts(consumer_config.zookeeper_session_timeout_us, zookeeper.client_spin_delay_us)
         self._servers = servers
-        self._keepers = 0
+        self._zk_client_count = 0
 
     def on_start(self) -> None:
         """Start by discovering the brokers."""
         self.bootstrap = ()
-        self.keeper = self.make_keeper()
-        self.keeper.session_listeners.append(_Rediscovery(self))
-        self.keeper.child_handlers[BROKER_IDS] = self._on_brokers_change
-        self.keeper.start()
+        self.zk_client = self.make_zk_client()
+        self.zk_client.session_listeners.append(_Rediscovery(self))
+        self.zk_client.child_handlers[BROKER_IDS] = self._on_brokers_change
+        self.zk_client.start()
         self.discover()
         super().on_start()
 
-    def make_keeper(self) -> KafkaZkClient:
+    def make_zk_client(self) -> KafkaZkClient:
         """Return a new, unstarted ZooKeeper client with its own connections."""
-        self._keepers += 1
-        return KafkaZkClient(self, _MAX_IN_FLIGHT, _Sessions(self, self._keepers))
+        self._zk_client_count += 1
+        return KafkaZkClient(self, _MAX_IN_FLIGHT, _Sessions(self, self._zk_client_count))
 
-    def make_session(self, listener: KafkaZkClient, keeper: int) -> ZooKeeperClient:
+    def make_session(self, listener: KafkaZkClient, zk_client: int) -> ZooKeeperClient:
         """Return a new session for the ZooKeeper client with this number."""
-        channel = f"{zk.CLIENT_CHANNEL} {keeper}"
+        channel = f"{zk.CLIENT_CHANNEL} {zk_client}"
         return ZooKeeperClient(self, self._timeouts, self._servers, "", listener, channel=channel)
 
     def make_consumer(self) -> Consumer:
@@ -66,12 +66,12 @@ class ZkClientNode(ClientNode):
 
     def discover(self) -> None:
         """Read which brokers are registered."""
-        self.keeper.request_all([zk.GetChildrenOp(BROKER_IDS)], self._on_brokers)
+        self.zk_client.request_all([zk.GetChildrenOp(BROKER_IDS)], self._on_brokers)
 
     def _on_brokers_change(self, event: zk.WatchEvent) -> None:
         self.discover()
 
-    def _on_brokers(self, outcomes: list[Outcome]) -> None:
+    def _on_brokers(self, outcomes: list[ZkOutcome]) -> None:
         """Update the broker list. An empty list keeps the last known brokers; a missing znode is read again later."""
         result = outcomes[0].result
         if result.error == zk.NONODE:
@@ -90,12 +90,12 @@ class ZkClientNode(ClientNode):
 class _Sessions:
     """The session factory of one ZooKeeper client."""
 
-    def __init__(self, client: ZkClientNode, keeper: int) -> None:
+    def __init__(self, client: ZkClientNode, zk_client: int) -> None:
         self._client = client
-        self._keeper = keeper
+        self._zk_client = zk_client
 
     def __call__(self, listener: KafkaZkClient) -> ZooKeeperClient:
-        return self._client.make_session(listener, self._keeper)
+        return self._client.make_session(listener, self._zk_client)
 
 
 class _Rediscovery:

@@ -49,18 +49,18 @@ class ZkConsumer(Consumer):
         if member is None or member.group != operation.data["group"]:
             client.skip()
             return
-        offsets = {place: offset for place, offset in member.positions.items() if offset > 0}
+        offsets = {partition: offset for partition, offset in member.positions.items() if offset > 0}
         if not offsets:
             client.skip()
             return
-        names = {partition_name(place): offset for place, offset in offsets.items()}
+        names = {partition_name(partition): offset for partition, offset in offsets.items()}
         client.invoke(
             operation, member.group, {"offsets": names, "member": member.member_id},
             client.config.default_api_timeout_us)
         if client.consumer_config.dual_commit_enabled:
             request = messages.OffsetCommitRequest(
                 member.group, member.generation, "", None,
-                tuple((place, offset, -1) for place, offset in offsets.items()), client.principal)
+                tuple((partition, offset, -1) for partition, offset in offsets.items()), client.principal)
             client.coordinators.find(member.group, operation, self.send_commit, operation, member, request)
         else:
             self._write_znodes(operation, member, offsets, {}, None)
@@ -71,7 +71,7 @@ class ZkConsumer(Consumer):
     ) -> None:
         """Continue a dual commit: the broker has accepted it, so write it to ZooKeeper next."""
         facts: dict[str, Any] = {"record_offset": response.record_offset, "partition": response.partition}
-        offsets = {place: offset for place, offset, _ in request.offsets}
+        offsets = {partition: offset for partition, offset, _ in request.offsets}
         self._client.at_point(COMMIT_ANSWERED)
         self._client.schedule(
             0, self._write_znodes, operation, member, offsets, facts, response.coordinator_epoch)
@@ -82,7 +82,8 @@ class ZkConsumer(Consumer):
     ) -> None:
         if not operation.is_open:
             return
-        changed = {place: offset for place, offset in offsets.items() if member.committed.get(place) != offset}
+        changed = {
+            partition: offset for partition, offset in offsets.items() if member.committed.get(partition) != offset}
         if changed:
             operation.in_doubt += 1
         member.write_offsets(changed, self._on_znodes_written, operation, member, changed, facts, coordinator_epoch)
@@ -98,7 +99,7 @@ class ZkConsumer(Consumer):
         if error is not None:
             self._client.complete(operation, FAIL if error == zk.BADVERSION else INFO, None, error)
             return
-        value = {**facts, "zxids": {partition_name(place): zxid for place, zxid in written.items()}}
+        value = {**facts, "zxids": {partition_name(partition): zxid for partition, zxid in written.items()}}
         epochs = {} if coordinator_epoch is None else {"coordinator_epoch": coordinator_epoch}
         self._client.complete(operation, OK, value, None, **epochs)
 
@@ -108,17 +109,17 @@ class ZkConsumer(Consumer):
         """Read the group's committed offsets, and retry until that succeeds."""
         data, client = operation.data, self._client
         self.invoke_fetch(operation)
-        offsets = StoredOffsets(client, OffsetZnodes(client.keeper, data["group"]), data["group"])
+        offsets = StoredOffsets(client, OffsetZnodes(client.zk_client, data["group"]), data["group"])
         self._fetch_offsets(operation, offsets)
 
     def _fetch_offsets(self, operation: Operation, offsets: StoredOffsets) -> None:
         data = operation.data
         if operation.is_open:
-            places = [(topic, index) for topic, index in data["partitions"]]
+            partitions = [(topic, index) for topic, index in data["partitions"]]
             client = self._client
             principal = client.administrator if operation.f == "final-offsets" else client.principal
             offsets.fetch(
-                places, data.get("require_stable", True), principal, self._on_fetched_offsets, operation, offsets)
+                partitions, data.get("require_stable", True), principal, self._on_fetched_offsets, operation, offsets)
 
     def _on_fetched_offsets(
         self, fetched: Fetched | None, error: str | None, operation: Operation, offsets: StoredOffsets
@@ -136,10 +137,10 @@ class ZkConsumer(Consumer):
 def _described(fetched: Fetched) -> dict[str, Any]:
     """Convert fetched offsets to the history's format."""
     value: dict[str, Any] = {
-        "offsets": {partition_name(place): offset for place, offset in fetched.offsets.items()},
-        "zxids": {partition_name(place): reading[1] for place, reading in fetched.readings.items()}}
+        "offsets": {partition_name(partition): offset for partition, offset in fetched.offsets.items()},
+        "zxids": {partition_name(partition): reading[1] for partition, reading in fetched.readings.items()}}
     if fetched.kafka is not None:
         value["stores"] = {
-            "kafka": {partition_name(place): offset for place, offset in fetched.kafka.items()},
-            "zookeeper": {partition_name(place): reading[0] for place, reading in fetched.readings.items()}}
+            "kafka": {partition_name(partition): offset for partition, offset in fetched.kafka.items()},
+            "zookeeper": {partition_name(partition): reading[0] for partition, reading in fetched.readings.items()}}
     return value

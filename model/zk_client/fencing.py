@@ -12,29 +12,29 @@ from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.group import TopicPartition
 from fencepost.model.zk_client.offset_znodes import NO_OFFSET
 from fencepost.model.zk_client.znodes import OFFSETS, OWNERS, partition_path
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
 
 
 class OffsetFence:
     """Tracks the versions of the offset znodes that one owner's claims and commits produced."""
 
-    def __init__(self, keeper: KafkaZkClient, group: str) -> None:
-        self._keeper = keeper
+    def __init__(self, zk_client: KafkaZkClient, group: str) -> None:
+        self._zk_client = zk_client
         self._group = group
         self._versions: dict[TopicPartition, int] = {}
 
-    def claim(self, place: TopicPartition, owner: str, offset: int, version: int) -> zk.MultiOp:
+    def claim(self, partition: TopicPartition, owner: str, offset: int, version: int) -> zk.MultiOp:
         """Return the multi that claims a partition whose offset was read at `version` (-1: no znode)."""
-        path = partition_path(self._group, OFFSETS, place)
-        own: zk.MultiPart = zk.CreateOp(partition_path(self._group, OWNERS, place), owner, True)
+        path = partition_path(self._group, OFFSETS, partition)
+        own: zk.MultiPart = zk.CreateOp(partition_path(self._group, OWNERS, partition), owner, True)
         mark: zk.MultiPart = zk.SetDataOp(path, str(offset), version)
         return zk.MultiOp((own, zk.CreateOp(path, str(NO_OFFSET)) if version == NO_OFFSET else mark))
 
-    def claimed(self, place: TopicPartition, result: zk.ZkResult) -> None:
+    def claimed(self, partition: TopicPartition, result: zk.ZkResult) -> None:
         """Record the version after a successful claim."""
         assert result.results is not None
         mark = result.results[1].stat
-        self._versions[place] = 0 if mark is None else mark.version
+        self._versions[partition] = 0 if mark is None else mark.version
 
     def write(
         self, offsets: Mapping[TopicPartition, int], then: Callable[..., None], *args: Any
@@ -47,12 +47,12 @@ class OffsetFence:
             then({}, None, *args)
             return
         parts = tuple(
-            zk.SetDataOp(partition_path(self._group, OFFSETS, place), str(offset), self._versions[place])
-            for place, offset in offsets.items())
-        self._keeper.request_all([zk.MultiOp(parts)], self._on_written, tuple(offsets), then, args)
+            zk.SetDataOp(partition_path(self._group, OFFSETS, partition), str(offset), self._versions[partition])
+            for partition, offset in offsets.items())
+        self._zk_client.request_all([zk.MultiOp(parts)], self._on_written, tuple(offsets), then, args)
 
     def _on_written(
-        self, outcomes: list[Outcome], places: tuple[TopicPartition, ...], then: Callable[..., None],
+        self, outcomes: list[ZkOutcome], partitions: tuple[TopicPartition, ...], then: Callable[..., None],
         args: tuple[Any, ...],
     ) -> None:
         _, result, resent = outcomes[0]
@@ -61,7 +61,7 @@ class OffsetFence:
             then({}, zk.CONNECTIONLOSS if resent else result.error, *args)
             return
         written: dict[TopicPartition, int] = {}
-        for place, part in zip(places, result.results, strict=True):
+        for partition, part in zip(partitions, result.results, strict=True):
             if part.stat is not None:
-                self._versions[place], written[place] = part.stat.version, part.stat.mzxid
+                self._versions[partition], written[partition] = part.stat.version, part.stat.mzxid
         then(written, None, *args)

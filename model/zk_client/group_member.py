@@ -22,10 +22,10 @@ from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.group import TopicPartition
 from fencepost.model.zk_client.fencing import OffsetFence
 from fencepost.model.zk_client.offset_znodes import NO_OFFSET, OffsetZnodes
-from fencepost.model.zk_client.rebalance import Places, RebalanceAttempt
+from fencepost.model.zk_client.rebalance import Partitions, RebalanceAttempt
 from fencepost.model.zk_client.stored_offsets import Fetched, StoredOffsets
 from fencepost.model.zk_client.znodes import IDS, OWNERS, consumer_path, group_path, parents_of
-from fencepost.model.zk_controller.kafka_zk_client import Outcome
+from fencepost.model.zk_controller.kafka_zk_client import ZkOutcome
 from fencepost.model.zk_controller.znodes import BROKER_IDS, topic_path
 
 if TYPE_CHECKING:
@@ -53,7 +53,7 @@ class ZkGroupMember:
         self.topics = topics
         self.instance_id = instance_id
         self.member_id = f"{group}_client{client.index}-{client.now_us}-{client.stream.bits(32):08x}"
-        self.assignment: Places = ()
+        self.assignment: Partitions = ()
         self.positions: dict[TopicPartition, int] = {}
         self.committed: dict[TopicPartition, int] = {}
         self.joined = False
@@ -64,16 +64,16 @@ class ZkGroupMember:
         self._sessions = 0
         self._attempt: RebalanceAttempt | None = None
         self._tries = 0
-        self._keeper = client.make_keeper()
-        self._keeper.session_listeners.append(self)
-        self._keeper.child_handlers[group_path(group, IDS)] = self._on_change
-        self._keeper.child_handlers[BROKER_IDS] = self._on_brokers_change
+        self._zk_client = client.make_zk_client()
+        self._zk_client.session_listeners.append(self)
+        self._zk_client.child_handlers[group_path(group, IDS)] = self._on_change
+        self._zk_client.child_handlers[BROKER_IDS] = self._on_brokers_change
         for topic in topics:
-            self._keeper.change_handlers[topic_path(topic)] = self._on_change
-        self._znodes = OffsetZnodes(self._keeper, group)
-        self._fence = OffsetFence(self._keeper, group) if self._config.offset_fencing else None
+            self._zk_client.change_handlers[topic_path(topic)] = self._on_change
+        self._znodes = OffsetZnodes(self._zk_client, group)
+        self._fence = OffsetFence(self._zk_client, group) if self._config.offset_fencing else None
         self._offsets = StoredOffsets(client, self._znodes, group)
-        self._keeper.start()
+        self._zk_client.start()
         self._register(self._sessions)
 
     def close(self, leave: bool) -> None:
@@ -83,9 +83,9 @@ class ZkGroupMember:
         self._give_up_attempt()
         self._znodes.stop()
         if leave:
-            self._keeper.close()
+            self._zk_client.close()
         else:
-            self._keeper.abandon()
+            self._zk_client.abandon()
 
     def note_answer(self, coordinator: int, error: str | None) -> None:
         """Update the coordinator cache from a response of the offsets coordinator."""
@@ -134,22 +134,22 @@ class ZkGroupMember:
         path = consumer_path(self.group, self.member_id)
         operations: list[zk.Operation] = [zk.CreateOp(parent, None) for parent in parents_of(path)]
         operations += [zk.CreateOp(group_path(self.group, OWNERS), None), zk.CreateOp(path, self.topics, True)]
-        self._keeper.request_all(operations, self._on_registered, session)
+        self._zk_client.request_all(operations, self._on_registered, session)
 
-    def _on_registered(self, outcomes: list[Outcome], session: int) -> None:
+    def _on_registered(self, outcomes: list[ZkOutcome], session: int) -> None:
         """If the znode of its previous session still exists, wait until that is gone (ZKCheckedEphemeral)."""
         result = outcomes[-1].result
         if result.error == zk.NODEEXISTS:
-            self._keeper.request_all(
+            self._zk_client.request_all(
                 [zk.ExistsOp(consumer_path(self.group, self.member_id))], self._on_found_registered, session)
         elif result.error is not None:
             self._register_later(session)
         else:
             self._begin(session)
 
-    def _on_found_registered(self, outcomes: list[Outcome], session: int) -> None:
+    def _on_found_registered(self, outcomes: list[ZkOutcome], session: int) -> None:
         stat = outcomes[0].result.stat
-        if stat is not None and stat.ephemeral_owner == self._keeper.session_id:
+        if stat is not None and stat.ephemeral_owner == self._zk_client.session_id:
             self._begin(session)
         else:
             self._register_later(session)
@@ -183,7 +183,7 @@ class ZkGroupMember:
         self._tries += 1
         self._triggered = self._lacks_brokers = self.joined = False
         self._attempt = RebalanceAttempt(
-            self, self._keeper, self._offsets, self._fence, self.assignment, self._client.principal)
+            self, self._zk_client, self._offsets, self._fence, self.assignment, self._client.principal)
         self._attempt.begin()
 
     def _give_up_attempt(self) -> None:
@@ -196,10 +196,11 @@ class ZkGroupMember:
         self.assignment, self.positions, self.committed = (), {}, {}
         self.joined = False
 
-    def on_owned(self, own: Places, fetched: Fetched) -> None:
+    def on_owned(self, own: Partitions, fetched: Fetched) -> None:
         self.assignment = own
-        self.positions = {place: max(0, fetched.offsets[place]) for place in own}
-        self.committed = {place: fetched.offsets[place] for place in own if fetched.offsets[place] != NO_OFFSET}
+        self.positions = {partition: max(0, fetched.offsets[partition]) for partition in own}
+        self.committed = {
+            partition: fetched.offsets[partition] for partition in own if fetched.offsets[partition] != NO_OFFSET}
         self.joined = True
         self._end()
         waiting, self._waiting = (self._waiting, None) if self.joined else (None, self._waiting)

@@ -11,7 +11,7 @@ from typing import Any
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.group import TopicPartition
 from fencepost.model.zk_client.znodes import OFFSETS, parents_of, partition_path
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
 
 #: The offset of a partition without a znode.
 NO_OFFSET = -1
@@ -23,8 +23,8 @@ Readings = dict[TopicPartition, tuple[int, int, int]]
 class OffsetZnodes:
     """The offsets of one group, accessed through one ZooKeeper client."""
 
-    def __init__(self, keeper: KafkaZkClient, group: str) -> None:
-        self._keeper = keeper
+    def __init__(self, zk_client: KafkaZkClient, group: str) -> None:
+        self._zk_client = zk_client
         self._group = group
         self._stopped = False
 
@@ -32,39 +32,40 @@ class OffsetZnodes:
         """Stop all retries and callbacks."""
         self._stopped = True
 
-    def path(self, place: TopicPartition) -> str:
+    def path(self, partition: TopicPartition) -> str:
         """Return the path of the partition's offset znode."""
-        return partition_path(self._group, OFFSETS, place)
+        return partition_path(self._group, OFFSETS, partition)
 
     # --- reading ------------------------------------------------------------------------------------------------------
 
-    def read(self, places: Sequence[TopicPartition], then: Callable[..., None], *args: Any) -> None:
+    def read(self, partitions: Sequence[TopicPartition], then: Callable[..., None], *args: Any) -> None:
         """Read each offset; `then(readings, *args)` follows."""
         readings: Readings = {}
-        if not places:
+        if not partitions:
             then(readings, *args)
-        for place in places:
-            self._read(place, len(places), readings, then, args)
+        for partition in partitions:
+            self._read(partition, len(partitions), readings, then, args)
 
     def _read(
-        self, place: TopicPartition, count: int, readings: Readings, then: Callable[..., None], args: tuple[Any, ...]
+        self, partition: TopicPartition, count: int, readings: Readings, then: Callable[..., None],
+        args: tuple[Any, ...],
     ) -> None:
-        self._keeper.request_all(
-            [zk.GetDataOp(self.path(place), False)], self._on_read, place, count, readings, then, args)
+        self._zk_client.request_all(
+            [zk.GetDataOp(self.path(partition), False)], self._on_read, partition, count, readings, then, args)
 
     def _on_read(
-        self, outcomes: list[Outcome], place: TopicPartition, count: int, readings: Readings,
+        self, outcomes: list[ZkOutcome], partition: TopicPartition, count: int, readings: Readings,
         then: Callable[..., None], args: tuple[Any, ...],
     ) -> None:
         result = outcomes[0].result
         if self._stopped:
             return
         if result.error == zk.SESSIONEXPIRED:
-            self._read(place, count, readings, then, args)
+            self._read(partition, count, readings, then, args)
             return
         offset = NO_OFFSET if result.error is not None else int(result.value)
         version = NO_OFFSET if result.stat is None else result.stat.version
-        readings[place] = (offset, self._keeper.last_zxid, version)
+        readings[partition] = (offset, self._zk_client.last_zxid, version)
         if len(readings) == count:
             then(readings, *args)
 
@@ -72,7 +73,7 @@ class OffsetZnodes:
 
     def write(self, offsets: Mapping[TopicPartition, int], then: Callable[..., None], *args: Any) -> None:
         """Write each offset unconditionally, then call `then({partition: zxid}, *args)`."""
-        left = {self.path(place): (place, offset) for place, offset in offsets.items()}
+        left = {self.path(partition): (partition, offset) for partition, offset in offsets.items()}
         self._write(left, {}, {}, then, args)
 
     def _write(
@@ -89,10 +90,10 @@ class OffsetZnodes:
                 operations.append(zk.CreateOp(path, str(offset)))
             else:
                 operations.append(zk.SetDataOp(path, str(offset)))
-        self._keeper.request_all(operations, self._on_written, left, written, then, args)
+        self._zk_client.request_all(operations, self._on_written, left, written, then, args)
 
     def _on_written(
-        self, outcomes: list[Outcome], left: dict[str, tuple[TopicPartition, int]],
+        self, outcomes: list[ZkOutcome], left: dict[str, tuple[TopicPartition, int]],
         written: dict[TopicPartition, int], then: Callable[..., None], args: tuple[Any, ...],
     ) -> None:
         if self._stopped:
@@ -103,8 +104,8 @@ class OffsetZnodes:
             if path not in left:
                 continue
             if result.error is None and result.stat is not None:
-                place, _ = left.pop(path)
-                written[place] = result.stat.mzxid
+                partition, _ = left.pop(path)
+                written[partition] = result.stat.mzxid
             elif result.error == zk.NONODE:
                 missing[path] = None
         self._write(left, missing, written, then, args)

@@ -36,15 +36,15 @@ class StoredOffsets:
         self._group = group
 
     def fetch(
-        self, places: Sequence[TopicPartition], require_stable: bool, principal: str, then: Callable[..., None],
+        self, partitions: Sequence[TopicPartition], require_stable: bool, principal: str, then: Callable[..., None],
         *args: Any,
     ) -> None:
         """Read once, then call `then(Fetched or None, error or None, *args)`."""
         if self._client.consumer_config.dual_commit_enabled:
-            request = OffsetFetchRequest(self._group, tuple(places), require_stable, principal)
+            request = OffsetFetchRequest(self._group, tuple(partitions), require_stable, principal)
             self._client.coordinators.find(self._group, None, self._ask, request, then, args)
         else:
-            self._znodes.read(places, self._on_znodes, None, then, args)
+            self._znodes.read(partitions, self._on_znodes, None, then, args)
 
     def _ask(
         self, coordinator: int | None, request: OffsetFetchRequest, then: Callable[..., None], args: tuple[Any, ...]
@@ -65,17 +65,17 @@ class StoredOffsets:
         if response is None or error is not None:
             then(None, error, *args)
         else:
-            places = [place for place, _ in response.offsets]
-            self._znodes.read(places, self._on_znodes, response, then, args)
+            partitions = [partition for partition, _ in response.offsets]
+            self._znodes.read(partitions, self._on_znodes, response, then, args)
 
     @staticmethod
     def _on_znodes(
         readings: Readings, response: OffsetFetchResponse | None, then: Callable[..., None], args: tuple[Any, ...]
     ) -> None:
-        in_zookeeper = {place: reading[0] for place, reading in readings.items()}
+        in_zookeeper = {partition: reading[0] for partition, reading in readings.items()}
         if response is None:
             then(Fetched(in_zookeeper, readings), None, *args)
             return
         kafka = dict(response.offsets)
-        larger = {place: max(offset, in_zookeeper[place]) for place, offset in kafka.items()}
+        larger = {partition: max(offset, in_zookeeper[partition]) for partition, offset in kafka.items()}
         then(Fetched(larger, readings, kafka, response.coordinator_epoch), None, *args)

@@ -21,9 +21,9 @@ def consumer_path(group: str, consumer_id: str) -> str:
     return f"{group_path(group, IDS)}/{consumer_id}"
 
 
-def partition_path(group: str, kind: str, place: TopicPartition) -> str:
+def partition_path(group: str, kind: str, topic_partition: TopicPartition) -> str:
     """/consumers/<group>/<owners or offsets>/<topic>/<partition>."""
-    return f"{group_path(group, kind)}/{place[0]}/{place[1]}"
+    return f"{group_path(group, kind)}/{topic_partition[0]}/{topic_partition[1]}"
 
 
 def parents_of(path: str) -> tuple[str, ...]:
@@ -32,7 +32,7 @@ def parents_of(path: str) -> tuple[str, ...]:
     return tuple("/".join(names[:depth]) for depth in range(3, len(names)))
 
 
-def place_of(path: str, kind: str) -> tuple[str, TopicPartition] | None:
+def partition_of(path: str, kind: str) -> tuple[str, TopicPartition] | None:
     """(group, topic-partition) of an owner's or an offset's znode, None for any other path."""
     names = path.split("/")
     if len(names) != 6 or f"/{names[1]}" != CONSUMERS or names[3] != kind:

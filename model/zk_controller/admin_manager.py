@@ -30,7 +30,7 @@ from fencepost.model.zk_controller.admin_changes import (
 )
 from fencepost.model.zk_controller.controller import ZkController
 from fencepost.model.zk_controller.election_events import AdminCallback
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
 from fencepost.model.zk_controller.metadata_records import offset_of
 from fencepost.model.zk_controller.znode_update import ZnodeUpdate
 
@@ -91,7 +91,7 @@ class ZkAdminManager:
                 zk.ExistsOp(znodes.topic_path(name)), zk.GetChildrenOp(znodes.BROKER_IDS)]
             self._client.request_all(reads, self._place_topic, arguments, done)
 
-    def _place_topic(self, outcomes: list[Outcome], arguments: dict[str, Any], done: AdminCallback) -> None:
+    def _place_topic(self, outcomes: list[ZkOutcome], arguments: dict[str, Any], done: AdminCallback) -> None:
         if outcomes[0].result.error is None:
             done(AdminResponse(errors.TOPIC_ALREADY_EXISTS))
             return
@@ -139,7 +139,7 @@ class ZkAdminManager:
             self._client.request_all([create], self._on_topic_written, name, topic, done)
 
     def _on_topic_written(
-        self, outcomes: list[Outcome], name: str, topic: znodes.TopicZnode, done: AdminCallback
+        self, outcomes: list[ZkOutcome], name: str, topic: znodes.TopicZnode, done: AdminCallback
     ) -> None:
         result = outcomes[0].result
         if result.error == zk.NODEEXISTS and outcomes[0].resent:
@@ -154,7 +154,7 @@ class ZkAdminManager:
             self._await_leaders(name, topic.topic_id, len(topic.replicas), zxid, self._deadline_us(), done)
 
     def _recognise_topic(
-        self, outcomes: list[Outcome], name: str, topic: znodes.TopicZnode, done: AdminCallback
+        self, outcomes: list[ZkOutcome], name: str, topic: znodes.TopicZnode, done: AdminCallback
     ) -> None:
         """Succeed if the znode has our topic id, because then the attempt whose response was lost created it."""
         found = outcomes[0].result.value
@@ -181,7 +181,7 @@ class ZkAdminManager:
     def _create_partitions(self, arguments: dict[str, Any], done: AdminCallback) -> None:
         self._client.request_all([zk.GetChildrenOp(znodes.BROKER_IDS)], self._add_partitions, arguments, done)
 
-    def _add_partitions(self, outcomes: list[Outcome], arguments: dict[str, Any], done: AdminCallback) -> None:
+    def _add_partitions(self, outcomes: list[ZkOutcome], arguments: dict[str, Any], done: AdminCallback) -> None:
         broker_ids = sorted(int(name) for name in outcomes[0].result.value or ())
         name, found = arguments["name"], {"error": errors.UNKNOWN_TOPIC_OR_PARTITION, "topic_id": ""}
         self.update(
@@ -203,7 +203,7 @@ class ZkAdminManager:
         name = arguments["name"]
         self._client.request_all([zk.GetDataOp(znodes.topic_path(name))], self._request_deletion, name, done)
 
-    def _request_deletion(self, outcomes: list[Outcome], name: str, done: AdminCallback) -> None:
+    def _request_deletion(self, outcomes: list[ZkOutcome], name: str, done: AdminCallback) -> None:
         if outcomes[0].result.value is None:
             done(AdminResponse(errors.UNKNOWN_TOPIC_OR_PARTITION))
             return
@@ -212,7 +212,7 @@ class ZkAdminManager:
         self._client.request_all([create], self._on_deletion_requested, name, topic_id, done)
 
     def _on_deletion_requested(
-        self, outcomes: list[Outcome], name: str, topic_id: str, done: AdminCallback
+        self, outcomes: list[ZkOutcome], name: str, topic_id: str, done: AdminCallback
     ) -> None:
         """Wait for the deletion, even if another request started it."""
         if outcomes[0].result.error not in (None, zk.NODEEXISTS):
@@ -225,7 +225,7 @@ class ZkAdminManager:
             [zk.GetDataOp(znodes.topic_path(name))], self._check_deletion, name, topic_id, deadline_us, done)
 
     def _check_deletion(
-        self, outcomes: list[Outcome], name: str, topic_id: str, deadline_us: int, done: AdminCallback
+        self, outcomes: list[ZkOutcome], name: str, topic_id: str, deadline_us: int, done: AdminCallback
     ) -> None:
         result = outcomes[0].result
         if result.error == zk.NONODE or (result.value is not None and result.value.topic_id != topic_id):
@@ -258,7 +258,7 @@ class ZkAdminManager:
             self._update_config([], *setting, done)
 
     def _update_config(
-        self, outcomes: list[Outcome], kind: str, name: str, key: str, value: str | None, done: AdminCallback,
+        self, outcomes: list[ZkOutcome], kind: str, name: str, key: str, value: str | None, done: AdminCallback,
     ) -> None:
         if outcomes and outcomes[0].result.error is not None:
             missing = errors.UNKNOWN_TOPIC_OR_PARTITION if kind == "topic" else errors.BROKER_ID_NOT_REGISTERED
@@ -292,7 +292,7 @@ class ZkAdminManager:
         else:
             self._client.request_all([zk.CreateOp(prefix, data, sequential=True)], self._on_notified, zxid, done)
 
-    def _on_notified(self, outcomes: list[Outcome], zxid: int, done: AdminCallback) -> None:
+    def _on_notified(self, outcomes: list[ZkOutcome], zxid: int, done: AdminCallback) -> None:
         error = errors.UNKNOWN_SERVER_ERROR if outcomes[0].result.error is not None else None
         done(AdminResponse(error) if error else _succeeded(None, zxid))
 

@@ -22,7 +22,7 @@ from fencepost.model.zk_controller.context import (
     Replica,
 )
 from fencepost.model.zk_controller.election import elect_for_controlled_shutdown
-from fencepost.model.zk_controller.kafka_zk_client import Outcome, ignore_results
+from fencepost.model.zk_controller.kafka_zk_client import ZkOutcome, ignore_results
 from fencepost.model.zk_controller.parts import ControllerParts
 
 
@@ -42,12 +42,12 @@ class BrokerEvents:
         if self._parts.is_active:
             self._parts.zk.ask([zk.GetChildrenOp(znodes.BROKER_IDS)], self._read_each, False)
 
-    def _read_each(self, outcomes: list[Outcome], at_fail_over: bool) -> None:
+    def _read_each(self, outcomes: list[ZkOutcome], at_failover: bool) -> None:
         broker_ids = sorted(int(name) for name in outcomes[0].result.value or ())
         reads = [zk.GetDataOp(znodes.broker_path(broker_id)) for broker_id in broker_ids]
-        self._parts.zk.ask(reads, self._on_brokers_read, broker_ids, at_fail_over)
+        self._parts.zk.ask(reads, self._on_brokers_read, broker_ids, at_failover)
 
-    def _on_brokers_read(self, outcomes: list[Outcome], broker_ids: list[int], at_fail_over: bool) -> None:
+    def _on_brokers_read(self, outcomes: list[ZkOutcome], broker_ids: list[int], at_failover: bool) -> None:
         epochs = {
             broker_id: outcome.result.stat.czxid
             for broker_id, outcome in zip(broker_ids, outcomes, strict=True) if outcome.result.stat is not None
@@ -55,14 +55,14 @@ class BrokerEvents:
         known = self._context.live_brokers
         new = [broker_id for broker_id in epochs if broker_id not in known]
         dead = [broker_id for broker_id in sorted(known) if broker_id not in epochs]
-        bounced = [] if at_fail_over else [
+        bounced = [] if at_failover else [
             broker_id for broker_id, epoch in epochs.items()
             if broker_id in known and self.has_bounced(epoch, known[broker_id])
         ]
         value = {"brokers": [[broker_id, epoch] for broker_id, epoch in epochs.items()], "dead": dead,
                  "bounced": bounced}
         self._parts.node.observe("broker-list", value=value, controller_epoch=self._context.epoch)
-        if at_fail_over:
+        if at_failover:
             self._context.live_brokers = epochs
         else:
             self._apply(epochs, new, bounced, dead)
@@ -131,9 +131,9 @@ class BrokerEvents:
         """Event BrokerModifications: a broker's endpoints or features changed, so update all brokers."""
         if self._parts.is_active:
             self._parts.zk.ask([zk.GetDataOp(znodes.broker_path(broker_id))], ignore_results)
-            self._parts.events.do(self._tell_all)
+            self._parts.events.do(self._update_all_brokers)
 
-    def _tell_all(self) -> None:
+    def _update_all_brokers(self) -> None:
         self._parts.send_update_metadata(self._context.live_or_shutting_down(), [])
 
     # --- failure ----------------------------------------------------------------------------------------------------
@@ -157,7 +157,7 @@ class BrokerEvents:
         parts.replicas.change(kept, OFFLINE_REPLICA)
         parts.events.do(parts.deletion.fail_replicas, deleting)
         if not leaderless:
-            parts.events.do(self._tell_all)
+            parts.events.do(self._update_all_brokers)
 
     # --- controlled shutdown -----------------------------------------------------------------------------------------
 

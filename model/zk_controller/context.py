@@ -180,6 +180,6 @@ class ControllerContext:
         replicas = self.replicas_of(self.partitions_of((topic,)))
         return [replica for replica in replicas if self.replica_states.get(replica) == state]
 
-    def leads_nothing(self, state: LeaderAndIsr | None) -> bool:
+    def lacks_live_leader(self, state: LeaderAndIsr | None) -> bool:
         """Whether the partition has no live leader."""
         return state is None or state.leader == NO_LEADER or not self.is_live(state.leader)

@@ -30,14 +30,14 @@ from fencepost.model.zk_controller.broker_events import BrokerEvents
 from fencepost.model.zk_controller.controller_election import ControllerElection
 from fencepost.model.zk_controller.election_events import AdminCallback, ElectionEvents
 from fencepost.model.zk_controller.isr_events import IsrEvents
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome, ignore_results
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome, ignore_results
 from fencepost.model.zk_controller.log_directory_events import LogDirectoryEvents
-from fencepost.model.zk_controller.parts import NOBODY, ControllerParts
+from fencepost.model.zk_controller.parts import NO_CONTROLLER, ControllerParts
 from fencepost.model.zk_controller.registration import BrokerRegistrar
 from fencepost.model.zk_controller.topic_events import TopicEvents
 
 #: The znodes that only an active controller watches.
-_WATCHED_IN_OFFICE = (
+_WATCHED_WHILE_ACTIVE = (
     f"{znodes.BROKERS}/", znodes.PREFERRED_ELECTION, znodes.REASSIGN_PARTITIONS)
 #: The first leader balance check comes this fraction of the interval after a failover (Kafka: 5 s of 300 s).
 FIRST_BALANCE_CHECK_DIVISOR = 60
@@ -56,7 +56,7 @@ class ZkController:
         self._config = config
         self._client = client
         self._registrar = registrar
-        self.fail_overs = 0
+        self.failovers = 0
         watch = None if uses_alter_partition(config) else self._on_reassigned_state
         self.parts = parts = ControllerParts(node, config, client, composer, self._on_answer, watch)
         self.brokers = composer(BrokerEvents)(parts)
@@ -65,7 +65,7 @@ class ZkController:
         self.topics = composer(TopicEvents)(parts)
         self.elections = composer(ElectionEvents)(parts)
         self.isrs = composer(IsrEvents)(parts)
-        self._election = composer(ControllerElection)(parts, self._fail_over, self._resign)
+        self._election = composer(ControllerElection)(parts, self._failover, self._resign)
         parts.events.on_moved = self._election.maybe_resign
         client.session_listeners.append(self)
         node.handlers.update({
@@ -97,7 +97,7 @@ class ZkController:
             "brokers": {
                 str(broker_id): {"broker_epoch": epoch, "in_controlled_shutdown": broker_id in context.shutting_down}
                 for broker_id, epoch in sorted(context.live_brokers.items())},
-            "offline_partitions": sum(context.leads_nothing(state) for state in context.leadership.values()),
+            "offline_partitions": sum(context.lacks_live_leader(state) for state in context.leadership.values()),
             "topics_to_be_deleted": sorted(context.topics_to_be_deleted),
             "reassigning": sorted(f"{topic}-{partition}" for topic, partition in context.being_reassigned),
             "unanswered_requests": {
@@ -175,7 +175,7 @@ class ZkController:
 
     def _on_expire(self) -> None:
         """Event Expire: resign, and forget which controller is active."""
-        self.parts.active_controller_id = NOBODY
+        self.parts.active_controller_id = NO_CONTROLLER
         self._resign()
 
     def _on_register_broker_and_reelect(self) -> None:
@@ -200,10 +200,10 @@ class ZkController:
 
     # --- failover ----------------------------------------------------------------------------------------------------
 
-    def _fail_over(self) -> None:
+    def _failover(self) -> None:
         """Plan: the start-up steps of a new active controller (onControllerFailover)."""
         store, events, parts = self.parts.zk, self.parts.events, self.parts
-        self.fail_overs += 1
+        self.failovers += 1
         self._late.note_claim()
         store.ask([zk.GetDataOp(znodes.FEATURE)], self._ensure_feature)
         if self.must_register_handlers():
@@ -215,7 +215,7 @@ class ZkController:
         events.do(self._read_states)
         events.do(self._open_channels)
         self.topics.read_deletions()
-        events.do(self._tell_brokers)
+        events.do(self._update_brokers)
         events.do(parts.replicas.start_up)
         events.do(parts.partitions.start_up)
         events.do(self._observe_ready)
@@ -227,7 +227,7 @@ class ZkController:
             self.elections.schedule_balance,
             self._config.leader_imbalance_check_interval_us // FIRST_BALANCE_CHECK_DIVISOR)
 
-    def _ensure_feature(self, outcomes: list[Outcome]) -> None:
+    def _ensure_feature(self, outcomes: list[ZkOutcome]) -> None:
         if outcomes[0].result.error == zk.NONODE:
             self.parts.zk.ask([zk.CreateOp(znodes.FEATURE, znodes.FeatureZnode())], ignore_results)
 
@@ -261,7 +261,7 @@ class ZkController:
         parts = event.path.split("/")
         self.parts.events.put(self.elections.on_reassigned_isr_change, (parts[-4], int(parts[-2])))
 
-    def _delete_notifications(self, outcomes: list[Outcome], parent: str) -> None:
+    def _delete_notifications(self, outcomes: list[ZkOutcome], parent: str) -> None:
         paths = [f"{parent}/{name}" for name in outcomes[0].result.value or ()]
         self.parts.zk.write([zk.DeleteOp(path) for path in paths], ignore_results)
 
@@ -275,7 +275,7 @@ class ZkController:
         for broker_id in self.parts.context.live_or_shutting_down():
             self.parts.channels.add_broker(broker_id)
 
-    def _tell_brokers(self) -> None:
+    def _update_brokers(self) -> None:
         """The first UpdateMetadata carries brokers only."""
         self.parts.send_update_metadata(self.parts.context.live_or_shutting_down(), [])
 
@@ -294,7 +294,7 @@ class ZkController:
         for path in (znodes.BROKER_IDS, znodes.TOPICS, znodes.DELETE_TOPICS, znodes.ISR_CHANGES, znodes.LOG_DIR_EVENTS):
             self._client.child_handlers.pop(path, None)
         for path in list(self._client.change_handlers):
-            if path.startswith(_WATCHED_IN_OFFICE):
+            if path.startswith(_WATCHED_WHILE_ACTIVE):
                 del self._client.change_handlers[path]
         self.elections.stop_balance()
         parts.channels.shut_down()

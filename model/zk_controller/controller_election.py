@@ -10,17 +10,17 @@ from collections.abc import Callable
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.event_manager import ControllerMovedError
-from fencepost.model.zk_controller.kafka_zk_client import Outcome, WatchHandler, ignore_results
+from fencepost.model.zk_controller.kafka_zk_client import WatchHandler, ZkOutcome, ignore_results
 from fencepost.model.zk_controller.metadata_records import offset_of
-from fencepost.model.zk_controller.parts import NOBODY, ControllerParts
+from fencepost.model.zk_controller.parts import NO_CONTROLLER, ControllerParts
 
 
 class ControllerElection:
     """The election steps. Calls `failover` when this broker becomes active, and `resign` when it is replaced."""
 
-    def __init__(self, parts: ControllerParts, fail_over: Callable[[], None], resign: Callable[[], None]) -> None:
+    def __init__(self, parts: ControllerParts, failover: Callable[[], None], resign: Callable[[], None]) -> None:
         self._parts = parts
-        self._fail_over = fail_over
+        self._failover = failover
         self._resign = resign
 
     def start(self, on_controller_znode: WatchHandler) -> None:
@@ -40,27 +40,27 @@ class ControllerElection:
         self.maybe_resign()
         self._parts.events.do(self.elect)
 
-    def _on_controller_read(self, outcomes: list[Outcome], was_active: bool) -> None:
+    def _on_controller_read(self, outcomes: list[ZkOutcome], was_active: bool) -> None:
         self._take_controller(outcomes[-1])
         if was_active and not self._parts.is_active:
             self._resign()
 
-    def _take_controller(self, outcome: Outcome) -> None:
+    def _take_controller(self, outcome: ZkOutcome) -> None:
         znode = outcome.result.value
-        self._parts.active_controller_id = NOBODY if znode is None else znode.broker_id
+        self._parts.active_controller_id = NO_CONTROLLER if znode is None else znode.broker_id
 
     # --- the election -----------------------------------------------------------------------------------------------
 
     def elect(self) -> None:
         """Plan: try to become the controller if there is none."""
-        self._parts.zk.ask([zk.GetDataOp(znodes.CONTROLLER)], self._on_looked)
+        self._parts.zk.ask([zk.GetDataOp(znodes.CONTROLLER)], self._on_checked)
 
-    def _on_looked(self, outcomes: list[Outcome]) -> None:
+    def _on_checked(self, outcomes: list[ZkOutcome]) -> None:
         self._take_controller(outcomes[0])
-        if self._parts.active_controller_id == NOBODY:
+        if self._parts.active_controller_id == NO_CONTROLLER:
             self._parts.zk.ask([zk.GetDataOp(znodes.CONTROLLER_EPOCH)], self._on_epoch_read)
 
-    def _on_epoch_read(self, outcomes: list[Outcome]) -> None:
+    def _on_epoch_read(self, outcomes: list[ZkOutcome]) -> None:
         result = outcomes[0].result
         if result.stat is None:
             create = zk.CreateOp(znodes.CONTROLLER_EPOCH, znodes.INITIAL_CONTROLLER_EPOCH)
@@ -72,9 +72,9 @@ class ControllerElection:
         operations = (
             zk.CreateOp(znodes.CONTROLLER, data, ephemeral=True),
             zk.SetDataOp(znodes.CONTROLLER_EPOCH, str(epoch), version))
-        self._parts.zk.ask([zk.MultiOp(operations)], self._on_raced, epoch)
+        self._parts.zk.ask([zk.MultiOp(operations)], self._on_election_result, epoch)
 
-    def _on_raced(self, outcomes: list[Outcome], epoch: int) -> None:
+    def _on_election_result(self, outcomes: list[ZkOutcome], epoch: int) -> None:
         result = outcomes[0].result
         if result.error is None and result.results is not None:
             stat = result.results[1].stat
@@ -84,7 +84,7 @@ class ControllerElection:
             reads = [zk.GetDataOp(znodes.CONTROLLER), zk.GetDataOp(znodes.CONTROLLER_EPOCH)]
             self._parts.zk.ask(reads, self._check_winner, epoch)
 
-    def _check_winner(self, outcomes: list[Outcome], epoch: int) -> None:
+    def _check_winner(self, outcomes: list[ZkOutcome], epoch: int) -> None:
         controller, stored = outcomes[0].result, outcomes[1].result
         is_own = controller.value is not None and controller.value.broker_id == self._parts.node.node_id
         if not is_own or stored.value != str(epoch) or stored.stat is None:
@@ -98,4 +98,4 @@ class ControllerElection:
         value = {"next_offset": offset_of(stat.mzxid + 1), "epoch_start_offset": offset_of(stat.mzxid)}
         parts.node.observe("controller-claimed", value=value, controller_epoch=epoch)
         parts.node.at_point("controller.claimed")
-        self._fail_over()
+        self._failover()

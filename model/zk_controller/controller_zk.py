@@ -21,7 +21,7 @@ from fencepost.model.zk_controller.event_manager import (
     ControllerMovedError,
     SessionExpiredError,
 )
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome, ignore_results
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome, ignore_results
 from fencepost.model.zk_controller.metadata_records import offset_of
 
 WRITTEN, CONFLICT, FAILED = "written", "conflict", "failed"
@@ -61,7 +61,7 @@ class ControllerZk:
         self._events.block()
         self._client.request_all(operations, self._answered, then, context)
 
-    def _answered(self, outcomes: list[Outcome], then: Callable[..., None], context: tuple[Any, ...]) -> None:
+    def _answered(self, outcomes: list[ZkOutcome], then: Callable[..., None], context: tuple[Any, ...]) -> None:
         """Wake the thread once all responses have arrived, after the simulated time to process them."""
         work_us = self._znode_work_us * len(outcomes)
         if work_us:
@@ -69,7 +69,7 @@ class ControllerZk:
         else:
             self._events.unblock(self._take, outcomes, then, context)
 
-    def _take(self, outcomes: list[Outcome], then: Callable[..., None], context: tuple[Any, ...]) -> None:
+    def _take(self, outcomes: list[ZkOutcome], then: Callable[..., None], context: tuple[Any, ...]) -> None:
         if any(outcome.result.error == zk.SESSIONEXPIRED for outcome in outcomes):
             raise SessionExpiredError
         then(outcomes, *context)
@@ -91,7 +91,7 @@ class ControllerZk:
         """A replaced controller's writes must fail, even if it believes that it is active (KAFKA-6082)."""
         return True
 
-    def _unwrap(self, outcomes: list[Outcome], then: Callable[..., None], context: tuple[Any, ...]) -> None:
+    def _unwrap(self, outcomes: list[ZkOutcome], then: Callable[..., None], context: tuple[Any, ...]) -> None:
         bare = []
         for outcome in outcomes:
             results = outcome.result.results
@@ -99,7 +99,7 @@ class ControllerZk:
                 raise ControllerMovedError
             assert isinstance(outcome.operation, zk.MultiOp)
             result = outcome.result if results is None else results[1]
-            bare.append(Outcome(outcome.operation.operations[1], result, outcome.resent))
+            bare.append(ZkOutcome(outcome.operation.operations[1], result, outcome.resent))
         then(bare, *context)
 
     # --- partition states --------------------------------------------------------------------------------------------
@@ -111,7 +111,7 @@ class ControllerZk:
 
     @staticmethod
     def _decode_states(
-        outcomes: list[Outcome], partitions: Sequence[TopicPartition], then: Callable[..., None],
+        outcomes: list[ZkOutcome], partitions: Sequence[TopicPartition], then: Callable[..., None],
         context: tuple[Any, ...],
     ) -> None:
         states = {partition: state_of(outcome) for partition, outcome in zip(partitions, outcomes, strict=True)}
@@ -129,7 +129,7 @@ class ControllerZk:
         self.write(writes, self._on_states_written, updates, epoch, then, context)
 
     def _on_states_written(
-        self, outcomes: list[Outcome], updates: dict[TopicPartition, LeaderAndIsr], epoch: int,
+        self, outcomes: list[ZkOutcome], updates: dict[TopicPartition, LeaderAndIsr], epoch: int,
         then: Callable[..., None], context: tuple[Any, ...],
     ) -> None:
         writes, doubtful = [], []
@@ -161,7 +161,7 @@ class ControllerZk:
         self.write(creates, self._on_states_created, states, epoch, then, context)
 
     def _on_states_created(
-        self, outcomes: list[Outcome], states: dict[TopicPartition, LeaderAndIsr], epoch: int,
+        self, outcomes: list[ZkOutcome], states: dict[TopicPartition, LeaderAndIsr], epoch: int,
         then: Callable[..., None], context: tuple[Any, ...],
     ) -> None:
         writes, doubtful = [], []
@@ -228,7 +228,7 @@ class ControllerZk:
         self._node.at_point("controller.appended")
 
 
-def state_of(outcome: Outcome) -> LeaderAndIsr | None:
+def state_of(outcome: ZkOutcome) -> LeaderAndIsr | None:
     """Return the partition state from a read of its znode; None if the read failed."""
     result = outcome.result
     return None if result.error is not None or result.stat is None else LeaderAndIsr.of(

@@ -1,8 +1,8 @@
 """Requested leader elections and reassignments.
 
-A request comes from an admin client, or from the controller itself.
-Every leader.imbalance.check.interval.seconds, the controller rebalances each broker that does not
-lead more than leader.imbalance.per.broker.percentage of its preferred partitions.
+A request comes from an admin client, or from the controller itself. Every
+leader.imbalance.check.interval.seconds, the controller elects a broker's preferred replicas if other brokers lead more
+than leader.imbalance.per.broker.percentage of them.
 
 Not modelled: requests through /admin/preferred_replica_election and /admin/reassign_partitions. The controller reads
 and watches these znodes as Kafka does, but nothing in the model writes them.
@@ -62,7 +62,7 @@ class ElectionEvents:
             return errors.INVALID_TOPIC_EXCEPTION
         state = context.leadership.get(partition)
         has_preferred = state is not None and state.leader == assignment.replicas[0]
-        needed = context.leads_nothing(state) if unclean else not has_preferred
+        needed = context.lacks_live_leader(state) if unclean else not has_preferred
         return None if needed else errors.ELECTION_NOT_NEEDED
 
     def _answer_election(

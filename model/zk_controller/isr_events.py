@@ -20,7 +20,7 @@ from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.context import RECOVERED, RECOVERING, LeaderAndIsr
 from fencepost.model.zk_controller.controller_zk import CONFLICT, WRITTEN, StateWrite
-from fencepost.model.zk_controller.kafka_zk_client import Outcome
+from fencepost.model.zk_controller.kafka_zk_client import ZkOutcome
 from fencepost.model.zk_controller.parts import ControllerParts
 from fencepost.model.zk_controller.topic_znodes import topic_of
 
@@ -172,7 +172,7 @@ class IsrEvents:
         else:
             self._parts.zk.ask([zk.GetDataOp(znodes.PRODUCER_ID_BLOCK)], self._on_block_read, request.broker_id, reply)
 
-    def _on_block_read(self, outcomes: list[Outcome], broker_id: int, reply: Reply) -> None:
+    def _on_block_read(self, outcomes: list[ZkOutcome], broker_id: int, reply: Reply) -> None:
         result = outcomes[0].result
         if result.stat is None:
             reply.send(AllocateProducerIdsResponse(errors.UNKNOWN_SERVER_ERROR))
@@ -187,7 +187,7 @@ class IsrEvents:
         self._parts.zk.ask([write], self._on_block_written, block, reply)
 
     def _on_block_written(
-        self, outcomes: list[Outcome], block: znodes.ProducerIdBlockZnode, reply: Reply,
+        self, outcomes: list[ZkOutcome], block: znodes.ProducerIdBlockZnode, reply: Reply,
     ) -> None:
         if outcomes[0].result.error is None:
             reply.send(AllocateProducerIdsResponse(None, block.first_producer_id, block.block_size))

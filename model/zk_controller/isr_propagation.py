@@ -15,7 +15,7 @@ from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import AlterPartitionRequest, AlterPartitionResponse
 from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller import znodes
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
 from fencepost.model.zk_controller.topic_znodes import topic_of
 
 
@@ -41,7 +41,7 @@ class ZkIsrManager:
         self._client.request_all([zk.GetDataOp(path)], self._on_read, request, callback, context)
 
     def _on_read(
-        self, outcomes: list[Outcome], request: AlterPartitionRequest, callback: Callable[..., None],
+        self, outcomes: list[ZkOutcome], request: AlterPartitionRequest, callback: Callable[..., None],
         context: tuple[Any, ...],
     ) -> None:
         read, result = outcomes[-1].operation, outcomes[-1].result
@@ -68,7 +68,7 @@ class ZkIsrManager:
         return request.partition_epoch != version
 
     def _on_written(
-        self, outcomes: list[Outcome], request: AlterPartitionRequest, wanted: znodes.PartitionStateZnode,
+        self, outcomes: list[ZkOutcome], request: AlterPartitionRequest, wanted: znodes.PartitionStateZnode,
         callback: Callable[..., None], context: tuple[Any, ...],
     ) -> None:
         outcome = outcomes[0]
@@ -84,7 +84,7 @@ class ZkIsrManager:
             callback(AlterPartitionResponse(errors.INVALID_UPDATE_VERSION), *context)
 
     def _recognise(
-        self, outcomes: list[Outcome], request: AlterPartitionRequest, wanted: znodes.PartitionStateZnode,
+        self, outcomes: list[ZkOutcome], request: AlterPartitionRequest, wanted: znodes.PartitionStateZnode,
         callback: Callable[..., None], context: tuple[Any, ...],
     ) -> None:
         """Succeed if the state is the intended one, because the lost attempt wrote it (checkLeaderAndIsrZkData)."""
@@ -118,7 +118,7 @@ class ZkIsrManager:
             self._last_propagation_us = now_us
         self._node.schedule(config.isr_change_check_interval_us, self._propagate)
 
-    def _on_propagated(self, outcomes: list[Outcome], partitions: tuple[TopicPartition, ...]) -> None:
+    def _on_propagated(self, outcomes: list[ZkOutcome], partitions: tuple[TopicPartition, ...]) -> None:
         """If the notification failed, include its partitions in the next one."""
         if outcomes[0].result.error is not None:
             self._changed.update(dict.fromkeys(partitions))

@@ -1,7 +1,7 @@
 """Kafka's layer over the ZooKeeper client (kafka.zookeeper.ZooKeeperClient, KafkaZkClient.retryRequestsUntilConnected).
 
 Operations are sent in batches, with at most zookeeper.max.in.flight.requests in flight for the whole process. An
-operation that gets CONNECTIONLOSS is resent blindly after the reconnect. `Outcome.resent` records that, so that a
+operation that gets CONNECTIONLOSS is resent blindly after the reconnect. `ZkOutcome.resent` records that, so that a
 caller can recognize its own first attempt behind a NODEEXISTS or BADVERSION. After a session expiry, every operation
 fails at once with SESSIONEXPIRED, until all session listeners allow the new session.
 
@@ -83,7 +83,7 @@ class SessionListener(Protocol):
         """Handle the start of the new session, which may not be connected yet."""
 
 
-class Outcome(NamedTuple):
+class ZkOutcome(NamedTuple):
     """An operation and its result. `resent` means that an earlier attempt was lost, and may have taken effect."""
 
     operation: zk.Operation
@@ -91,11 +91,11 @@ class Outcome(NamedTuple):
     resent: bool
 
 
-def ignore_results(outcomes: list[Outcome]) -> None:
+def ignore_results(outcomes: list[ZkOutcome]) -> None:
     """The callback of a read that only sets a watch, or of a write whose failure needs no handling."""
 
 
-class Batch:
+class ZkBatch:
     """Operations of one caller whose results are returned together."""
 
     __slots__ = ("callback", "context", "lost", "open", "operations", "resent", "results")
@@ -126,7 +126,7 @@ class KafkaZkClient:
         self._make_session = make_session
         self._session = make_session(self)
         self._state = ""
-        self._waiting: deque[tuple[Batch, int]] = deque()
+        self._waiting: deque[tuple[ZkBatch, int]] = deque()
         self._in_flight = 0
         self.change_handlers: dict[str, WatchHandler] = {}
         self.child_handlers: dict[str, WatchHandler] = {}
@@ -159,8 +159,8 @@ class KafkaZkClient:
     def request_all(
         self, operations: Sequence[zk.Operation], callback: Callable[..., None], *context: Any
     ) -> None:
-        """Send the operations, and call `callback([an Outcome for each], *context)` exactly once."""
-        batch = Batch(operations, callback, context)
+        """Send the operations, and call `callback([an ZkOutcome for each], *context)` exactly once."""
+        batch = ZkBatch(operations, callback, context)
         self._waiting.extend((batch, index) for index in range(len(operations)))
         self._send_on()
 
@@ -174,7 +174,7 @@ class KafkaZkClient:
             self._in_flight += 1
             self._send(batch.operations[index], batch, index)
 
-    def _send(self, operation: zk.Operation, batch: Batch, index: int) -> None:
+    def _send(self, operation: zk.Operation, batch: ZkBatch, index: int) -> None:
         session, back = self._session, self._answered
         match operation:
             case zk.CreateOp(path, data, ephemeral, sequential, acl):
@@ -197,7 +197,7 @@ class KafkaZkClient:
             case _:
                 raise TypeError(f"Kafka does not use this ZooKeeper operation: {operation}")
 
-    def _answered(self, result: zk.ZkResult, batch: Batch, index: int, session: ZkSession) -> None:
+    def _answered(self, result: zk.ZkResult, batch: ZkBatch, index: int, session: ZkSession) -> None:
         if session is self._session:
             self._in_flight -= 1
         if result.error == zk.CONNECTIONLOSS:
@@ -205,7 +205,7 @@ class KafkaZkClient:
         self._complete(batch, index, result)
         self._send_on()
 
-    def _complete(self, batch: Batch, index: int, result: zk.ZkResult) -> None:
+    def _complete(self, batch: ZkBatch, index: int, result: zk.ZkResult) -> None:
         """Record a result. After the last one, resend the lost operations or complete the batch."""
         batch.results[index] = result
         batch.open -= 1
@@ -220,7 +220,7 @@ class KafkaZkClient:
                 self._send_on()
             return
         outcomes = [
-            Outcome(operation, result, place in batch.resent)
+            ZkOutcome(operation, result, place in batch.resent)
             for place, (operation, result) in enumerate(zip(batch.operations, batch.results, strict=True))
         ]
         batch.callback(outcomes, *batch.context)
@@ -231,13 +231,13 @@ class KafkaZkClient:
         """Handle a state change of the ZooKeeper client: connected, disconnected or expired."""
         self._state = state
         if state == EXPIRED:
-            self._tell_of_expiry(0)
+            self._notify_of_expiry(0)
         self._send_on()
 
-    def _tell_of_expiry(self, place: int) -> None:
+    def _notify_of_expiry(self, place: int) -> None:
         if place < len(self.session_listeners):
             listener = self.session_listeners[place]
-            listener.before_initializing_session(_Once(self._tell_of_expiry, place + 1))
+            listener.before_initializing_session(_Once(self._notify_of_expiry, place + 1))
             return
         self._session = self._make_session(self)
         self._state, self._in_flight = "", 0

@@ -11,7 +11,7 @@ from fencepost.model.protocol.zk_controller import LeaderAndIsrRequest, LeaderAn
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.broker_events import BrokerEvents
 from fencepost.model.zk_controller.context import ONLINE_REPLICA
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome, ignore_results
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome, ignore_results
 from fencepost.model.zk_controller.parts import ControllerParts
 
 
@@ -36,11 +36,11 @@ class LogDirectoryEvents:
         if self._parts.is_active:
             self._parts.zk.ask([zk.GetChildrenOp(znodes.LOG_DIR_EVENTS)], self._read_notifications)
 
-    def _read_notifications(self, outcomes: list[Outcome]) -> None:
+    def _read_notifications(self, outcomes: list[ZkOutcome]) -> None:
         paths = [f"{znodes.LOG_DIR_EVENTS}/{name}" for name in outcomes[0].result.value or ()]
         self._parts.zk.ask([zk.GetDataOp(path) for path in paths], self._ask_brokers, paths)
 
-    def _ask_brokers(self, outcomes: list[Outcome], paths: list[str]) -> None:
+    def _ask_brokers(self, outcomes: list[ZkOutcome], paths: list[str]) -> None:
         parts = self._parts
         broker_ids = sorted({int(outcome.result.value) for outcome in outcomes if outcome.result.value is not None})
         parts.replicas.change(parts.context.replicas_on(broker_ids), ONLINE_REPLICA)

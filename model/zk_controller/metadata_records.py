@@ -35,7 +35,7 @@ RECORDS_PER_TRANSACTION = 1_000
 TreeNode = tuple[str, Any, int, int, int]
 
 #: (path, data or None, version, deleted)
-Change = tuple[str, Any, int, bool]
+ZnodeChange = tuple[str, Any, int, bool]
 
 
 def offset_of(zxid: int) -> int:
@@ -71,7 +71,7 @@ class MetadataRecords:
         the znode's re-creation, or in the last transaction. Its record gets an otherwise unused offset.
         """
         found = {local: node for path, *node in tree if (local := self._local(path)) is not None}
-        changes: list[tuple[int, int, Change]] = []
+        changes: list[tuple[int, int, ZnodeChange]] = []
         for path, (_, czxid) in self._seen.items():
             if path not in found:
                 changes.append((offset_of(last_zxid) + RECORDS_PER_TRANSACTION // 2, last_zxid, _gone(path)))
@@ -87,7 +87,7 @@ class MetadataRecords:
         return numbered
 
     def _note(
-        self, numbered: list[tuple[int, Any]], offset: int, zxid: int, change: Change, czxid: int | None = None,
+        self, numbered: list[tuple[int, Any]], offset: int, zxid: int, change: ZnodeChange, czxid: int | None = None,
     ) -> None:
         """Add the records of a change at `offset`, or after the existing records if those reach it."""
         path, data, version, deleted = change
@@ -100,7 +100,7 @@ class MetadataRecords:
 
     # --- transactions -------------------------------------------------------------------------------------------------
 
-    def _changes(self, body: Any) -> list[Change]:
+    def _changes(self, body: Any) -> list[ZnodeChange]:
         if isinstance(body, MultiTxn):
             return [change for part in body.parts for change in self._changes(part)]
         if isinstance(body, CloseSessionTxn):
@@ -206,7 +206,7 @@ class MetadataRecords:
         return [ProducerIdsRecord(data.broker_id, -1, data.first_producer_id + data.block_size)]
 
 
-def _gone(path: str) -> Change:
+def _gone(path: str) -> ZnodeChange:
     return path, None, -1, True
 
 

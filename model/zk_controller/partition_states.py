@@ -25,7 +25,7 @@ from fencepost.model.zk_controller.context import (
 from fencepost.model.zk_controller.controller_zk import CONFLICT, WRITTEN, ControllerZk, StateWrite
 from fencepost.model.zk_controller.election import Election, elect_offline
 from fencepost.model.zk_controller.event_manager import ControllerEventManager
-from fencepost.model.zk_controller.kafka_zk_client import Outcome
+from fencepost.model.zk_controller.kafka_zk_client import ZkOutcome
 from fencepost.model.zk_controller.request_batch import ControllerBrokerRequestBatch
 
 #: state -> the states from which it may be entered
@@ -160,7 +160,7 @@ class PartitionStateMachine:
         return state.controller_epoch > self._context.epoch
 
     def _on_configs_read(
-        self, outcomes: list[Outcome], topics: tuple[str, ...], states: dict[TopicPartition, LeaderAndIsr],
+        self, outcomes: list[ZkOutcome], topics: tuple[str, ...], states: dict[TopicPartition, LeaderAndIsr],
         elected: Elected,
     ) -> None:
         default = str(self._config.unclean_leader_election_enable).lower()

@@ -19,7 +19,7 @@ from fencepost.model.zk_controller.request_batch import ControllerBrokerRequestB
 from fencepost.model.zk_controller.topic_deletion import TopicDeletionManager
 
 #: The value of `active_controller_id` while no active controller is known.
-NOBODY = -1
+NO_CONTROLLER = -1
 
 
 class ControllerParts:
@@ -35,7 +35,7 @@ class ControllerParts:
         self.node = node
         self.config = config
         self.client = client
-        self.active_controller_id = NOBODY
+        self.active_controller_id = NO_CONTROLLER
         self.context = ControllerContext()
         self.events = ControllerEventManager(node)
         self.zk = composer(ControllerZk)(node, config, client, self.events, self.context)

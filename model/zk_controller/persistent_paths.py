@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from fencepost.model.protocol import zookeeper as zk
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
 from fencepost.model.zk_controller.znodes import PERSISTENT_PATHS
 
 
@@ -27,7 +27,7 @@ def _create(
 
 
 def _on_created(
-    outcomes: list[Outcome], client: KafkaZkClient, paths: tuple[str, ...], callback: Callable[..., None],
+    outcomes: list[ZkOutcome], client: KafkaZkClient, paths: tuple[str, ...], callback: Callable[..., None],
     context: tuple[Any, ...],
 ) -> None:
     """Retry on NONODE: if the creation of a parent was lost and resent, its children arrived too early."""

@@ -131,7 +131,7 @@ class PartitionReassignment:
         if _is_complete(states[partition], assignment):
             self._finish(partition, assignment)
             return
-        self._raise_epoch_and_tell(partition, assignment.replicas)
+        self._raise_epoch_and_send(partition, assignment.replicas)
         self._replicas.change([(partition, replica) for replica in assignment.adding], NEW_REPLICA)
 
     def _finish(self, partition: TopicPartition, assignment: ReplicaAssignment) -> None:
@@ -147,7 +147,7 @@ class PartitionReassignment:
         state = self._context.leadership.get(partition)
         if state is not None and state.leader in completed.replicas and self._context.is_online(
                 state.leader, partition):
-            self._raise_epoch_and_tell(partition, completed.replicas)
+            self._raise_epoch_and_send(partition, completed.replicas)
         else:
             self._partitions.change([partition], ONLINE_PARTITION, elect_for_reassignment)
 
@@ -169,7 +169,7 @@ class PartitionReassignment:
 
     # --- the leader epoch --------------------------------------------------------------------------------------------
 
-    def _raise_epoch_and_tell(self, partition: TopicPartition, replicas: tuple[int, ...]) -> None:
+    def _raise_epoch_and_send(self, partition: TopicPartition, replicas: tuple[int, ...]) -> None:
         self._zk.read_states([partition], self._raise_epoch, partition, replicas)
 
     def _raise_epoch(
@@ -185,7 +185,7 @@ class PartitionReassignment:
     ) -> None:
         write = writes[0]
         if write.status == CONFLICT:
-            self._raise_epoch_and_tell(partition, replicas)
+            self._raise_epoch_and_send(partition, replicas)
         elif write.status == WRITTEN:
             self._context.leadership[partition] = write.state
             self._batch.begin()

@@ -13,7 +13,7 @@ from typing import Any
 
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import zookeeper as zk
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
 from fencepost.model.zk_controller.znodes import BrokerZnode, broker_path
 
 #: The actions for a znode that already exists.
@@ -45,7 +45,7 @@ class BrokerRegistrar:
         self._client.request_all([zk.MultiOp(operations)], self._on_created, callback, context)
 
     def _on_created(
-        self, outcomes: list[Outcome], callback: Callable[..., None], context: tuple[Any, ...]
+        self, outcomes: list[ZkOutcome], callback: Callable[..., None], context: tuple[Any, ...]
     ) -> None:
         result = outcomes[0].result
         if result.error == zk.NODEEXISTS:
@@ -55,14 +55,14 @@ class BrokerRegistrar:
         else:
             callback(result.error, *context)
 
-    def _on_found(self, outcomes: list[Outcome], callback: Callable[..., None], context: tuple[Any, ...]) -> None:
+    def _on_found(self, outcomes: list[ZkOutcome], callback: Callable[..., None], context: tuple[Any, ...]) -> None:
         result = outcomes[0].result
         if result.error == zk.NONODE:
             self.register(callback, *context)
         elif result.error is not None or result.stat is None:
             callback(result.error, *context)
         else:
-            found = self.judge_existing(result.stat.ephemeral_owner)
+            found = self.action_for_existing(result.stat.ephemeral_owner)
             if found == RECREATE:
                 self._client.request_all([zk.DeleteOp(self._path)], self._on_deleted, callback, context)
             elif found == ADOPT:
@@ -70,13 +70,13 @@ class BrokerRegistrar:
             else:
                 callback(zk.NODEEXISTS, *context)
 
-    def judge_existing(self, owner: int) -> str:
+    def action_for_existing(self, owner: int) -> str:
         """Choose the action for a znode that the session `owner` holds (KAFKA-7165)."""
         if owner == self._client.session_id:
             return ADOPT
         return RECREATE if owner == self._registered_session and owner != 0 else REFUSE
 
-    def _on_deleted(self, outcomes: list[Outcome], callback: Callable[..., None], context: tuple[Any, ...]) -> None:
+    def _on_deleted(self, outcomes: list[ZkOutcome], callback: Callable[..., None], context: tuple[Any, ...]) -> None:
         if outcomes[0].result.error in (None, zk.NONODE):
             self.register(callback, *context)
         else:

@@ -142,7 +142,7 @@ class ReplicaStateMachine:
                 updates[partition] = changed
             else:
                 self._context.leadership[partition] = state
-                self._tell(broker_id, partition, state)
+                self._send_state(broker_id, partition, state)
         self._zk.write_states(updates, self._on_removed, broker_id)
 
     def must_raise_leader_epoch(self) -> bool:
@@ -154,13 +154,13 @@ class ReplicaStateMachine:
         for write in writes:
             if write.status == WRITTEN:
                 self._context.leadership[write.partition] = write.state
-                self._tell(broker_id, write.partition, write.state)
+                self._send_state(broker_id, write.partition, write.state)
             elif write.status == CONFLICT:
                 again.append(write.partition)
         if again:
             self._zk.read_states(again, self._remove_from_isr, broker_id)
 
-    def _tell(self, broker_id: int, partition: TopicPartition, state: LeaderAndIsr) -> None:
+    def _send_state(self, broker_id: int, partition: TopicPartition, state: LeaderAndIsr) -> None:
         """Send the state to the other replicas, unless the topic is being deleted."""
         if partition[0] not in self._context.topics_to_be_deleted:
             others = [r for r in self._context.assignment(partition).replicas if r != broker_id]

@@ -100,9 +100,9 @@ class ControllerBrokerRequestBatch:
         for partition in self._update:
             state = context.leadership.get(partition)
             if state is not None:
-                told = self._partition_state(partition, state)
+                described = self._partition_state(partition, state)
                 deleting = partition[0] in context.topics_to_be_deleted
-                states.append(told._replace(leader=LEADER_DURING_DELETE) if deleting else told)
+                states.append(described._replace(leader=LEADER_DURING_DELETE) if deleting else described)
         live = tuple(context.live_or_shutting_down())
         for broker_id in self._registered(self._update_brokers):
             self._send(broker_id, UpdateMetadataRequest, tuple(states), live)

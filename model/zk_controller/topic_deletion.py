@@ -27,7 +27,7 @@ from fencepost.model.zk_controller.context import (
 )
 from fencepost.model.zk_controller.controller_zk import ControllerZk
 from fencepost.model.zk_controller.event_manager import ControllerEventManager
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome, ignore_results
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome, ignore_results
 from fencepost.model.zk_controller.partition_states import PartitionStateMachine
 from fencepost.model.zk_controller.replica_states import ReplicaStateMachine
 from fencepost.model.zk_controller.request_batch import ControllerBrokerRequestBatch
@@ -129,10 +129,10 @@ class TopicDeletionManager:
         self._partitions.change(partitions, OFFLINE_PARTITION)
         self._partitions.change(partitions, NON_EXISTENT_PARTITION)
         context.topics_with_deletion_started.update(dict.fromkeys(unseen))
-        self._events.do(self._tell_brokers, context.partitions_of(topics))
+        self._events.do(self._update_brokers, context.partitions_of(topics))
         self._events.do(self._stop_replicas, topics)
 
-    def _tell_brokers(self, partitions: list[TopicPartition]) -> None:
+    def _update_brokers(self, partitions: list[TopicPartition]) -> None:
         self._batch.begin()
         self._batch.add_update_metadata(self._context.live_or_shutting_down(), partitions)
         self._batch.send()
@@ -168,7 +168,7 @@ class TopicDeletionManager:
             self._zk.write([zk.DeleteOp(path) for path in level], self._on_deleted, topic)
         self._events.do(context.remove_topic, topic)
 
-    def _on_deleted(self, outcomes: list[Outcome], topic: str) -> None:
+    def _on_deleted(self, outcomes: list[ZkOutcome], topic: str) -> None:
         """Record the deletion when the topic's own znode is deleted. Missing znodes are ignored."""
         for outcome in outcomes:
             assert isinstance(outcome.operation, zk.DeleteOp)

@@ -10,7 +10,7 @@ from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.context import NEW_PARTITION, NEW_REPLICA, ONLINE_PARTITION, ONLINE_REPLICA
 from fencepost.model.zk_controller.controller_zk import state_of
 from fencepost.model.zk_controller.election import elect_offline
-from fencepost.model.zk_controller.kafka_zk_client import Outcome, ignore_results
+from fencepost.model.zk_controller.kafka_zk_client import ZkOutcome, ignore_results
 from fencepost.model.zk_controller.parts import ControllerParts
 from fencepost.model.zk_controller.topic_znodes import decode_assignments
 
@@ -36,7 +36,7 @@ class TopicEvents:
         if self._parts.is_active:
             self._parts.zk.ask([zk.GetChildrenOp(znodes.TOPICS)], self._on_topics)
 
-    def _on_topics(self, outcomes: list[Outcome]) -> None:
+    def _on_topics(self, outcomes: list[ZkOutcome]) -> None:
         names = dict.fromkeys(outcomes[0].result.value or ())
         for topic in [topic for topic in self._context.topics if topic not in names]:
             self._context.remove_topic(topic)
@@ -44,14 +44,14 @@ class TopicEvents:
         self._read_new_topics(outcomes)
         self._parts.events.do(self._create_partitions_of_new_topics, before)
 
-    def _read_new_topics(self, outcomes: list[Outcome]) -> None:
+    def _read_new_topics(self, outcomes: list[ZkOutcome]) -> None:
         topics = [topic for topic in outcomes[0].result.value or () if topic not in self._context.topics]
         for topic in topics:
             self._parts.client.change_handlers[znodes.topic_path(topic)] = self._on_topic_znode
         reads = [zk.GetDataOp(znodes.topic_path(topic)) for topic in topics]
         self._parts.zk.ask(reads, self._take_assignments, topics)
 
-    def _take_assignments(self, outcomes: list[Outcome], topics: list[str]) -> None:
+    def _take_assignments(self, outcomes: list[ZkOutcome], topics: list[str]) -> None:
         context = self._context
         for topic, outcome in zip(topics, outcomes, strict=True):
             if outcome.result.error is None:
@@ -75,7 +75,7 @@ class TopicEvents:
         if self._parts.is_active:
             self._parts.zk.ask([zk.GetDataOp(znodes.topic_path(topic))], self._on_assignments, topic)
 
-    def _on_assignments(self, outcomes: list[Outcome], topic: str) -> None:
+    def _on_assignments(self, outcomes: list[ZkOutcome], topic: str) -> None:
         znode = outcomes[0].result.value
         if znode is None or topic not in self._context.topics or topic in self._context.topics_to_be_deleted:
             return
@@ -107,7 +107,7 @@ class TopicEvents:
         """
         self._parts.zk.ask([zk.GetChildrenOp(znodes.DELETE_TOPICS)], self._take_deletions)
 
-    def _take_deletions(self, outcomes: list[Outcome]) -> None:
+    def _take_deletions(self, outcomes: list[ZkOutcome]) -> None:
         context, topics = self._context, outcomes[0].result.value or ()
         partitions = context.partitions_of(topics)
         for partition in partitions:
@@ -122,7 +122,7 @@ class TopicEvents:
         if self._parts.is_active:
             self._parts.zk.ask([zk.GetChildrenOp(znodes.DELETE_TOPICS)], self._on_deletions)
 
-    def _on_deletions(self, outcomes: list[Outcome]) -> None:
+    def _on_deletions(self, outcomes: list[ZkOutcome]) -> None:
         context, deletion = self._context, self._parts.deletion
         names = outcomes[0].result.value or ()
         deletion.delete_requests([topic for topic in names if topic not in context.topics])
@@ -143,27 +143,27 @@ class TopicEvents:
         if self._parts.is_active:
             self._parts.zk.ask([zk.GetChildrenOp(znodes.ISR_CHANGES)], self._read_notifications)
 
-    def _read_notifications(self, outcomes: list[Outcome]) -> None:
+    def _read_notifications(self, outcomes: list[ZkOutcome]) -> None:
         paths = [f"{znodes.ISR_CHANGES}/{name}" for name in outcomes[0].result.value or ()]
         self._parts.zk.ask([zk.GetDataOp(path) for path in paths], self._read_changed_states)
         self._parts.zk.write([zk.DeleteOp(path) for path in paths], ignore_results)
 
-    def _read_changed_states(self, outcomes: list[Outcome]) -> None:
+    def _read_changed_states(self, outcomes: list[ZkOutcome]) -> None:
         partitions = list(dict.fromkeys(
             partition for outcome in outcomes if outcome.result.value is not None
             for partition in outcome.result.value.partitions))
         reads = [zk.GetDataOp(znodes.state_path(*partition)) for partition in partitions]
         self._parts.zk.ask(reads, self.take_states, partitions)
-        self._parts.events.do(self._tell, partitions)
+        self._parts.events.do(self._send_state, partitions)
 
-    def take_states(self, outcomes: list[Outcome], partitions: list[TopicPartition]) -> None:
+    def take_states(self, outcomes: list[ZkOutcome], partitions: list[TopicPartition]) -> None:
         """Cache the states that were read (updateLeaderAndIsrCache)."""
         for partition, outcome in zip(partitions, outcomes, strict=True):
             state = state_of(outcome)
             if state is not None and partition[0] in self._context.topics:
                 self._context.leadership[partition] = state
 
-    def _tell(self, partitions: list[TopicPartition]) -> None:
+    def _send_state(self, partitions: list[TopicPartition]) -> None:
         if partitions:
             self._parts.send_update_metadata(self._context.live_or_shutting_down(), partitions)
             for partition in partitions:

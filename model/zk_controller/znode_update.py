@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from fencepost.model.protocol import zookeeper as zk
-from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, Outcome
+from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
 
 #: (current data or None, *arguments) -> the new data, None to delete the znode, or KEEP.
 Change = Callable[..., Any]
@@ -37,7 +37,7 @@ class ZnodeUpdate:
         """Read, then write."""
         self._client.request_all([zk.GetDataOp(self._path)], self._on_read)
 
-    def _on_read(self, outcomes: list[Outcome]) -> None:
+    def _on_read(self, outcomes: list[ZkOutcome]) -> None:
         result = outcomes[0].result
         if result.error not in (None, zk.NONODE):
             self._done(result.error, -1, *self._context)
@@ -54,7 +54,7 @@ class ZnodeUpdate:
         return zk.DeleteOp(self._path, stat.version) if wanted is None else zk.SetDataOp(
             self._path, wanted, stat.version)
 
-    def _on_written(self, outcomes: list[Outcome]) -> None:
+    def _on_written(self, outcomes: list[ZkOutcome]) -> None:
         result = outcomes[0].result
         if result.error in (zk.BADVERSION, zk.NODEEXISTS) or (result.error == zk.NONODE and self._was_update(outcomes)):
             self.run()
@@ -62,6 +62,6 @@ class ZnodeUpdate:
             self._done(result.error, -1 if result.stat is None else result.stat.mzxid, *self._context)
 
     @staticmethod
-    def _was_update(outcomes: list[Outcome]) -> bool:
+    def _was_update(outcomes: list[ZkOutcome]) -> bool:
         """Whether the write expected the znode to exist. NONODE for a create means a missing parent, an error."""
         return not isinstance(outcomes[0].operation, zk.CreateOp)

@@ -107,8 +107,8 @@ def test_a_leader_is_not_told_of_its_isrs_new_version(on):
     before = world[2].roles()[-1]
     world.crash(3)
     assert world.state().isr == (2, 1)
-    told = world[2].roles()[-1]
-    assert (told.leader_epoch > before.leader_epoch) != on
+    accepted = world[2].roles()[-1]
+    assert (accepted.leader_epoch > before.leader_epoch) != on
 
 
 @pytest.mark.parametrize("on", [False, True])

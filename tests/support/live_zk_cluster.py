@@ -1,4 +1,4 @@
-"""A small healthy cluster of ZooKeeper mode in the campaign profile, and a hand that sends its brokers requests."""
+"""A small healthy ZooKeeper-mode cluster in the campaign profile, with helpers that send requests to its brokers."""
 
 from typing import Any
 
@@ -42,7 +42,7 @@ class LiveZkCluster:
 
     @property
     def controller_id(self) -> int:
-        """The one broker that believes to be the controller."""
+        """Return the only broker that believes it is the controller."""
         (found,) = self.cluster.roles()["active-controller"]
         return found
 
@@ -76,7 +76,7 @@ class LiveZkCluster:
         return self.ask(leader, request)
 
     def state(self, topic: str = "orders", **changes: Any) -> PartitionState:
-        """What a controller would tell of the topic's partition 0, with changes."""
+        """Return the state of the topic's partition 0 as a controller would send it, with these changes."""
         cache = self.broker(1).image
         topic_id = cache.topics[topic]
         known = cache.partitions[(topic_id, 0)]

@@ -1,4 +1,4 @@
-"""Broker processes that hold a ZooKeeper-mode controller and just enough of a broker to be told things."""
+"""Broker processes with a ZooKeeper-mode controller and a minimal broker that records control requests."""
 
 from typing import Any
 
@@ -33,7 +33,7 @@ from fencepost.model.zk_controller.znodes import PartitionStateZnode, TopicZnode
 
 CONFIG = KafkaConfig(auto_leader_rebalance_enable=False)
 A_WHILE_US = 1_000_000
-#: So long after a process its session is over, unless a test ends it sooner.
+#: A dead process's session expires after this time, unless a test ends it sooner.
 SESSION_US = 5_000_000
 
 _RESPONSES: dict[type, Any] = {
@@ -43,14 +43,14 @@ _RESPONSES: dict[type, Any] = {
 
 
 class ZkBrokerNode(Node):
-    """Registers, races, and obeys controllers whose epochs are not old. `told`: what it obeyed, `refused`: the rest."""
+    """Registers, enters the election, and sorts control requests by their epochs into `accepted` and `refused`."""
 
     config = CONFIG
     composer = Composer()
     tree: FakeZooKeeper
 
     def on_start(self) -> None:
-        self.told: list[Any] = []
+        self.accepted: list[Any] = []
         self.refused: list[tuple[str, Any]] = []
         self.refuses_deletions = False
         self.controller_epoch = 0
@@ -89,7 +89,7 @@ class ZkBrokerNode(Node):
             error = errors.STALE_CONTROLLER_EPOCH
         if error is None:
             self.controller_epoch = request.controller_epoch
-            self.told.append(request)
+            self.accepted.append(request)
         else:
             self.refused.append((error, request))
         response = _RESPONSES[type(request)](error)
@@ -98,22 +98,24 @@ class ZkBrokerNode(Node):
                 ((each.topic, each.partition), errors.KAFKA_STORAGE_ERROR) for each in request.partitions)
         reply.send(response)
 
-    # --- what it was told -------------------------------------------------------------------------------------------
+    # --- accepted requests ------------------------------------------------------------------------------------------
 
     def roles(self, topic: str = "orders", partition: int = 0) -> list[Any]:
-        """The states of a partition in the LeaderAndIsr requests that it obeyed, in their order."""
+        """Return a partition's states from the accepted LeaderAndIsr requests, in order."""
         return [
-            state for request in self.told if isinstance(request, LeaderAndIsrRequest) for state in request.partitions
+            state for request in self.accepted if isinstance(request, LeaderAndIsrRequest)
+            for state in request.partitions
             if (state.topic, state.partition) == (topic, partition)]
 
     def stops(self) -> list[Any]:
-        """What StopReplica requests told it."""
-        return [s for request in self.told if isinstance(request, StopReplicaRequest) for s in request.partitions]
+        """Return the contents of the accepted StopReplica requests."""
+        return [s for request in self.accepted if isinstance(request, StopReplicaRequest) for s in request.partitions]
 
     def metadata(self, topic: str = "orders", partition: int = 0) -> list[Any]:
-        """What UpdateMetadata requests told it of a partition."""
+        """Return a partition's states from the accepted UpdateMetadata requests."""
         return [
-            state for request in self.told if isinstance(request, UpdateMetadataRequest) for state in request.partitions
+            state for request in self.accepted if isinstance(request, UpdateMetadataRequest)
+            for state in request.partitions
             if (state.topic, state.partition) == (topic, partition)]
 
 
@@ -165,13 +167,13 @@ class ZkWorld:
 
     @property
     def active(self) -> list[int]:
-        """Who believes to be the controller."""
+        """Return the brokers that believe they are the controller."""
         return [i for i, node in self.brokers.items() if node.running and node.controller.is_active]
 
     # --- topics -----------------------------------------------------------------------------------------------------
 
     def create_topic(self, *assignments: tuple[int, ...], topic: str = "orders") -> None:
-        """As the administration does: the topic's znode; the controller does the rest."""
+        """Create the topic's znode, as an admin request does. The controller does the rest."""
         znode = TopicZnode(f"{topic}@1", tuple(enumerate(assignments)))
         assert self.tree.operate(zk.CreateOp(znodes.topic_path(topic), znode)).error is None
         self.settle()
@@ -187,9 +189,9 @@ class ZkWorld:
 
     # --- faults -----------------------------------------------------------------------------------------------------
 
-    def expire(self, broker_id: int, told: bool = True) -> None:
+    def expire(self, broker_id: int, accepted: bool = True) -> None:
         """The broker's session is over."""
-        self.tree.expire(self[broker_id].session.session_id, told)
+        self.tree.expire(self[broker_id].session.session_id, accepted)
 
     def crash(self, broker_id: int) -> None:
         """The process dies and its session runs out."""
@@ -228,7 +230,7 @@ class ZkWorld:
         return self.ask(self.active[0], ControlledShutdownRequest(broker_id, epoch))
 
     def admin(self, operation: str, broker_id: int | None = None, **arguments: Any) -> AdminResponse:
-        """elect_leader or reassign, asked of the controller."""
+        """Send elect_leader or reassign to the controller."""
         controller = self[self.active[0] if broker_id is None else broker_id].controller
         answers: list[AdminResponse] = []
         getattr(controller, operation)(arguments, answers.append)

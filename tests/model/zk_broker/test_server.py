@@ -1,4 +1,4 @@
-"""A broker of ZooKeeper mode: what it takes from controllers, how it registers, what it reads from ZooKeeper."""
+"""A ZooKeeper-mode broker: control requests, registration, and what it reads from ZooKeeper."""
 
 from typing import Any
 
@@ -32,7 +32,7 @@ def live() -> LiveZkCluster:
 
 
 def epochs(live: LiveZkCluster, broker: int) -> tuple[int, int]:
-    """The controller epoch that the broker has obeyed, and its broker epoch."""
+    """The controller epoch that the broker has accepted, and its broker epoch."""
     return live.broker(broker).control.controller_epoch, live.broker(broker).registrar.broker_epoch
 
 
@@ -56,7 +56,7 @@ def test_a_cluster_of_one_broker_and_one_server_works() -> None:
 
 
 @pytest.mark.parametrize(("bugs", "error"), [((), errors.REQUEST_TIMED_OUT), (("ZK-REASSIGNMENT-END",), None)])
-def test_a_leader_waits_for_who_is_in_the_isr_and_no_replica_any_more(bugs: tuple[str, ...], error: str | None) -> None:
+def test_a_leader_waits_for_an_isr_member_that_is_no_longer_a_replica(bugs: tuple[str, ...], error: str | None) -> None:
     live = LiveZkCluster(bugs)
     live.create_topic()
     (leader,) = live.cluster.leaders_of("orders-0")
@@ -69,15 +69,15 @@ def test_a_leader_waits_for_who_is_in_the_isr_and_no_replica_any_more(bugs: tupl
     assert live.produce("first").error == error
 
 
-def test_brokers_replicate_and_clients_are_told(live: LiveZkCluster) -> None:
+def test_brokers_replicate_and_clients_get_metadata(live: LiveZkCluster) -> None:
     assert live.produce("first").error is None
     live.run(SECOND)
     assert [partition_of(live, broker).log.end_offset for broker in (1, 2, 3)] == [1, 1, 1]
-    told = live.ask(2, MetadataRequest())
-    assert (told.brokers, told.controller_id, list(told.topics)) == ((1, 2, 3), live.controller_id, ["orders"])
+    view = live.ask(2, MetadataRequest())
+    assert (view.brokers, view.controller_id, list(view.topics)) == ((1, 2, 3), live.controller_id, ["orders"])
 
 
-def test_committed_transactions_are_told_as_metadata_once(live: LiveZkCluster) -> None:
+def test_committed_transactions_are_reported_as_metadata_once(live: LiveZkCluster) -> None:
     records = [record for event in live.observed("metadata-applied") for record in event.value["records"]]
     offsets = [offset for offset, _, _ in records]
     assert offsets == sorted(set(offsets))
@@ -90,7 +90,7 @@ def test_committed_transactions_are_told_as_metadata_once(live: LiveZkCluster) -
 
 
 def requests_from(live: LiveZkCluster, broker: int, controller_epoch: int, broker_epoch: int) -> list[Any]:
-    """One request of each type that would do something if it were obeyed."""
+    """Return one request of each type that would change state if it were accepted."""
     state = live.state(leader=broker, leader_epoch=99, partition_epoch=99)
     sender = (ZOMBIE, controller_epoch, broker_epoch)
     return [
@@ -112,7 +112,7 @@ def test_a_zombie_controller_is_refused(live: LiveZkCluster, index: int) -> None
 
 
 @pytest.mark.parametrize("index", [0, 1, 2])
-def test_what_was_meant_for_the_predecessor_is_refused(live: LiveZkCluster, index: int) -> None:
+def test_a_request_for_the_previous_incarnation_is_refused(live: LiveZkCluster, index: int) -> None:
     broker = follower(live)
     known, own = epochs(live, broker)
     answer = live.ask(broker, requests_from(live, broker, known + 1, own - 1)[index])
@@ -121,7 +121,7 @@ def test_what_was_meant_for_the_predecessor_is_refused(live: LiveZkCluster, inde
 
 
 @pytest.mark.parametrize("index", [0, 1, 2])
-def test_a_new_controller_is_obeyed_and_remembered(live: LiveZkCluster, index: int) -> None:
+def test_a_new_controller_is_accepted_and_remembered(live: LiveZkCluster, index: int) -> None:
     broker = follower(live)
     known, own = epochs(live, broker)
     assert live.ask(broker, requests_from(live, broker, known + 1, own)[index]).error is None
@@ -135,7 +135,7 @@ def test_a_new_controller_is_obeyed_and_remembered(live: LiveZkCluster, index: i
     ("ZOMBIE-CTRL-LEADER-AND-ISR", 0, True), ("ZOMBIE-CTRL-UPDATE-METADATA", 1, True),
     ("ZOMBIE-CTRL-STOP-REPLICA", 2, True), ("KIP-380-A-BROKER", 0, False), ("ZOMBIE-CTRL", 2, True),
 ])
-def test_without_its_guard_it_obeys_and_says_so(bug: str, index: int, is_old_controller: bool) -> None:
+def test_without_the_check_a_stale_request_is_accepted(bug: str, index: int, is_old_controller: bool) -> None:
     live = LiveZkCluster((bug,))
     live.create_topic()
     broker = follower(live)

@@ -1,4 +1,4 @@
-"""Consumers of the time before 0.9: groups and offsets in ZooKeeper, dual commit, and what a zombie does there."""
+"""Consumers older than Kafka 0.9: groups and offsets in ZooKeeper, dual commit, and zombie commits."""
 
 from typing import Any
 
@@ -125,7 +125,7 @@ def test_a_group_waits_for_its_topic() -> None:
 # --- offsets ----------------------------------------------------------------------------------------------------------
 
 
-def test_offsets_are_written_read_and_read_on_from() -> None:
+def test_offsets_are_written_read_and_resumed_from() -> None:
     result = play(IN_ZOOKEEPER, [
         create(), produce(2500 * MS), operation(3 * SECOND, FIRST, "poll"),
         operation(4 * SECOND, FIRST, "commit-offsets"), operation(4500 * MS, FIRST, "commit-offsets"),
@@ -133,7 +133,7 @@ def test_offsets_are_written_read_and_read_on_from() -> None:
     commits = of(result, "commit-offsets")
     assert [commit.value["offsets"] for commit in commits] == [{"orders-0": 4}] * 2
     (accepted,) = [event for event in result.events if event.f == "offset-commit-accepted"]
-    # The second one is what the consumer knows to be there already.
+    # The second commit is skipped, because the consumer has already written that offset.
     assert [commit.value["zxids"] for commit in commits] == [{"orders-0": accepted.value["zxid"]}, {}]
     assert [[offset for offset, _ in poll.value["records"]["orders-0"]] for poll in of(result, "poll")] == [
         [0, 1, 2, 3], [4, 5, 6, 7]]
@@ -145,7 +145,7 @@ def test_offsets_are_written_read_and_read_on_from() -> None:
 
 
 PAUSE = {"kind": "pause", "at_us": 4500 * MS, "duration_us": 3500 * MS, "target": {"role": "node", "id": 1001}}
-#: The first consumer has read 8 and committed 4 when it is paused, and is to commit; the second takes over.
+#: The first consumer has read up to 8 and committed 4. It is paused before its next commit; the second takes over.
 ZOMBIE = [
     create(), produce(2500 * MS), operation(3 * SECOND, FIRST, "poll"), operation(3200 * MS, FIRST, "commit-offsets"),
     produce(3400 * MS), operation(4 * SECOND, FIRST, "poll"), operation(5 * SECOND, FIRST, "commit-offsets"),
@@ -154,7 +154,7 @@ ZOMBIE = [
 ]
 
 
-def test_a_zombie_overwrites_what_its_heir_has_committed() -> None:
+def test_a_zombie_overwrites_the_commit_of_the_next_owner() -> None:
     result = play(IN_ZOOKEEPER, ZOMBIE, (PAUSE,))
     assert rules(result) == {STALE: 1, MONOTONE: 1}
     assert owners(result) == [
@@ -199,7 +199,7 @@ CRASH = {
     "duration_us": SECOND, "target": {"role": "here"}}
 
 
-def test_a_crash_between_the_two_writes_leaves_them_apart() -> None:
+def test_a_crash_between_the_two_writes_leaves_the_stores_different() -> None:
     result = play(DUAL, COMMIT_ONCE, (CRASH,))
     assert rules(result) == {"OffsetStoresAgree": 1}
     (read,) = of(result, "final-offsets")

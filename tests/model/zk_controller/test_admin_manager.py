@@ -14,14 +14,14 @@ from fencepost.model.zk_controller.admin_manager import ZkAdminManager
 
 
 class View:
-    """A topic has leaders once broker 1 has been told of all its partitions."""
+    """A topic has leaders once broker 1 has received metadata for all its partitions."""
 
     def __init__(self, world: ZkWorld) -> None:
         self.world = world
 
     def has_leaders(self, topic: str, partitions: int) -> bool:
-        told = [self.world[1].metadata(topic, partition) for partition in range(partitions)]
-        return all(states and states[-1].leader >= 0 for states in told)
+        accepted = [self.world[1].metadata(topic, partition) for partition in range(partitions)]
+        return all(states and states[-1].leader >= 0 for states in accepted)
 
 
 class Administrator:
@@ -88,7 +88,7 @@ def test_a_creation_that_gets_no_leader_times_out():
     assert answer.error == "REQUEST_TIMED_OUT"
 
 
-def test_topics_are_the_controllers_brokers_business_and_settings_everybodys():
+def test_only_the_controller_changes_topics_but_any_broker_changes_settings():
     admin = Administrator(broker_id=2)
     assert admin.error("create-topic", name="orders") == "NOT_CONTROLLER"
     assert admin.error("delete-topic", name="orders") == "NOT_CONTROLLER"
@@ -118,8 +118,8 @@ def test_partitions_are_added_never_removed():
 
 
 @pytest.mark.parametrize("value", ["3", None])
-def test_a_setting_is_written_even_if_it_seems_to_be_so(monkeypatch: pytest.MonkeyPatch, value: str | None):
-    """The broker's server of the ensemble trails, and answers the first read from before the last change."""
+def test_a_setting_is_written_even_if_it_seems_unchanged(monkeypatch: pytest.MonkeyPatch, value: str | None):
+    """The broker's ZooKeeper server lags, so the first read misses the last change."""
     admin = Administrator()
     admin.world.create_topic((1, 2))
     setting = {"resource_type": "topic", "resource_name": "orders", "key": "min.insync.replicas"}

@@ -1,4 +1,4 @@
-"""The ZooKeeper-mode controller: the race, fail-over, zombies, and what follows from brokers and topics."""
+"""The ZooKeeper-mode controller: election, failover, zombies, and broker and topic changes."""
 
 from zk_brokers import ZkWorld
 
@@ -37,7 +37,7 @@ def test_the_next_controller_has_the_next_epoch_and_reads_what_the_last_one_wrot
     assert world.state().controller_epoch == 2
 
 
-def test_a_victory_whose_news_got_lost_is_recognised():
+def test_an_election_whose_response_was_lost_is_recognised():
     world = ZkWorld(2)
     world[2].pause()
     world[1].session.losing_answers = True
@@ -51,7 +51,7 @@ def test_a_victory_whose_news_got_lost_is_recognised():
 # --- zombies ----------------------------------------------------------------------------------------------------------
 
 
-def test_a_controller_paused_past_its_session_resigns_once_it_learns_and_registers_anew():
+def test_a_controller_paused_past_its_session_resigns_once_it_learns_and_registers_again():
     world = ZkWorld()
     world.create_topic((1, 2, 3))
     epoch = world[1].registrar.broker_epoch
@@ -73,7 +73,7 @@ def test_what_a_zombie_has_queued_for_brokers_is_refused_by_its_epoch():
     world.network.links.cut(1, 3)
     world.tree.operate(zk.SetDataOp(znodes.broker_path(2), world.tree.data(znodes.broker_path(2))))
     world.settle()
-    world.expire(1, told=False)
+    world.expire(1, accepted=False)
     world.settle()
     assert world.active[-1] == 2
     world.network.heal()
@@ -153,7 +153,7 @@ def test_a_bounce_that_was_never_seen_as_a_death_is_a_failure_and_a_start_up():
 def test_requests_carry_the_epoch_of_the_incarnation_that_the_controller_knows():
     world = ZkWorld()
     world.create_topic((2, 3))
-    assert {request.broker_epoch for request in world[2].told} == {world[2].registrar.broker_epoch}
+    assert {request.broker_epoch for request in world[2].accepted} == {world[2].registrar.broker_epoch}
     assert not world[2].refused
 
 
@@ -276,7 +276,7 @@ def test_a_deletion_waits_for_a_dead_replica():
     assert not world.tree.exists(znodes.topic_path("orders"))
 
 
-def test_a_deletion_of_an_unknown_topic_is_taken_back():
+def test_a_deletion_of_an_unknown_topic_is_dropped():
     world = ZkWorld()
     world.tree.operate(zk.CreateOp(znodes.delete_topic_path("ghost"), None))
     world.settle()
@@ -313,7 +313,7 @@ def test_a_reassignment_ends_when_the_target_is_in_the_isr():
     assert world[1].stops()[-1].delete_partition
 
 
-def test_a_reassignment_can_be_taken_back():
+def test_a_reassignment_can_be_cancelled():
     world = ZkWorld()
     world.create_topic((1, 2))
     assert world.admin("reassign", topic="orders", partition=0, replicas=[1, 3]).error is None
@@ -361,7 +361,7 @@ def test_an_alter_partition_whose_first_attempt_was_lost_succeeds():
     assert (answer.error, answer.isr, answer.partition_epoch) == (None, (2,), world.version())
 
 
-def test_a_notified_isr_change_is_read_and_told():
+def test_a_notified_isr_change_is_read_and_sent_to_brokers():
     world = ZkWorld()
     world.create_topic((2, 3))
     state = world.state()._replace(isr=(2,))

@@ -1,4 +1,4 @@
-"""The ZooKeeper-mode controller on a real (modelled) ensemble: sessions that expire by themselves, servers that die."""
+"""The ZooKeeper-mode controller on a simulated ensemble, with expiring sessions and crashing servers."""
 
 from typing import Any
 
@@ -42,7 +42,7 @@ class ReportingPeer(QuorumPeer):
     """A server that reports what its transactions do to Kafka's metadata."""
 
     def apply(self, transaction: Transaction) -> None:
-        """Follow the tree, wherever it has been meanwhile."""
+        """Resynchronize with the tree if necessary, then report the transaction."""
         metadata = self.__dict__.setdefault("metadata", ClusterMetadata(self.node))
         if metadata.last_zxid != self.tree.last_zxid:
             nodes = self.tree.snapshot().nodes
@@ -66,7 +66,7 @@ class Cluster:
         self.add_brokers(chroot)
 
     def ensure(self, chroot: str) -> None:
-        """As the first broker does."""
+        """Create the chroot, as the first broker does."""
         node = self.ensemble.client()
         timeouts = node.timeouts
         client = KafkaZkClient(node, 10, lambda listener: ZooKeeperClient(node, timeouts, node.servers, "", listener))
@@ -145,7 +145,7 @@ def test_a_broker_that_dies_is_found_by_the_end_of_its_session():
     cluster.check()
 
 
-def test_a_lost_server_moves_sessions_and_loses_nobody():
+def test_a_lost_server_moves_sessions_and_loses_no_broker():
     cluster = Cluster()
     epochs = [node.registrar.broker_epoch for node in cluster.brokers.values()]
     leader = cluster.ensemble.leader()
@@ -174,7 +174,7 @@ def test_brokers_cut_off_from_the_ensemble_come_back(seed):
     cluster.check()
 
 
-def test_two_clusters_on_one_ensemble_do_not_meet():
+def test_two_clusters_on_one_ensemble_are_isolated():
     cluster = Cluster("/blue/kafka")
     cluster.create_topic(11, 12, 13)
     other = Cluster.__new__(Cluster)
@@ -188,7 +188,7 @@ def test_two_clusters_on_one_ensemble_do_not_meet():
 
 
 class Chaos:
-    """Faults of servers, brokers and links drawn from a seed, and a quiet end."""
+    """Seeded random faults of servers, brokers and links, followed by a recovery period."""
 
     def __init__(self, seed: int) -> None:
         self.cluster = Cluster(seed=seed)
@@ -226,7 +226,7 @@ class Chaos:
             ensemble.run(6 * SECOND)
 
     def change_topics(self, delete: bool) -> None:
-        """Ask for it and do not wait."""
+        """Send the request without waiting for its result."""
         client = self.cluster.host.client
         if delete:
             client.create(znodes.delete_topic_path(f"t{self.topics}"), None, _ignore)
@@ -248,13 +248,13 @@ class Chaos:
         for topic in topics:
             state = cluster.state(topic)
             assert state.leader in state.isr
-            told = cluster.brokers[state.leader].roles(topic)
-            assert told[-1].leader_epoch == state.leader_epoch
+            accepted = cluster.brokers[state.leader].roles(topic)
+            assert accepted[-1].leader_epoch == state.leader_epoch
         cluster.check()
 
 
 def _ignore(result: Any) -> None:
-    """What became of it shows in the tree."""
+    """Ignore the result: the test checks the tree instead."""
 
 
 @pytest.mark.parametrize("seed", range(8))

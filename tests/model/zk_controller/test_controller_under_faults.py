@@ -1,6 +1,4 @@
-"""The ZooKeeper-mode controller under drawn faults: whatever happens, in the end one controller is in office and knows
-what is in ZooKeeper, every partition is led and wholly in sync, deletions and reassignments are over, and no rule of
-the history is broken."""
+"""The ZooKeeper-mode controller under random faults. In the end, one controller is active and agrees with ZooKeeper."""
 
 from collections.abc import Callable
 
@@ -21,7 +19,7 @@ BROKERS = 4
 
 
 class Chaos:
-    """One run: faults and requests drawn from a seed, then a quiet end."""
+    """One run: seeded random faults and requests, followed by a recovery period."""
 
     def __init__(self, seed: int) -> None:
         self.world = ZkWorld(BROKERS, CONFIG)
@@ -131,7 +129,7 @@ class Chaos:
                 {"topic": self.topic(), "partition": 1, "election_type": "preferred"}, lambda response: None)
 
     def shrink(self) -> None:
-        """A leader takes itself for the only one in sync (up to 2.6)."""
+        """A leader shrinks its ISR to itself (protocol version 2.6 or older)."""
         path = znodes.state_path(self.topic(), 0)
         if self.world.tree.exists(path):
             state, version = self.world.tree.data(path), self.world.tree.nodes[path][3]

@@ -1,4 +1,4 @@
-"""The controller's queue and thread: events one after the other, steps in the order of statements."""
+"""The controller's event queue: events run one at a time, and steps run like nested calls."""
 
 import pytest
 from kernel_nodes import two_nodes
@@ -77,7 +77,7 @@ def test_an_expiry_drops_what_waits_and_not_what_is_under_way():
     assert script.run()[2:] == ["answered", "after", "begins", "expired"]
 
 
-def test_a_slow_thread_takes_so_much_longer_for_each_event():
+def test_a_slow_thread_delays_each_event():
     script = Script()
     script.events.delay_us = 600_000
     for number in (1, 2):

@@ -33,7 +33,7 @@ class Leader:
 
 @pytest.mark.parametrize(("version", "uses"), [
     ("3.9", True), ("2.7", True), ("2.7-IV2", True), ("2.7-IV1", False), ("2.6", False), ("0.10.2-IV0", False)])
-def test_which_versions_ask_the_controller(version, uses):
+def test_which_versions_use_alter_partition(version, uses):
     assert uses_alter_partition(replace(CONFIG, inter_broker_protocol_version=version)) == uses
 
 
@@ -63,7 +63,7 @@ def test_an_answer_that_got_lost_is_recognised():
     assert leader.change(2, 3).partition_epoch == 1
 
 
-def test_the_controller_is_told_after_a_while_of_all_changes_at_once():
+def test_the_controller_is_notified_of_all_changes_in_one_delayed_batch():
     leader = Leader()
     leader.change(2, 3)
     leader.world.settle(OLD.isr_change_linger_us // 2)

@@ -58,7 +58,7 @@ def test_a_new_assignment_is_the_same_partition_with_other_replicas():
     assert (record.replicas, record.adding_replicas, record.partition_epoch) == ((3, 1, 2), (3,), 0)
 
 
-def test_a_topic_goes_with_its_own_znode():
+def test_a_topic_is_removed_with_its_own_znode():
     records = with_topic()
     assert records.apply(3, DeleteTxn(znodes.state_path("orders", 0))) == []
     assert records.apply(4, DeleteTxn(znodes.topic_path("orders"))) == [
@@ -74,7 +74,7 @@ def test_a_broker_registers_once_and_goes_with_its_session():
         (offset_of(9), kraft.UnregisterBrokerRecord(1, 7))]
 
 
-def test_configurations_and_acls_are_told_by_difference():
+def test_configurations_and_acls_are_reported_as_differences():
     records, path = MetadataRecords(), znodes.config_path("topic", "orders")
     records.apply(1, create(path, znodes.ConfigZnode((("a", "1"), ("b", "2")))))
     changed = records.apply(2, SetDataTxn(path, znodes.ConfigZnode((("b", "3"), ("c", "4"))), 1))
@@ -89,14 +89,14 @@ def test_configurations_and_acls_are_told_by_difference():
     assert removed == kraft.RemoveAccessControlEntryRecord(*allow, "topic", "orders")
 
 
-def test_failed_transactions_and_other_clusters_say_nothing():
+def test_failed_transactions_and_other_clusters_produce_no_records():
     records = with_topic("/blue")
     assert records.apply(3, MultiTxn((ErrorTxn(None), ErrorTxn("BADVERSION")))) == []
     assert records.apply(4, DeleteTxn("/green/brokers/topics/orders")) == []
     assert records.apply(5, DeleteTxn("/blue/brokers/topics/orders")) != []
 
 
-def test_a_tree_that_was_loaded_is_where_it_goes_on():
+def test_tracking_continues_from_a_loaded_tree():
     records = MetadataRecords()
     records.resync([
         (znodes.topic_path("orders"), TOPIC, 0, 1, 1), (znodes.state_path("orders", 0), STATE, 4, 2, 8)], 8)
@@ -104,7 +104,7 @@ def test_a_tree_that_was_loaded_is_where_it_goes_on():
     assert (record.topic_id, record.partition_epoch) == ("orders@1", 5)
 
 
-def test_what_was_not_seen_one_by_one_is_told_by_difference():
+def test_a_resync_reports_the_differences():
     records = with_topic()
     records.apply(3, create(znodes.broker_path(1), znodes.BrokerZnode(1, "1-a")))
     records.apply(4, create(znodes.topic_path("gone"), TOPIC._replace(topic_id="gone@1")))

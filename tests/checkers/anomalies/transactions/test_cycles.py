@@ -169,17 +169,17 @@ def test_processes_are_linked_through_what_completed() -> None:
     assert graph.edges == {0: {1: PROCESS, 2: PROCESS}, 2: {3: PROCESS}}
 
 
-def lagging_store(draw: Random, transactions: int) -> list[Call]:
+def lagging_store(rng: Random, transactions: int) -> list[Call]:
     """Generate list transactions in which every second read is stale."""
     history = ClientHistory()
     appended: dict[str, list[int]] = {"x": [], "y": []}
     for value in range(transactions):
-        key = draw.choice("xy")
-        shown = len(appended[key]) - draw.randint(0, 6)
-        operation = ["r", key, appended[key][:max(shown, 0)]] if draw.random() < 0.5 else ["append", key, value]
+        key = rng.choice("xy")
+        shown = len(appended[key]) - rng.randint(0, 6)
+        operation = ["r", key, appended[key][:max(shown, 0)]] if rng.random() < 0.5 else ["append", key, value]
         if operation[0] == "append":
             appended[key].append(value)
-        history.run(draw.randrange(4), "txn", [operation], [operation])
+        history.run(rng.randrange(4), "txn", [operation], [operation])
     return history.calls()
 
 

@@ -132,9 +132,9 @@ def assert_noticed(analyse: Callable[..., AnomalyReport], calls: list[Call], cha
         for first in (200, 201):
             broken = corrupted(calls, lambda call, first=first: call.process >= first, lambda _, change=change: change)
             assert analyse(broken).verdict != "valid", change
-    draw = Random(seed)
-    level = [draw.choice(models())]
-    reader = draw.choice([call for call in calls if call.type == "ok" and any(f == "r" for f, *_ in call.result)])
+    rng = Random(seed)
+    level = [rng.choice(models())]
+    reader = rng.choice([call for call in calls if call.type == "ok" and any(f == "r" for f, *_ in call.result)])
     invented = corrupted(
         calls, lambda call: call is reader, lambda old: [*(old or []), 999] if analyse is lists else 999)
     assert analyse(invented, consistency_models=level).verdict != "valid"

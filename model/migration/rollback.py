@@ -31,7 +31,7 @@ class QuorumRemoval:
         #: The controller that stops last.
         self._last: int | None = None
         #: The last write that was requested: its path, the ZooKeeper leader and that leader's epoch.
-        self._asked: tuple[str, int, int | None] | None = None
+        self._requested: tuple[str, int, int | None] | None = None
 
     # --- the controllers ----------------------------------------------------------------------------------------------
 
@@ -87,9 +87,9 @@ class QuorumRemoval:
                 return True
             raised = self._raised_epoch(server.peer.tree) if is_claimed and self.must_compare_epochs() else None
             operation = raised or DeleteOp(path)
-            asked = (operation.path, server.node_id, server.established_epoch)
-            if self._asked != asked and server.write(operation):
-                self._asked = asked
+            requested = (operation.path, server.node_id, server.established_epoch)
+            if self._requested != requested and server.write(operation):
+                self._requested = requested
         return False
 
     def must_compare_epochs(self) -> bool:
