@@ -1,1 +1,1 @@
-"""The simulated cluster: a deterministic kernel and, on it, Kafka's control plane, data plane and clients."""
+"""The simulated cluster: a deterministic kernel, and Kafka's control plane, data plane and clients on top of it."""

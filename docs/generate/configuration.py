@@ -1,10 +1,12 @@
 """Generates `configuration.md`."""
 
-from dataclasses import fields
+from dataclasses import Field, fields
+from typing import Any
 
-from docs.generate.markdown import page, table
+from docs.generate.markdown import page
 from fencepost.model.configuration.known import TOPIC_PROPERTIES
 from fencepost.model.configuration.modelled import (
+    NEVER,
     ClientConfig,
     KafkaConfig,
     OldConsumerConfig,
@@ -17,33 +19,37 @@ _CONFIGS = (
     ("Consumers before Kafka 0.9", OldConsumerConfig), ("ZooKeeper", ZooKeeperConfig))
 
 
+def _value(item: "Field[Any]", value: Any) -> str:
+    text = field_text(item, value)
+    return "never" if text == str(NEVER) else text or "unset"
+
+
+def _entry(item: "Field[Any]") -> str:
+    default, campaign = _value(item, item.default), _value(item, item.metadata["campaign"])
+    return f"- `{item.metadata['property']}`: {default}" + ("" if campaign == default else f" ({campaign})")
+
+
 def render() -> str:
-    """The page about the properties that the model uses."""
+    """Return the page that lists the properties that the model uses."""
     sections: list[str] = []
     for title, config in _CONFIGS:
-        rows = []
-        for item in fields(config):
-            name = item.metadata["property"]
-            rows.append((
-                f"`{name}`", f"`{field_text(item, item.default)}`",
-                f"`{field_text(item, item.metadata['campaign'])}`"))
-        sections += [f"## {title}", table(("property", "`kafka-defaults`", "`campaign`"), rows)]
+        sections += [f"## {title}", "\n".join(map(_entry, fields(config)))]
     return page(
-        "Properties that the model uses",
-        "Names, units and defaults are Kafka's. Names that begin with `fencepost.` are constants of Kafka's code that "
-        "it gives no name to, or a behaviour that differs between versions. Every other name in a file is accepted and "
-        "listed as not modelled. [Try your own configuration](../how-to/own-configuration.md) tells how to give files.",
-        "`campaign` is Fencepost's own cluster; its replication gives way where there are fewer brokers. A cluster by "
-        "your own files has the values under `kafka-defaults` where a file says nothing, and [all times are a "
-        "tenth](../how-to/own-configuration.md), but for `metadata.max.idle.interval.ms`.",
+        "Modelled properties",
+        "Each entry has Kafka's name and default, in Kafka's unit. `--profile kafka-defaults` uses these defaults. The "
+        "value in parentheses is that of `--profile campaign`, Fencepost's own cluster, which lowers its replication "
+        f"if there are fewer brokers. \"never\" is {NEVER}.",
+        "Names that start with `fencepost.` are constants in Kafka's code, or behaviour that differs between versions. "
+        "Other names in a file are accepted and listed as not modelled. With [your own files]"
+        "(../how-to/own-configuration.md), all times except `metadata.max.idle.interval.ms` are divided by 10.",
         *sections,
         "## Topics",
-        "`--topic-config` takes " + ", ".join(f"`{name}`" for name in TOPIC_PROPERTIES) + "; Kafka's other topic "
+        "`--topic-config` applies " + ", ".join(f"`{name}`" for name in TOPIC_PROPERTIES) + ". Kafka's other topic "
         "properties are accepted and listed as not modelled.",
-        "## Where consumers keep their offsets",
-        "`--consumer-property` takes the properties of consumers before Kafka 0.9 (above), in ZooKeeper mode only. "
-        "`offsets.storage=zookeeper` keeps offsets, and groups with them, in ZooKeeper; `dual.commit.enabled=true` "
-        "keeps groups in ZooKeeper and offsets in both. The default, `offsets.storage=kafka` alone, is today's "
-        "consumer. (Up to 0.8.2 the default was `zookeeper`, and `kafka` came with dual commit.) What each promises: "
-        "[Where consumers keep their offsets](../explanation/where-offsets-are-kept.md).",
+        "## Offset storage",
+        "`--consumer-property` sets the properties of consumers before Kafka 0.9, in ZooKeeper mode only. "
+        "`offsets.storage=zookeeper` keeps groups and offsets in ZooKeeper. `dual.commit.enabled=true` keeps groups "
+        "in ZooKeeper, and offsets in both stores. The default, `offsets.storage=kafka` alone, selects the current "
+        "consumer. Up to 0.8.2 the default was `zookeeper`, and `kafka` enabled dual commit by default. See "
+        "[what each store guarantees](../explanation/where-offsets-are-kept.md).",
     )

@@ -1,8 +1,8 @@
-"""What a user gave under Kafka's own names: sorted by what the model does with it, and refused where Kafka refuses it.
+"""Classifies a user's Kafka properties as modelled or not, and rejects the values that Kafka rejects.
 
-Names that somebody typed must be known. Those of a file need not be: Kafka hands names that it does not know to its
-plug-ins, so they are only listed; one that is nearly a known name is pointed out. All that is wrong comes in one
-error, a line each. How values go together is the work of `startup` and `effective`.
+A name given on the command line must be known. A name in a file need not be, because Kafka passes unknown names to its
+plug-ins. Such a name is only listed, with a warning if it looks like a typo. All errors are reported together, one line
+each. `startup` and `effective` check combinations of values.
 """
 
 import re
@@ -37,36 +37,37 @@ from fencepost.model.configuration.values import (
 )
 
 _AUTHORIZER = "authorizer.class.name"
-_OF_AUTHORIZERS = ("super.users", "allow.everyone.if.no.acl.found")
-#: Not in ConfigDef: the authorizers' own, and what is a feature of the cluster since 4.0, by the name that it had.
-_ALWAYS_MODELLED = (*_OF_AUTHORIZERS, "eligible.leader.replicas.enable")
-#: ${provider:path:name} or ${provider:name}.
+_AUTHORIZER_PROPERTIES = ("super.users", "allow.everyone.if.no.acl.found")
+#: Modelled although Kafka's ConfigDef lacks them: the authorizers' properties, and ELR, a feature flag since 4.0.
+_ALWAYS_MODELLED = (*_AUTHORIZER_PROPERTIES, "eligible.leader.replicas.enable")
+#: A config provider's variable: ${provider:path:name} or ${provider:name}.
 _VARIABLE = re.compile(r"\$\{([^}:]*):[^}]*\}")
-#: What is done again after so long, which can be no time at all in Kafka.
-_LOOPS = (
+#: The periods of loops. Kafka accepts 0 for them, but then the simulation's clock would never advance.
+_LOOP_PERIODS = (
     "log.flush.scheduler.interval.ms", "replica.fetch.wait.max.ms", "replica.high.watermark.checkpoint.interval.ms",
     "replica.lag.time.max.ms")
-_LITERALLY = "Kafka takes ${...} as it stands, unless config.providers names its provider"
+_LITERAL_VARIABLE = "Kafka reads ${...} as plain text unless config.providers names its provider"
 
 
 @dataclass(slots=True)
 class GivenProperties:
-    """What a user gave, sorted by what the model does with it.
+    """A user's properties, classified by how the model treats them.
 
-    modelled: name -> value, what the model uses.
-    not_modelled: names that Kafka knows and the model does not use, in their order.
-    plugins: names that Kafka does not know, in their order.
-    remarks: what the user should know, a line each.
-    wrong: what is refused, a line each; only files are read on with errors. bad: the names whose values are refused.
-    items: name -> the property as it was last given, secrets included.
+    modelled: name -> value, for the properties that the model uses.
+    not_modelled: the names that Kafka knows and the model does not use, in order.
+    plugins: the names that Kafka does not know, in order.
+    remarks: warnings for the user, one line each.
+    errors: one line for each rejected property.
+    rejected: the names whose values were rejected.
+    items: name -> the last property with that name. This includes secrets.
     """
 
     modelled: dict[str, str] = field(default_factory=dict)
     not_modelled: list[str] = field(default_factory=list)
     plugins: list[str] = field(default_factory=list)
     remarks: list[str] = field(default_factory=list)
-    wrong: list[str] = field(default_factory=list)
-    bad: set[str] = field(default_factory=set)
+    errors: list[str] = field(default_factory=list)
+    rejected: set[str] = field(default_factory=set)
     items: dict[str, Property] = field(default_factory=dict, repr=False)
 
     @property
@@ -76,70 +77,70 @@ class GivenProperties:
 
     @property
     def source(self) -> str:
-        """What the properties came from, as errors call it."""
+        """The name of the file or option that the properties came from, for messages."""
         first = next(iter(self.items.values()), None)
         return "given" if first is None else first.origin.rpartition(" line ")[0] or first.origin
 
     @property
     def without_effect(self) -> list[str]:
-        """The names that are accepted and not used, those of plug-ins last."""
+        """The names that are accepted but not used. The names of plug-ins come last."""
         return [*self.not_modelled, *self.plugins]
 
     def refuse(self, item: Property, lines: Iterable[str]) -> None:
-        """Note what is wrong with a property."""
-        self.wrong += [f"{line}{self.hint(item)}" for line in lines]
-        self.bad.add(item.name)
+        """Reject a property with these error lines."""
+        self.errors += [f"{line}{self.hint(item)}" for line in lines]
+        self.rejected.add(item.name)
 
     def hint(self, item: Property) -> str:
-        """What to do about a refused value that was to be filled in."""
-        return f"; {_LITERALLY}; --env-file can fill it in" if self.is_literal(item) else ""
+        """Return a hint to append to the error if the value has an unresolved ${...}, or else ""."""
+        return f"; {_LITERAL_VARIABLE}; use --env-file to give it a value" if self.is_literal(item) else ""
 
     def is_literal(self, item: Property) -> bool:
-        """Whether the value looks as if something was to be filled in, and Kafka does not."""
-        return "${" in item.value and not self.is_filled_in(item)
+        """Return whether the value contains a ${...} that Kafka does not resolve."""
+        return "${" in item.value and not self.is_resolved(item)
 
-    def is_filled_in(self, item: Property) -> bool:
-        """Whether Kafka fills in a part of the value when it starts. All that is of no provider it takes literally."""
+    def is_resolved(self, item: Property) -> bool:
+        """Return whether Kafka resolves a part of the value at startup, through one of `config.providers`."""
         providers = self.items.get("config.providers")
         named = {name.strip() for name in providers.value.split(",")} if providers is not None else set()
         return any(match[1] in named for match in _VARIABLE.finditer(item.value))
 
 
 def read_server_properties(properties: Iterable[Property]) -> GivenProperties:
-    """Sort a broker's or controller's properties, as typed. Raises PropertyError for unknown names and bad values."""
-    return _typed(properties, "broker")
+    """Classify server properties from the command line. Raises PropertyError for unknown names and bad values."""
+    return _classify_options(properties, "broker")
 
 
 def read_topic_properties(properties: Iterable[Property]) -> GivenProperties:
-    """Sort a topic's properties. Raises PropertyError for unknown names and bad values."""
-    return _typed(properties, "topic")
+    """Classify a topic's properties. Raises PropertyError for unknown names and bad values."""
+    return _classify_options(properties, "topic")
 
 
 def read_old_consumer_properties(properties: Iterable[Property]) -> GivenProperties:
-    """Sort the properties of a consumer before 0.9. Raises PropertyError for unknown names and bad values."""
-    return _typed(properties, OLD_CONSUMER)
+    """Classify the properties of a consumer before 0.9. Raises PropertyError for unknown names and bad values."""
+    return _classify_options(properties, OLD_CONSUMER)
 
 
-def _typed(properties: Iterable[Property], scope: str) -> GivenProperties:
-    given = _sorted(properties, lambda given, item: _take_typed(given, item, scope))
-    if given.wrong:
-        raise PropertyError(*given.wrong)
+def _classify_options(properties: Iterable[Property], scope: str) -> GivenProperties:
+    given = _classify(properties, lambda given, item: _take_option(given, item, scope))
+    if given.errors:
+        raise PropertyError(*given.errors)
     return given
 
 
 def classify_file(properties: Iterable[Property], scope: str, release: str) -> GivenProperties:
-    """The properties of a whole file, as that release of Kafka reads them; what is wrong with them stands in `wrong`.
+    """Classify a file's properties as this release of Kafka reads them. Errors go to `errors` and are not raised.
 
     scope: "broker", "producer" or "consumer".
     """
-    given = _sorted(properties, lambda given, item: _take_from_file(given, item, scope, release))
-    _tell_dropped(given, scope, release)
-    _tell_literal(given)
+    given = _classify(properties, lambda given, item: _take_from_file(given, item, scope, release))
+    _warn_dropped(given, scope, release)
+    _warn_literal(given)
     return given
 
 
-def _sorted(properties: Iterable[Property], take: Callable[[GivenProperties, Property], None]) -> GivenProperties:
-    """Take each property, the last of a name, and gather what is wrong with them."""
+def _classify(properties: Iterable[Property], take: Callable[[GivenProperties, Property], None]) -> GivenProperties:
+    """Call `take` with the last property of each name, and collect the errors."""
     given = GivenProperties()
     for item in properties:
         given.items.pop(item.name, None)
@@ -153,13 +154,13 @@ def _sorted(properties: Iterable[Property], take: Callable[[GivenProperties, Pro
 
 
 def _modelled_names(scope: str) -> Iterable[str]:
-    """The names of a scope that the model uses."""
+    """Return the names that the model uses in this scope."""
     names: dict[str, Iterable[str]] = {
         "broker": server_fields(), "topic": TOPIC_PROPERTIES, OLD_CONSUMER: old_consumer_fields()}
     return names.get(scope, client_fields())
 
 
-def _take_typed(given: GivenProperties, item: Property, scope: str) -> None:
+def _take_option(given: GivenProperties, item: Property, scope: str) -> None:
     if item.name in _modelled_names(scope):
         check_old_consumer_value(item) if scope == OLD_CONSUMER else check_value(item)
         given.modelled[item.name] = _authorizer(given, item) if item.name == _AUTHORIZER else item.value
@@ -176,26 +177,26 @@ def _take_typed(given: GivenProperties, item: Property, scope: str) -> None:
 
 
 def _take_from_file(given: GivenProperties, item: Property, scope: str, release: str) -> None:
-    is_filled_in = given.is_filled_in(item)
+    is_resolved = given.is_resolved(item)
     is_modelled = item.name in _modelled_names(scope) and _has_effect(item.name, scope, release)
     definition = definitions(scope, release).get(item.name)
-    is_too_low = is_modelled and definition is not None and _is_below_the_model(item)
-    if is_modelled and not is_filled_in and not is_too_low and item.name not in _OF_AUTHORIZERS:
+    is_too_low = is_modelled and definition is not None and _is_too_low_for_model(item)
+    if is_modelled and not is_resolved and not is_too_low and item.name not in _AUTHORIZER_PROPERTIES:
         check_value(item)
-    if definition is not None and not is_filled_in:
+    if definition is not None and not is_resolved:
         check_defined(item, definition)
     if scope == "broker" and item.name in NODE_PROPERTIES:
         return
-    if item.name in _OF_AUTHORIZERS and scope == "broker" and _AUTHORIZER not in given.items:
+    if item.name in _AUTHORIZER_PROPERTIES and scope == "broker" and _AUTHORIZER not in given.items:
         given.not_modelled.append(item.name)
-    elif is_filled_in and is_modelled:
+    elif is_resolved and is_modelled:
         given.not_modelled.append(item.name)
-        given.remarks.append(f"{item.origin}: {item.name}: its value is not in the file, so Kafka's default counts; "
-                             "--env-file gives variables their values")
+        given.remarks.append(f"{item.origin}: {item.name}: its value is not in the file, so the run uses Kafka's "
+                             "default; use --env-file to give the variable a value")
     elif is_too_low:
         given.not_modelled.append(item.name)
-        given.remarks.append(f"{item.origin}: {shown(item)}: Kafka takes this, the model cannot run it; Kafka's "
-                             "default counts")
+        given.remarks.append(f"{item.origin}: {shown(item)}: Kafka accepts this, but the model cannot run it; the run "
+                             "uses Kafka's default")
     elif is_modelled:
         check_value(item)
         given.modelled[item.name] = _authorizer(given, item) if item.name == _AUTHORIZER else item.value
@@ -210,42 +211,42 @@ def _take_from_file(given: GivenProperties, item: Property, scope: str, release:
             given.remarks.append(f"{item.origin}: {item.name}: brokers ignore this name; it is a property of topics")
 
 
-def _is_below_the_model(item: Property) -> bool:
-    """Whether it is a number that Kafka may take and the model cannot run, such as a time-out of 0 or less."""
+def _is_too_low_for_model(item: Property) -> bool:
+    """Return whether the value is a number that is too low for the model, such as a timeout of 0."""
     least, number = modelled_fields()[item.name].metadata["low"], whole_number(item.value)
-    # Defaults for topics have the topics' own bounds, which Kafka checks when it opens its logs.
+    # Kafka also rejects a topic default that is too low, when it opens its logs.
     if least is None or number is None or item.name in TOPIC_PROPERTIES.values():
         return False
-    return number < (1 if item.name in _LOOPS else int(least))
+    return number < (1 if item.name in _LOOP_PERIODS else int(least))
 
 
 def _has_effect(name: str, scope: str, release: str) -> bool:
-    """Whether the release has the property; what is Fencepost's own always has."""
+    """Return whether the property has an effect in this release. Fencepost's own properties always have."""
     return name in definitions(scope, release) or name.startswith("fencepost.") or name in _ALWAYS_MODELLED
 
 
 def _authorizer(given: GivenProperties, item: Property) -> str:
-    """What the model puts for an authorizer: the two of Kafka's decide alike; what a plug-in allows, nobody knows."""
+    """Return the authorizer that the model uses: StandardAuthorizer for Kafka's own, and none for a plug-in."""
     if item.value in ("", STANDARD_AUTHORIZER):
         return item.value
     if item.value in ACL_AUTHORIZERS:
         return STANDARD_AUTHORIZER
-    given.remarks.append(f"{item.origin}: {item.name}={item.value}: a plug-in, which is not modelled; "
+    given.remarks.append(f"{item.origin}: {item.name}={item.value}: this plug-in is not modelled; "
                          "the run has no authorisation")
     return ""
 
 
-def _tell_dropped(given: GivenProperties, scope: str, release: str) -> None:
-    """One line for all names that the release knows no more."""
+def _warn_dropped(given: GivenProperties, scope: str, release: str) -> None:
+    """Add one warning for all names that this release has dropped."""
     known = definitions(scope, release)
-    told = [f"{name} (dropped in {dropped_names(scope)[name]})" for name in given.items
+    names = [f"{name} (dropped in {dropped_names(scope)[name]})" for name in given.items
             if name in dropped_names(scope) and name not in known and name not in given.modelled]
-    if told:
-        given.remarks.append(f"{given.source}: Kafka {release} ignores {', '.join(told)}")
+    if names:
+        given.remarks.append(f"{given.source}: Kafka {release} ignores {', '.join(names)}")
 
 
-def _tell_literal(given: GivenProperties) -> None:
-    """One line for all values that look as if something was to be filled in, and nothing is."""
-    told = [name for name, item in given.items.items() if given.is_literal(item)]
-    if told:
-        given.remarks.append(f"{given.source}: {_LITERALLY}; here in {', '.join(told)}")
+def _warn_literal(given: GivenProperties) -> None:
+    """Add one warning for all values with a ${...} that Kafka does not resolve."""
+    names = [name for name, item in given.items.items() if given.is_literal(item)]
+    if names:
+        given.remarks.append(f"{given.source}: {_LITERAL_VARIABLE}; this affects {', '.join(names)}")

@@ -1,8 +1,8 @@
-"""A server's properties under ZooKeeper's own names (zoo.cfg, or zookeeper.properties as Kafka ships it), checked.
+"""Classifies and validates a ZooKeeper server's properties (zoo.cfg, or Kafka's zookeeper.properties).
 
-What is modelled is used, what ZooKeeper knows besides is listed as not modelled. A file's other names become Java
-system properties, so they are only listed; one that is nearly a known name is pointed out. `server.<id>` lines say how
-many servers vote; observers do not, and are not modelled. An ensemble needs initLimit and syncLimit.
+Names that ZooKeeper knows and the model does not use are listed as not modelled. ZooKeeper turns unknown names in a
+file into Java system properties, so they are listed too, with a warning if they look like a typo. The `server.<id>`
+lines give the number of voting servers. Observers are not modelled. An ensemble needs initLimit and syncLimit.
 """
 
 import re
@@ -26,11 +26,11 @@ _NUMBERS = (
     "connectToLearnerMasterLimit", "autopurge.snapRetainCount", "autopurge.purgeInterval", "quorum.cnxn.threads.size",
     "admin.serverPort",
 )
-#: The one election algorithm that there still is.
-_ONLY = {"electionAlg": ("3",), "peerType": ("participant", "observer")}
+#: The properties with a fixed set of values. ZooKeeper has only one election algorithm left.
+_CHOICES = {"electionAlg": ("3",), "peerType": ("participant", "observer")}
 _SERVER = re.compile(r"server\.(\d{1,9})", re.ASCII)
 _QUORUM_NAMES = re.compile(r"(group|weight|authProvider|metricsProvider)\..+", re.ASCII)
-#: host:port:electionPort[:role][;[clientAddress:]clientPort], several of them with | between; IPv6 in brackets.
+#: host:port:electionPort[:role][;[clientAddress:]clientPort]. `|` separates addresses, and IPv6 is in brackets.
 _HOST = r"(?:\[[0-9A-Fa-f:.%\w]+\]|[^:\[\]|;]+)"
 _ADDRESS = re.compile(
     rf"{_HOST}:\d+:\d+(?:\|{_HOST}:\d+:\d+)*(?::(?P<role>participant|observer))?(?:;(?:{_HOST}:)?\d+)?",
@@ -39,11 +39,13 @@ _ADDRESS = re.compile(
 
 @dataclass(slots=True)
 class GivenZooKeeper:
-    """What a user gave for the ensemble.
+    """A user's ZooKeeper properties.
 
-    modelled: name -> value, what the model uses. not_modelled: the other names, in their order.
-    servers: how many servers vote, or None where the file names none. source: what errors call the file.
-    remarks: what the user should know, a line each.
+    modelled: name -> value, for the properties that the model uses.
+    not_modelled: the other names, in order.
+    servers: the number of voting servers, or None if the file lists none.
+    source: the name of the file, for messages.
+    remarks: warnings for the user, one line each.
     """
 
     modelled: dict[str, str] = field(default_factory=dict)
@@ -56,27 +58,27 @@ class GivenZooKeeper:
 def read_zookeeper_properties(
     properties: Iterable[Property], source: str = "given", typed: bool = False
 ) -> GivenZooKeeper:
-    """Sort a ZooKeeper server's properties. typed: not from a file, so that names must be known.
+    """Classify a ZooKeeper server's properties. typed: they come from the command line, so names must be known.
 
-    Raises PropertyError, a line for each thing for which ZooKeeper would refuse to start.
+    Raises PropertyError with one line for each reason why ZooKeeper would not start.
     """
     given = GivenZooKeeper(source=source)
     items = {item.name: item for item in properties}
     voters: set[int] = set()
-    wrong: list[str] = []
+    errors: list[str] = []
     for item in items.values():
         try:
             _take(given, item, voters, typed)
         except PropertyError as error:
-            wrong += error.args
+            errors += error.args
     if len(voters) == 1 and any(map(_SERVER.fullmatch, given.not_modelled)):
-        wrong.append(f"{source}: observers need more than one server that votes")
+        errors.append(f"{source}: observers need more than one voting server")
     alone = items["standaloneEnabled"].value.lower() != "false" if "standaloneEnabled" in items else True
     if len(voters) > alone and not typed:
-        wrong += [f"{source}: {name}: an ensemble needs it; ZooKeeper does not start without"
+        errors += [f"{source}: {name}: missing; ZooKeeper does not start an ensemble without it"
                   for name in ("initLimit", "syncLimit") if name not in items]
-    if wrong:
-        raise PropertyError(*wrong)
+    if errors:
+        raise PropertyError(*errors)
     given.servers = len(voters) or None
     return given
 
@@ -100,7 +102,7 @@ def _take(given: GivenZooKeeper, item: Property, voters: set[int], typed: bool) 
         known = sorted(known_zookeeper_names() | zookeeper_fields().keys())
         if typed:
             near = nearest(item.name, known)
-            hint = f"did you mean {near[0]}?" if near else "take it out, or look it up in ZooKeeper's documentation"
+            hint = f"did you mean {near[0]}?" if near else "remove it, or look it up in ZooKeeper's documentation"
             raise PropertyError(f"{item.origin}: {shown(item)}: ZooKeeper has no property of that name; {hint}")
         by_letters = {name.lower(): name for name in known}
         for meant in get_close_matches(item.name.lower(), by_letters, n=1, cutoff=0.85):
@@ -110,7 +112,7 @@ def _take(given: GivenZooKeeper, item: Property, voters: set[int], typed: bool) 
 
 
 def check_zookeeper_value(item: Property) -> int:
-    """The value in the model's units. Raises PropertyError when it cannot have that value."""
+    """Return the value in the model's units. Raises PropertyError if it is invalid."""
     return check_number(item, zookeeper_fields()[item.name].metadata, 2**31 - 1)
 
 
@@ -119,6 +121,6 @@ def _check_unmodelled_value(item: Property) -> None:
         check_flag(item)
     if item.name in _NUMBERS and whole_number(item.value) is None:
         raise refused(item, "a whole number")
-    only = _ONLY.get(item.name)
+    only = _CHOICES.get(item.name)
     if only is not None and item.value.lower() not in only:
         raise refused(item, " or ".join(only))

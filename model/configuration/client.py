@@ -1,4 +1,4 @@
-"""The properties file of a producer or a consumer: what it sets, and what Kafka's own client refuses it for."""
+"""Reads the properties file of a producer or a consumer, and rejects what Kafka's Java client rejects."""
 
 from collections.abc import Iterable
 
@@ -9,53 +9,53 @@ from fencepost.model.configuration.settings import Settings
 from fencepost.model.configuration.startup import Refusals, refusals
 
 _IDEMPOTENCE = "enable.idempotence"
-#: So many requests a connection may have under way for a producer to be idempotent.
-_MOST_IN_FLIGHT = 5
-#: What the broker decides for groups of the new protocol (KIP-848).
-_OF_CLASSIC_GROUPS = ("heartbeat.interval.ms", "session.timeout.ms", "partition.assignment.strategy")
+#: The maximum number of requests in flight per connection for an idempotent producer.
+_MAX_IN_FLIGHT = 5
+#: With the new consumer protocol (KIP-848), the broker sets these, and the client must not.
+_CLASSIC_GROUP_PROPERTIES = ("heartbeat.interval.ms", "session.timeout.ms", "partition.assignment.strategy")
 
 
 def read_client_file(properties: Iterable[Property], scope: str, release: str) -> GivenProperties:
-    """Sort the properties of a client's file; `scope` says whether of a producer or a consumer.
+    """Classify the properties of a client's file. `scope` is "producer" or "consumer".
 
-    Raises PropertyError, a line for each thing for which that release's client would refuse to start.
+    Raises PropertyError with one line for each reason why this release's client would not start.
     """
     given = classify_file(properties, scope, release)
     check = _producer if scope == "producer" else _consumer
-    given.wrong += refusals(given, Settings(given, release, scope), (check,))
-    if given.wrong:
-        raise PropertyError(*given.wrong)
+    given.errors += refusals(given, Settings(given, release, scope), (check,))
+    if given.errors:
+        raise PropertyError(*given.errors)
     if scope == "producer" and "acks" not in given.modelled:
-        # Said although it is Kafka's default: who configures producers without it wants no others.
+        # Make the default explicit. Otherwise the workload would also send with acks=0 and acks=1.
         default = Property("acks", definitions(scope, release)["acks"].default, KAFKA_DEFAULT_ORIGIN)
         given.items["acks"], given.modelled["acks"] = default, default.value
     return given
 
 
 def _producer(settings: Settings) -> Refusals:
-    """ProducerConfig: idempotence gives way to other settings, unless it or a transaction was asked for."""
-    hindrances = [
-        (name, f"must be {wanted} for an idempotent producer") for name, wanted, hinders in (
+    """Check like ProducerConfig. A conflicting setting turns idempotence off, unless it was required explicitly."""
+    conflicts = [
+        (name, f"must be {wanted} for an idempotent producer") for name, wanted, is_conflict in (
             ("acks", "all", settings.text("acks").lower() not in ("all", "-1")),
-            ("retries", "at least 1", settings.number("retries") == 0)) if hinders]
-    is_asked, is_on = settings.is_given(_IDEMPOTENCE), settings.flag(_IDEMPOTENCE)
-    if is_asked and is_on:
-        yield from hindrances
+            ("retries", "at least 1", settings.number("retries") == 0)) if is_conflict]
+    is_explicit, is_on = settings.is_given(_IDEMPOTENCE), settings.flag(_IDEMPOTENCE)
+    if is_explicit and is_on:
+        yield from conflicts
     in_flight = "max.in.flight.requests.per.connection"
-    if is_on and (settings.number(in_flight) or 0) > _MOST_IN_FLIGHT and (is_asked or settings.release != "3.9"):
-        yield in_flight, f"must be at most {_MOST_IN_FLIGHT} for an idempotent producer"
-    if settings.is_given("transactional.id") and (hindrances or not is_on):
+    if is_on and (settings.number(in_flight) or 0) > _MAX_IN_FLIGHT and (is_explicit or settings.release != "3.9"):
+        yield in_flight, f"must be at most {_MAX_IN_FLIGHT} for an idempotent producer"
+    if settings.is_given("transactional.id") and (conflicts or not is_on):
         yield "transactional.id", f"needs {_IDEMPOTENCE}, which is off"
     delivery = settings.number("delivery.timeout.ms")
     least = (settings.number("linger.ms") or 0) + (settings.number("request.timeout.ms") or 0)
     if settings.is_given("delivery.timeout.ms") and delivery is not None and delivery < least:
-        yield "delivery.timeout.ms", f"must be at least linger.ms and request.timeout.ms together ({least})"
+        yield "delivery.timeout.ms", f"must be at least linger.ms + request.timeout.ms ({least})"
 
 
 def _consumer(settings: Settings) -> Refusals:
-    """ConsumerConfig and the heartbeat's own check."""
+    """Check like ConsumerConfig and the consumer's Heartbeat class."""
     if settings.text("group.protocol").lower() == "consumer":
-        for name in _OF_CLASSIC_GROUPS:
+        for name in _CLASSIC_GROUP_PROPERTIES:
             if settings.is_given(name) and settings.release != "3.9":
                 yield name, "cannot be set with group.protocol=consumer; the brokers decide it"
         return

@@ -1,7 +1,7 @@
-"""A cluster from the files of its nodes: how many of each role, and one value for each property.
+"""Builds a cluster from the files of its nodes: the number of nodes in each role, and one value per property.
 
-The model's nodes share one configuration. Where files differ, the value that most of them have counts, and that is
-said. In KRaft mode the controllers' files decide what controllers do; the brokers' files decide the rest.
+All nodes of the model share one configuration. If the files differ, the most common value is used, with a warning. In
+KRaft mode, the controllers' files set the properties that controllers read, and the brokers' files set the rest.
 """
 
 from collections import Counter
@@ -15,23 +15,23 @@ from fencepost.model.configuration.node import NodeShape, read_server_file
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.shape import FIRST_CLIENT_ID, FIRST_CONTROLLER_ID, FIRST_ZOOKEEPER_ID, MAX_ZOOKEEPERS
 
-#: What the controllers of a KRaft cluster decide by, beside controller.* and metadata.*.
-_OF_CONTROLLERS = (
+#: The properties that KRaft controllers read, in addition to controller.* and metadata.*.
+_CONTROLLER_PROPERTIES = (
     "broker.session.timeout.ms", "default.replication.factor", "num.partitions", "unclean.leader.election.enable",
     "unclean.leader.election.interval.ms", "leader.imbalance.check.interval.seconds", "auto.leader.rebalance.enable",
 )
 
-_OF_DIRECTORIES = ("log.dirs", "log.dir", "metadata.log.dir")
+_DIRECTORY_PROPERTIES = ("log.dirs", "log.dir", "metadata.log.dir")
 _REPLICATION = ("default.replication.factor", "offsets.topic.replication.factor")
 
 
 @dataclass(frozen=True, slots=True)
 class GivenCluster:
-    """What the files of a cluster's nodes say. Numbers and `combined` are None where they do not, ids empty.
+    """A cluster as its nodes' files describe it. Anything that the files do not say is None or empty.
 
-    racks, controller_racks: as `Shape` takes them; empty unless the files are those of all brokers, or of all isolated
-    controllers. zookeepers: how many servers zookeeper.connect names.
-    preconditions: what brokers on ZooKeeper do not meet for a migration, each once, blocking settings first.
+    racks, controller_racks: as in `Shape`. Empty unless there is a file for every broker or isolated controller.
+    zookeepers: the number of servers in zookeeper.connect.
+    preconditions: in ZooKeeper mode, the unmet preconditions of a migration. Blocking ones come first.
     """
 
     given: GivenProperties = field(default_factory=GivenProperties)
@@ -47,7 +47,7 @@ class GivenCluster:
 
     @property
     def replicas(self) -> int:
-        """How many brokers the files speak of without counting them: as many as some topic has replicas."""
+        """The largest configured replication factor, which is the minimum number of brokers."""
         return max(int(self.given.modelled.get(name, "1")) for name in _REPLICATION)
 
 
@@ -55,23 +55,23 @@ _Node = tuple[str, GivenProperties, NodeShape]
 
 
 def read_cluster(files: Sequence[tuple[str, list[Property]]], mode: str) -> GivenCluster:
-    """Read the files, each with its name, as nodes of one cluster of that mode.
+    """Read the (file name, properties) pairs as the nodes of one cluster in this mode.
 
-    Raises PropertyError, a line for each thing that is wrong with any of them.
+    Raises PropertyError with one line for each error in any file.
     """
     nodes: list[_Node] = []
-    wrong: list[str] = []
+    errors: list[str] = []
     for source, properties in files:
         try:
             nodes.append((source, *read_server_file(properties, mode)))
         except PropertyError as error:
-            wrong += error.args
-    wrong += _same_ids(nodes)
-    if wrong:
-        raise PropertyError(*wrong)
+            errors += error.args
+    errors += _duplicate_ids(nodes)
+    if errors:
+        raise PropertyError(*errors)
     for source, given, shape in nodes:
-        given.remarks += _left_out(source, given, shape)
-    cluster = _with_ensemble(_with_racks(_counted(nodes, mode), [shape for _, _, shape in nodes]), nodes)
+        given.remarks += _missing_properties(source, given, shape)
+    cluster = _with_ensemble(_with_racks(_with_node_counts(nodes, mode), [shape for _, _, shape in nodes]), nodes)
     _note_log_directories(cluster.given, [node for node in nodes if node[2].roles != {"controller"}])
     return replace(cluster, preconditions=_preconditions(nodes)) if mode == "zk" else cluster
 
@@ -85,7 +85,7 @@ def _preconditions(nodes: list[_Node]) -> tuple[Precondition, ...]:
 
 
 def _note_log_directories(given: GivenProperties, brokers: list[_Node]) -> None:
-    """Set the model's properties for several log directories, by what most brokers have."""
+    """Set the model's properties for several log directories, from the layout that most brokers have."""
     layouts = [(shape.log_directories, shape.metadata_directory) for _, _, shape in brokers]
     count, metadata = max(layouts, key=layouts.count, default=(1, 0))
     if len(set(layouts)) > 1:
@@ -97,33 +97,34 @@ def _note_log_directories(given: GivenProperties, brokers: list[_Node]) -> None:
     for name, value in ((LOG_DIRECTORIES, count), ("fencepost.metadata.log.directory", metadata)):
         if value and name not in given.modelled:
             given.modelled[name], given.items[name] = str(value), Property(name, str(value), origin)
-    given.not_modelled[:] = [name for name in given.not_modelled if name not in _OF_DIRECTORIES]
+    given.not_modelled[:] = [name for name in given.not_modelled if name not in _DIRECTORY_PROPERTIES]
 
 
-def _counted(nodes: list[_Node], mode: str) -> GivenCluster:
-    """The cluster with the numbers and ids of its brokers and controllers."""
+def _with_node_counts(nodes: list[_Node], mode: str) -> GivenCluster:
+    """Return the cluster with the numbers and ids of its brokers and controllers."""
     if len(nodes) == 1:
         _, given, shape = nodes[0]
         return GivenCluster(given, shape.controllers, None, shape.combined)
     merged, shapes = _merged(nodes, mode), [shape for _, _, shape in nodes]
     if mode == "zk":
-        return _with_ids(_enough(GivenCluster(merged, brokers=len(nodes))), _ids(shapes), (), FIRST_ZOOKEEPER_ID)
+        cluster = _with_enough_brokers(GivenCluster(merged, brokers=len(nodes)))
+        return _with_ids(cluster, _ids(shapes), (), FIRST_ZOOKEEPER_ID)
     both = [shape for shape in shapes if len(shape.roles) == 2]
     isolated = [shape for shape in shapes if shape.roles == {"controller"}]
     brokers = [shape for shape in shapes if shape.roles != {"controller"}]
     voters = max([len(both) + len(isolated), *(shape.controllers or 0 for shape in shapes)])
     if both and isolated:
-        merged.remarks.append(f"{len(isolated)} of {voters} controllers are no brokers; the model has one kind of "
-                              "controller, so all are brokers, too")
+        merged.remarks.append(f"{len(isolated)} of {voters} controllers are not brokers; the model cannot mix isolated "
+                              "and combined controllers, so in the run all are brokers too")
         brokers, isolated = shapes, []
-    cluster = _enough(
+    cluster = _with_enough_brokers(
         GivenCluster(merged, voters or None, max(len(brokers), voters if both else 0) or None, bool(both)))
     controller_ids = next((shape.voters for shape in shapes if len(shape.voters) == voters), _ids(isolated))
     return _with_ids(cluster, _ids(brokers), () if both else controller_ids, FIRST_CLIENT_ID)
 
 
 def _with_racks(cluster: GivenCluster, shapes: list[NodeShape]) -> GivenCluster:
-    """The cluster with the rack of each node, if the files are those of all its brokers."""
+    """Return the cluster with each node's rack, if there is a file for every broker."""
     if not any(shape.rack for shape in shapes):
         return cluster
     isolated = [shape for shape in shapes if shape.roles == {"controller"} and not cluster.combined]
@@ -141,13 +142,13 @@ def _with_racks(cluster: GivenCluster, shapes: list[NodeShape]) -> GivenCluster:
 
 
 def _racks(shapes: list[NodeShape]) -> tuple[str | None, ...]:
-    """The nodes' racks in the order of `_ids`; empty if none has one."""
+    """Return the nodes' racks in the order of `_ids`, or () if no node has a rack."""
     ranked = sorted(shapes, key=lambda shape: ("controller" not in shape.roles, shape.node_id or 0))
     return tuple(shape.rack for shape in ranked) if any(shape.rack for shape in shapes) else ()
 
 
 def _with_ensemble(cluster: GivenCluster, nodes: list[_Node]) -> GivenCluster:
-    """The cluster with as many ZooKeeper servers as the longest zookeeper.connect names."""
+    """Return the cluster with as many ZooKeeper servers as the longest zookeeper.connect lists."""
     source, _, shape = max(nodes, key=lambda node: len(node[2].zookeepers))
     servers, remarks = shape.zookeepers, cluster.given.remarks
     if len(servers) == 1 and not servers[0].startswith(("localhost:", "127.", "[::1]")):
@@ -157,21 +158,21 @@ def _with_ensemble(cluster: GivenCluster, nodes: list[_Node]) -> GivenCluster:
         remarks.append(f"{source}: zookeeper.connect names {len(servers)} servers; the model has at most "
                        f"{MAX_ZOOKEEPERS}, so the run has {MAX_ZOOKEEPERS}")
     if len({len(other.zookeepers) for _, _, other in nodes if other.zookeepers}) > 1:
-        remarks.append(f"zookeeper.connect differs between nodes; the {len(servers)} servers in {source} count")
+        remarks.append(f"zookeeper.connect differs between nodes; the run uses the {len(servers)} servers in {source}")
     return replace(cluster, zookeepers=min(len(servers), MAX_ZOOKEEPERS) or None)
 
 
-def _enough(cluster: GivenCluster) -> GivenCluster:
-    """The cluster with a broker for each replica. Kafka starts with fewer, but such a topic cannot be created."""
+def _with_enough_brokers(cluster: GivenCluster) -> GivenCluster:
+    """Return the cluster with at least one broker per replica. With fewer, topics could not be created."""
     if cluster.brokers is None or cluster.replicas <= cluster.brokers:
         return cluster
-    cluster.given.remarks.append(f"topics have {cluster.replicas} replicas, so the run has as many brokers; the files "
-                                 f"are those of {cluster.brokers}")
+    cluster.given.remarks.append(f"topics have {cluster.replicas} replicas, so the run has {cluster.replicas} brokers; "
+                                 f"the files describe only {cluster.brokers}")
     return replace(cluster, brokers=cluster.replicas)
 
 
 def _ids(shapes: list[NodeShape]) -> tuple[int, ...]:
-    """The nodes' ids, controllers first."""
+    """Return the nodes' ids, controllers first."""
     ranked = sorted(("controller" not in shape.roles, shape.node_id) for shape in shapes if shape.node_id is not None)
     return tuple(node_id for _, node_id in ranked)
 
@@ -179,40 +180,44 @@ def _ids(shapes: list[NodeShape]) -> tuple[int, ...]:
 def _with_ids(
     cluster: GivenCluster, brokers: tuple[int, ...], controllers: tuple[int, ...], end: int
 ) -> GivenCluster:
-    """The cluster with its nodes' own ids, where all are known and below `end`, whence the model has others."""
+    """Return the cluster with the ids from the files, if all are known, distinct and below `end`.
+
+    The model reserves the ids from `end` on for ZooKeeper servers or clients.
+    """
     counted = range(FIRST_CONTROLLER_ID, FIRST_CONTROLLER_ID + (0 if cluster.combined else cluster.controllers or 0))
     if len(controllers) != len(counted):
         controllers = ()
     taken = [*brokers, *(controllers or counted)]
     if len(brokers) != cluster.brokers or len(set(taken)) < len(taken) or not all(0 <= one < end for one in taken):
-        cluster.given.remarks.append("the nodes' own ids are not all known, or not possible here; the run counts them")
+        cluster.given.remarks.append(
+            "some node ids are missing from the files or cannot be used in the model, so the run numbers the nodes")
         return cluster
     return replace(cluster, broker_ids=brokers, controller_ids=controllers)
 
 
-def _left_out(source: str, given: GivenProperties, shape: NodeShape) -> list[str]:
-    """What Kafka would not start without, and the model has no need of."""
+def _missing_properties(source: str, given: GivenProperties, shape: NodeShape) -> list[str]:
+    """Return warnings about missing properties that Kafka needs to start and the model does not need."""
     if not shape.roles and "zookeeper.connect" not in given.items:
-        return [f"{source}: neither process.roles nor zookeeper.connect is in it, so Kafka would not start with it; "
-                "its settings count"]
+        return [f"{source}: the file has neither process.roles nor zookeeper.connect, so Kafka would not start with "
+                "it; the run still uses its settings"]
     if "controller" in shape.roles and "listeners" not in given.items:
-        return [f"{source}: listeners is not in it, so Kafka would not start this controller with it"]
+        return [f"{source}: the file has no listeners, so Kafka would not start this controller with it"]
     return []
 
 
-def _same_ids(nodes: list[_Node]) -> list[str]:
-    """Nodes that have the id of an earlier one."""
+def _duplicate_ids(nodes: list[_Node]) -> list[str]:
+    """Return an error for each node whose id an earlier file already uses."""
     first: dict[int, str] = {}
-    wrong = []
+    errors = []
     for source, _, shape in nodes:
         if shape.node_id is not None and shape.node_id >= 0 and first.setdefault(shape.node_id, source) != source:
-            wrong.append(f"{source}: node.id={shape.node_id}: {first[shape.node_id]} has the same; "
+            errors.append(f"{source}: node.id={shape.node_id}: {first[shape.node_id]} has the same id; "
                          "each node needs its own")
-    return wrong
+    return errors
 
 
 def _merged(nodes: list[_Node], mode: str) -> GivenProperties:
-    """One value for each property, and all remarks."""
+    """Merge the nodes' properties into one value per name, and keep all warnings."""
     merged = GivenProperties()
     for _, given, _ in nodes:
         merged.not_modelled += [name for name in given.not_modelled if name not in merged.not_modelled]
@@ -220,26 +225,26 @@ def _merged(nodes: list[_Node], mode: str) -> GivenProperties:
         merged.remarks += given.remarks
         merged.items |= given.items
     for name in dict.fromkeys(name for _, given, _ in nodes for name in given.modelled):
-        asked = _who_decides(name, nodes)
+        readers = _nodes_that_read(name, nodes)
         default = definitions("broker", RELEASE_OF_MODE[mode]).get(name)
         sources: dict[str, list[str]] = {}
-        for source, given, _ in asked:
+        for source, given, _ in readers:
             sources.setdefault(given.modelled.get(name, default.default if default else ""), []).append(source)
         value = Counter({text: len(named) for text, named in sources.items()}).most_common(1)[0][0]
-        holder = next((given for _, given, _ in asked if given.modelled.get(name) == value), None)
+        holder = next((given for _, given, _ in readers if given.modelled.get(name) == value), None)
         if holder is not None:
             merged.items[name] = holder.items[name]
-        if any(name in given.modelled for _, given, _ in asked):
+        if any(name in given.modelled for _, given, _ in readers):
             merged.modelled[name] = value
         if len(sources) > 1:
-            told = ", ".join(f"{text or 'nothing'} in {' and '.join(named)}" for text, named in sources.items())
-            merged.remarks.append(f"{name} differs between nodes: {told}; the model has one value for all, "
-                                  f"{shown(Property(name, value, ''))}")
+            values = ", ".join(f"{text or 'nothing'} in {' and '.join(named)}" for text, named in sources.items())
+            merged.remarks.append(f"{name} differs between nodes: {values}; the model has one value for all nodes and "
+                                  f"uses {shown(Property(name, value, ''))}")
     return merged
 
 
-def _who_decides(name: str, nodes: list[_Node]) -> list[_Node]:
-    """The nodes whose value of that property has effect; all of them where none has the role."""
-    by_controllers = name.startswith(("controller.", "metadata.")) or name in _OF_CONTROLLERS
+def _nodes_that_read(name: str, nodes: list[_Node]) -> list[_Node]:
+    """Return the nodes whose role reads this property, or all nodes if none has that role."""
+    by_controllers = name.startswith(("controller.", "metadata.")) or name in _CONTROLLER_PROPERTIES
     role = "controller" if by_controllers else "broker"
     return [node for node in nodes if role in node[2].roles] or nodes

@@ -1,14 +1,14 @@
-"""From a profile and what the user gave to the configuration of a run, refusing what contradicts itself.
+"""Builds a run's configuration from a profile and the user's properties, and rejects contradictions.
 
-A profile says what holds where the user gave nothing:
+The profile supplies every value that the user does not set:
 
-*campaign*, *kafka-defaults*: values for trying a model out. They give way where the cluster is too small for them
-(three replicas on one broker) or what the user gave needs it (more replicas for min.insync.replicas=2); what the user
-gave never does: where it cannot hold, it is refused in one line.
-
-*as-configured*, *as-configured-shortened*: the user's own cluster. What the user left out is Kafka's default, as it
-is, and only what Kafka itself refuses is refused. Shortened means that every time, the user's own too, is a tenth, so
-that all keep their ratios and 30 virtual seconds show what takes five minutes.
+- `campaign` and `kafka-defaults` are for testing the model. Their replication settings adapt to the number of brokers
+  and to the user's values. For example, min.insync.replicas=2 raises the replication factor. The user's values never
+  change: if they cannot be met, they are rejected.
+- `as-configured` is the user's own cluster. Missing values are Kafka's defaults, and only what Kafka rejects is
+  rejected.
+- `as-configured-shortened` also divides all times by 10, including the user's. The ratios stay the same, and 30 virtual
+  seconds cover five minutes.
 """
 
 from collections.abc import Mapping
@@ -31,11 +31,11 @@ from fencepost.model.configuration.values import check_old_consumer_value, check
 
 AS_CONFIGURED, SHORTENED = "as-configured", "as-configured-shortened"
 PROFILES = ("campaign", "kafka-defaults", AS_CONFIGURED, SHORTENED)
-#: What every time is divided by where times are shortened.
+#: The divisor for shortened times.
 SHORTENED_BY = 10
-#: No time-out, and nothing waits for it.
+#: This is not a timeout, and nothing waits for it.
 _NOT_SHORTENED = ("metadata.max.idle.interval.ms",)
-#: No property of the ensemble's.
+#: The default for an argument without properties.
 NOTHING_GIVEN: Mapping[str, str] = MappingProxyType({})
 
 _REPLICATION = "default.replication.factor"
@@ -44,14 +44,14 @@ _MIN_ISR = "min.insync.replicas"
 _FENCING = "fencepost.offsets.zookeeper.fencing"
 _NOTIFICATIONS = ("fastleader.minNotificationInterval", "fastleader.maxNotificationInterval")
 
-#: (name, relation, name): the first value must be less than, or at most, the second. Kafka refuses what breaks these,
+#: (name, relation, name): constraints between two values that Kafka enforces.
 _ORDERED_BY_KAFKA = (
     ("replica.fetch.wait.max.ms", "at most", "replica.lag.time.max.ms"),
     ("replica.fetch.wait.max.ms", "at most", "replica.socket.timeout.ms"),
     ("heartbeat.interval.ms", "less than", "session.timeout.ms"),
     ("request.timeout.ms", "at most", "delivery.timeout.ms"),
 )
-#: and with a profile for trying things out, whose values may be a tenth of those that the user had in mind, these too.
+#: The test profiles enforce these too, because their short times can conflict with a full-length value from the user.
 _ORDERED = (
     *_ORDERED_BY_KAFKA,
     ("broker.heartbeat.interval.ms", "less than", "broker.session.timeout.ms"),
@@ -66,10 +66,11 @@ _ORDERED = (
 
 @dataclass(frozen=True, slots=True)
 class EffectiveConfig:
-    """What a run uses: the model's configuration, and the same by Kafka's names and in Kafka's units.
+    """The configuration of a run, both as the model's dataclasses and as properties in Kafka's names and units.
 
-    client: the consumers' and administrators'. consumer: as before 0.9, in ZooKeeper mode.
-    zookeeper_properties: the ensemble's, by ZooKeeper's names.
+    client: for consumers and admin clients.
+    consumer: for consumers before Kafka 0.9, in ZooKeeper mode.
+    zookeeper_properties: for the ensemble, with ZooKeeper's names.
     """
 
     kafka: KafkaConfig
@@ -83,7 +84,7 @@ class EffectiveConfig:
 
     @property
     def zookeeper_session_timeout_us(self) -> int:
-        """What the ensemble grants a broker that asks for zookeeper.session.timeout.ms."""
+        """The session timeout that the ensemble grants a broker that requests zookeeper.session.timeout.ms."""
         return self.zookeeper.session_timeout_us(self.kafka.zookeeper_session_timeout_us)
 
 
@@ -92,13 +93,15 @@ def effective_config(
     zookeeper: Mapping[str, str] = NOTHING_GIVEN, producers: Mapping[str, str] = NOTHING_GIVEN,
     consumers: Mapping[str, str] = NOTHING_GIVEN,
 ) -> EffectiveConfig:
-    """The configuration of a run.
+    """Return the configuration of a run. All mappings hold modelled properties only.
 
-    profile: one of PROFILES. given: modelled properties by Kafka's names. brokers: how many there are.
-    consumer: modelled properties of the consumer before 0.9.
-    zookeeper: modelled properties of the ensemble, by ZooKeeper's names.
-    producers, consumers: modelled properties of today's clients; their times are shortened where the cluster's are.
-    Raises PropertyError when values contradict each other or the number of brokers.
+    profile: one of PROFILES.
+    given: server properties, by Kafka's names.
+    brokers: the number of brokers.
+    consumer: properties of the consumer before Kafka 0.9.
+    zookeeper: properties of the ensemble, by ZooKeeper's names.
+    producers, consumers: properties of current clients. Their times are shortened if the cluster's are.
+    Raises PropertyError if values contradict each other or the number of brokers.
     """
     values = _defaults(profile, modelled_fields())
     for name, text in given.items():
@@ -121,9 +124,10 @@ def effective_config(
         ):
             held.update({name: _shortened(item, held[name]) for name, item in part.items()})
     return EffectiveConfig(
-        KafkaConfig(**_of(KafkaConfig, values)), ClientConfig(**_of(ClientConfig, values)),
-        ClientConfig(**_of(ClientConfig, producing)),
-        ZooKeeperConfig(**_of(ZooKeeperConfig, ensemble)), OldConsumerConfig(**_of(OldConsumerConfig, old)),
+        KafkaConfig(**_field_values(KafkaConfig, values)), ClientConfig(**_field_values(ClientConfig, values)),
+        ClientConfig(**_field_values(ClientConfig, producing)),
+        ZooKeeperConfig(**_field_values(ZooKeeperConfig, ensemble)),
+        OldConsumerConfig(**_field_values(OldConsumerConfig, old)),
         {name: property_text(name, value) for name, value in values.items()},
         {name: field_text(item, old[name]) for name, item in old_consumer_fields().items()},
         {name: field_text(item, ensemble[name]) for name, item in zookeeper_fields().items()},
@@ -131,18 +135,18 @@ def effective_config(
 
 
 def property_text(name: str, value: Any) -> str:
-    """A value of the model as Kafka writes it."""
+    """Format a value of the model as it would be written in a properties file."""
     return field_text(modelled_fields()[name], value)
 
 
 def _defaults(profile: str, names: "Mapping[str, Field[Any]]") -> dict[str, Any]:
-    """What the profile says of each property."""
+    """Return the profile's value for each property."""
     return {
         name: item.metadata["campaign"] if profile == "campaign" else item.default for name, item in names.items()}
 
 
 def _client_values(profile: str, values: Mapping[str, Any], given: Mapping[str, str]) -> dict[str, Any]:
-    """Every property of a client. The campaign's times are a tenth, so the user's have to be, too."""
+    """Return all client properties. The campaign profile's times are shortened, so the user's are too."""
     taken = {name: values[name] for name in client_fields()}
     for name, text in given.items():
         value = check_value(Property(name, text, "given"))
@@ -151,14 +155,14 @@ def _client_values(profile: str, values: Mapping[str, Any], given: Mapping[str, 
 
 
 def _producer_values(profile: str, values: Mapping[str, Any], given: Mapping[str, str]) -> dict[str, Any]:
-    """As ProducerConfig: without acks=all or retries there is no idempotence, and who asks for it is refused."""
+    """Apply ProducerConfig's rule: idempotence needs acks=all and retries. It is turned off unless set explicitly."""
     taken = _client_values(profile, values, given)
     taken["acks"] = "all" if taken["acks"] == "-1" else taken["acks"]
     for name, forbids in (("acks", taken["acks"] != "all"), ("retries", taken["retries"] == 0)):
         if forbids and taken["enable.idempotence"]:
             if "enable.idempotence" in given:
                 raise PropertyError(f"{name}={given[name]}: an idempotent producer needs another value; "
-                                    "take enable.idempotence=true out, or this")
+                                    "change it, or remove enable.idempotence=true")
             taken["enable.idempotence"] = False
     low, high = "request.timeout.ms", "delivery.timeout.ms"
     if taken[low] > taken[high]:
@@ -169,7 +173,7 @@ def _producer_values(profile: str, values: Mapping[str, Any], given: Mapping[str
 
 
 def _shortened(item: "Field[Any]", value: Any) -> Any:
-    """The value, or a tenth of it if it is a time; not of one that stands for none, or for never."""
+    """Return a time divided by SHORTENED_BY. Other values, and times that mean "unset" or "never", are unchanged."""
     is_time = item.metadata["unit"] in ("ms", "s", "min") and item.metadata["property"] not in _NOT_SHORTENED
     if not is_time or value is None or value < 0 or value >= NEVER:
         return value
@@ -179,15 +183,15 @@ def _shortened(item: "Field[Any]", value: Any) -> Any:
 def _check_brokers(
     values: Mapping[str, Any], given: Mapping[str, str], brokers: int, names: tuple[str, ...]
 ) -> None:
-    """Refuse what asks for more brokers than there are."""
+    """Reject values that need more brokers than the cluster has."""
     for name in names:
         if name in given and values[name] > brokers:
             raise PropertyError(f"{name}={given[name]}: must be a whole number from 1 to {brokers}, the number of "
-                                "brokers; --brokers changes that")
+                                "brokers; use --brokers for more")
 
 
 def _fit_to_brokers(values: dict[str, Any], given: Mapping[str, str], brokers: int) -> None:
-    """Let the profile's replication give way to the number of brokers and to what the user gave."""
+    """Adapt the profile's replication settings to the number of brokers and to the user's values."""
     for name in (_REPLICATION, _OFFSETS_REPLICATION, _MIN_ISR):
         if name not in given:
             values[name] = min(values[name], brokers)
@@ -202,19 +206,19 @@ def _fit_to_brokers(values: dict[str, Any], given: Mapping[str, str], brokers: i
 def _contradiction(
     low: str, relation: str, high: str, values: Mapping[str, Any], given: Mapping[str, str], profile: str
 ) -> PropertyError:
-    """Names first what the user gave; where the other side is the profile's, says so."""
+    """Return the error for a broken constraint. It starts with the user's property and names the other's source."""
     if low in given or high not in given:
         first, other, relation = low, high, relation
     else:
         first, other, relation = high, low, {"less than": "more than", "at most": "at least"}[relation]
-    whose = "" if other in given else f", by the {profile} profile; set both"
+    source = "" if other in given else f", from the {profile} profile; set both"
     return PropertyError(
         f"{first}={property_text(first, values[first])}: must be {relation} {other} "
-        f"({property_text(other, values[other])}{whose})")
+        f"({property_text(other, values[other])}{source})")
 
 
 def _old_consumer(profile: str, given: Mapping[str, str]) -> dict[str, Any]:
-    """Property -> value. Refuses what that consumer, or this model, does not do together."""
+    """Return the old consumer's properties. Rejects combinations that it, or the model, does not support."""
     values = _defaults(profile, old_consumer_fields())
     for name, text in given.items():
         values[name] = check_old_consumer_value(Property(name, text, "given"))
@@ -226,16 +230,16 @@ def _old_consumer(profile: str, given: Mapping[str, str]) -> dict[str, Any]:
     for name in given:
         if not in_zookeeper and not dual and values[name] != old_consumer_fields()[name].default:
             raise PropertyError(f"{name}={given[name]}: this needs offsets.storage=zookeeper or "
-                                "dual.commit.enabled=true; today's consumer has no such property")
+                                "dual.commit.enabled=true; consumers since Kafka 0.9 have no such property")
     return values
 
 
 def _ensemble_values(profile: str, given: Mapping[str, str]) -> dict[str, Any]:
-    """By ZooKeeper's names; refuses, as it does, sessions whose shortest time-out is above the longest."""
+    """Return the ensemble's properties. Like ZooKeeper, reject a minimum session timeout above the maximum."""
     values = _defaults(profile, zookeeper_fields())
     for name, text in given.items():
         values[name] = check_zookeeper_value(Property(name, text, "given"))
-    config = ZooKeeperConfig(**_of(ZooKeeperConfig, values))
+    config = ZooKeeperConfig(**_field_values(ZooKeeperConfig, values))
     shortest_us, longest_us = config.session_bounds_us
     if shortest_us > longest_us:
         first, other = ("min", "at most max") if "minSessionTimeout" in given else ("max", "at least min")
@@ -253,5 +257,5 @@ def _ensemble_values(profile: str, given: Mapping[str, str]) -> dict[str, Any]:
     return values
 
 
-def _of(config: type[Any], values: Mapping[str, Any]) -> dict[str, Any]:
+def _field_values(config: type[Any], values: Mapping[str, Any]) -> dict[str, Any]:
     return {item.name: values[item.metadata["property"]] for item in fields(config)}

@@ -1,9 +1,10 @@
-"""The environment of a Kafka container, as `docker run --env-file` takes it: properties, and values for variables.
+"""Reads a Kafka container's environment, in the format of `docker run --env-file`, as properties and variables.
 
-Apache's and Confluent's images read KAFKA_LOG_DIRS as log.dirs, Bitnami's KAFKA_CFG_LOG_DIRS; two underscores stand for
-one, three for a hyphen. Variables that are settings of the image itself are left out. Images add what nobody gave:
-Confluent's listens wherever the broker is advertised. Bitnami's, wurstmeister's and Debezium's begin with Kafka's
-example file, by which the offsets topic has one replica.
+Apache's and Confluent's images read KAFKA_LOG_DIRS as log.dirs, and Bitnami's reads KAFKA_CFG_LOG_DIRS. Two underscores
+stand for one underscore, and three for a hyphen. Variables that configure the image itself are ignored.
+
+Images add their own defaults. Confluent's derives `listeners` from `advertised.listeners`. Bitnami's, wurstmeister's
+and Debezium's start from Kafka's example file, which gives the offsets topic one replica.
 """
 
 import re
@@ -12,32 +13,32 @@ from pathlib import Path
 
 from fencepost.model.configuration.properties_file import Property, PropertyError, read_text
 
-#: The makers of images that differ from Apache's and Confluent's.
+#: The vendors whose images differ from Apache's and Confluent's.
 BITNAMI, WURSTMEISTER, DEBEZIUM = "Bitnami", "wurstmeister", "Debezium"
-#: Where config/server.properties of Kafka's releases differs from the defaults in what matters here.
+#: The relevant values in Kafka's config/server.properties that differ from the defaults.
 EXAMPLE_FILE = {
     "offsets.topic.replication.factor": "1", "transaction.state.log.replication.factor": "1",
     "transaction.state.log.min.isr": "1"}
 _LINE = re.compile(r"(?:export\s+)?([A-Za-z_][A-Za-z0-9_.-]*)\s*(?:=(.*))?", re.ASCII)
-#: Settings of the images and of Kafka's start scripts, which are no properties.
-_OF_THE_IMAGE = re.compile(
+#: Variables for the images and Kafka's start scripts. They are not properties.
+_IMAGE_VARIABLES = re.compile(
     r"KAFKA_(VERSION|OPTS|HOME|.*_OPTS|.*LOG4J.*|JMX_PORT|JMX_HOSTNAME|CLASSPATH|DEBUG.*|REST_PROXY.*|ENABLE_KRAFT"
     r"|KRAFT_CLUSTER_ID|CLUSTER_ID|CREATE_TOPICS)")
-#: Names with an underscore of their own, which Bitnami's image knows.
+#: Names that contain an underscore, which Bitnami's image restores.
 _UNDERSCORED = (("sasl.ssl", "sasl_ssl"), ("sasl.plaintext", "sasl_plaintext"))
-#: Properties that Bitnami's image also takes without the CFG.
+#: Properties that Bitnami's image also accepts without CFG_.
 _WITHOUT_CFG = frozenset((
     "advertised.listeners", "auto.create.topics.enable", "broker.id", "controller.quorum.voters",
     "default.replication.factor", "delete.topic.enable", "inter.broker.listener.name", "listener.security.protocol.map",
     "listeners", "log.dirs", "log.flush.interval.messages", "log.flush.interval.ms", "log.retention.bytes",
     "log.retention.hours", "message.max.bytes", "node.id", "num.partitions", "offsets.topic.replication.factor",
     "process.roles", "transaction.state.log.min.isr", "transaction.state.log.replication.factor", "zookeeper.connect"))
-_ADDED_BY = {BITNAMI: {**EXAMPLE_FILE, "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"},
+_IMAGE_DEFAULTS = {BITNAMI: {**EXAMPLE_FILE, "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"},
              WURSTMEISTER: EXAMPLE_FILE, DEBEZIUM: EXAMPLE_FILE}
 #: Variables of Debezium's image that have no prefix.
-_DEBEZIUMS = {"NODE_ID": "node.id", "BROKER_ID": "broker.id", "ZOOKEEPER_CONNECT": "zookeeper.connect",
+_DEBEZIUM_VARIABLES = {"NODE_ID": "node.id", "BROKER_ID": "broker.id", "ZOOKEEPER_CONNECT": "zookeeper.connect",
               "NODE_ROLE": "process.roles"}
-#: A value in quotes or without, and a comment after it.
+#: A value, quoted or not, followed by a comment.
 _COMMENTED = re.compile(r"""("[^"]*"|'[^']*'|[^"'#]*[^"'#\s])\s+#.*""")
 _HOST = re.compile(r"://(\[[^\]]*\]|[^:,]*):")
 #: ${NAME}, ${provider:path:NAME}, and Compose's ${NAME:-default} and ${NAME-default}.
@@ -45,9 +46,10 @@ _VARIABLE = re.compile(r"\$\{(?:([A-Za-z_]\w*):?-([^}]*)|(?:[^}:]*:)*([^}:]+))\}
 
 
 def read_environment(path: Path, as_compose: bool = False) -> list[Property]:
-    """The variables of a file, in order. Raises PropertyError for a line that is none.
+    """Return the variables of a file in order. Raises PropertyError for a malformed line.
 
-    as_compose: as Compose reads it, which also takes `NAME: value` and values of several lines; these are cut short.
+    as_compose: parse like Compose, which also accepts `NAME: value`. Of a multi-line value, only the first line is
+    kept.
     """
     variables = []
     for number, line in enumerate(read_text(path).splitlines(), 1):
@@ -67,22 +69,25 @@ def read_environment(path: Path, as_compose: bool = False) -> list[Property]:
 
 
 def unquoted(value: str) -> str:
-    """The value without the quotes around it."""
+    """Return the value without surrounding quotes."""
     is_quoted = len(value) > 1 and value[0] == value[-1] and value[0] in "'\""
     return value[1:-1] if is_quoted else value
 
 
 def kafka_properties(variables: Iterable[Property], maker: str | None = None) -> list[Property]:
-    """What an image makes of them. maker: whose image it is; None to tell Bitnami's by KAFKA_CFG_ variables."""
+    """Return the properties that an image makes from the variables.
+
+    maker: the image's vendor. If None, KAFKA_CFG_ variables identify Bitnami's image.
+    """
     listed = list(variables)
     bitnami = (maker or _maker(listed)) == BITNAMI
     properties = []
     for item in listed:
-        if maker == DEBEZIUM and item.name in _DEBEZIUMS:
+        if maker == DEBEZIUM and item.name in _DEBEZIUM_VARIABLES:
             value = "broker,controller" if item.value == "combined" else item.value
-            properties.append(Property(_DEBEZIUMS[item.name], value, item.origin))
+            properties.append(Property(_DEBEZIUM_VARIABLES[item.name], value, item.origin))
         prefix = "KAFKA_CFG_" if item.name.startswith("KAFKA_CFG_") else "KAFKA_"
-        if not item.name.startswith(prefix) or _OF_THE_IMAGE.fullmatch(item.name):
+        if not item.name.startswith(prefix) or _IMAGE_VARIABLES.fullmatch(item.name):
             continue
         name = item.name[len(prefix):].lower().replace("_", ".").replace("...", "-").replace("..", "_")
         for dotted, underscored in _UNDERSCORED:
@@ -97,7 +102,7 @@ def _maker(variables: Iterable[Property]) -> str | None:
 
 
 def container_properties(variables: Iterable[Property], maker: str | None = None) -> list[Property]:
-    """All properties of a container that has no file: those of its environment, and what the image adds to them.
+    """Return all properties of a container without a file: those from its environment, and the image's defaults.
 
     maker: as for `kafka_properties`.
     """
@@ -105,9 +110,9 @@ def container_properties(variables: Iterable[Property], maker: str | None = None
     maker = maker or _maker(listed)
     properties = filled_in(kafka_properties(listed, maker), listed)
     given = {item.name: item for item in properties}
-    if maker in _ADDED_BY:
-        return [*properties, *(Property(name, value, f"{maker}'s image") for name, value in _ADDED_BY[maker].items()
-                               if name not in given)]
+    if maker in _IMAGE_DEFAULTS:
+        defaults = [Property(name, value, f"{maker}'s image") for name, value in _IMAGE_DEFAULTS[maker].items()]
+        return [*properties, *(item for item in defaults if item.name not in given)]
     advertised, roles = given.get("advertised.listeners"), given.get("process.roles")
     if advertised is not None and "listeners" not in given and (roles is None or roles.value != "controller"):
         properties.append(Property("listeners", _HOST.sub("://0.0.0.0:", advertised.value), advertised.origin))
@@ -115,7 +120,7 @@ def container_properties(variables: Iterable[Property], maker: str | None = None
 
 
 def filled_in(properties: Iterable[Property], variables: Iterable[Property]) -> list[Property]:
-    """The properties with the values of variables in place, where the environment or the variable itself has them."""
+    """Return the properties with each ${...} replaced by the variable's value or default, if it has one."""
     values: Mapping[str, str] = {item.name: item.value for item in variables}
 
     def value(match: re.Match[str]) -> str:

@@ -1,4 +1,4 @@
-"""What decides how a run is judged: the settings that permit a loss or rule one out, each with where it comes from."""
+"""The settings that decide whether a run may lose data, their sources, and warnings about their combinations."""
 
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
@@ -15,34 +15,33 @@ from fencepost.model.configuration.known import (
 from fencepost.model.configuration.modelled import NEVER, field_text
 from fencepost.model.configuration.properties_file import Property
 
-#: Who sends, where the user has not configured producers.
+#: The source of `acks` if the user has not configured producers.
 OWN_PRODUCERS = "Fencepost's producers"
-#: In the order in which they are told.
-DECIDING = (
+#: The key settings, in the order in which they are printed.
+_KEY_SETTINGS = (
     "default.replication.factor", "offsets.topic.replication.factor", "min.insync.replicas",
     "unclean.leader.election.enable", "log.flush.interval.messages",
 )
 
-#: Properties that can decide whether something is lost, or how long it is away, and are not modelled -> what they do
-#: unless they have Kafka's default.
-_MAY_DECIDE: Mapping[str, str] = {
+#: Unmodelled properties that can affect data loss or downtime -> their effect, unless they have Kafka's default.
+_UNMODELLED_RISKS: Mapping[str, str] = {
     "enable.auto.commit": "offsets are committed whether or not their records were processed",
     "group.max.size": "a group that is full refuses members",
     "isolation.level": "transactions",
     "offsets.commit.required.acks": "offsets are acknowledged before they are replicated",
-    "producer.id.expiration.ms": "a producer that was away for longer can write duplicates",
-    "remote.log.storage.system.enable": "old records are kept elsewhere",
+    "producer.id.expiration.ms": "a producer that is idle for longer can write duplicates",
+    "remote.log.storage.system.enable": "old records are moved to tiered storage",
     "transaction.state.log.min.isr": "transactions",
     "transaction.state.log.replication.factor": "transactions",
     "transactional.id": "transactions",
     "zookeeper.metadata.migration.enable": "the migration to KRaft",
 }
-#: Mode -> what is modelled there.
-_PLAYED_IN: Mapping[str, str] = {"migration": "zookeeper.metadata.migration.enable"}
+#: mode -> the property above that this mode does model.
+_MODELLED_IN: Mapping[str, str] = {"migration": "zookeeper.metadata.migration.enable"}
 
 
 class Setting(NamedTuple):
-    """A property with the value that the user or Kafka wrote, not shortened, and where that comes from."""
+    """A property, its value before any shortening, and the source of that value."""
 
     name: str
     value: str
@@ -53,16 +52,17 @@ def key_settings(
     config: EffectiveConfig, profile: str, given: Mapping[str, str], sources: Mapping[str, str],
     topic_config: Mapping[str, str], producers: Mapping[str, str],
 ) -> list[Setting]:
-    """The settings that decide, in a fixed order; those of topics where the user set them.
+    """Return the key settings in a fixed order. A topic config replaces the broker property that it overrides.
 
-    given, producers: the user's properties of brokers and producers. sources: where each was given.
-    topic_config: the properties that every topic of the run is created with.
+    given, producers: the user's properties for brokers and for producers.
+    sources: name -> where the user set it.
+    topic_config: the config with which every topic of the run is created.
     """
-    of_topics = {TOPIC_PROPERTIES[name]: (name, value) for name, value in topic_config.items()}
+    topic_overrides = {TOPIC_PROPERTIES[name]: (name, value) for name, value in topic_config.items()}
     settings = []
-    for name in DECIDING:
-        if name in of_topics:
-            settings.append(Setting(*of_topics[name], "the topics' own"))
+    for name in _KEY_SETTINGS:
+        if name in topic_overrides:
+            settings.append(Setting(*topic_overrides[name], "topic config"))
         elif name in given:
             settings.append(Setting(name, given[name], sources.get(name, "given")))
         elif profile in (AS_CONFIGURED, SHORTENED):
@@ -80,16 +80,16 @@ def _acks(config: EffectiveConfig, producers: Mapping[str, str], sources: Mappin
         return Setting("acks", producers["acks"], sources.get("acks", "given"))
     if producers:
         return Setting("acks", config.producer.acks, KAFKA_DEFAULT_ORIGIN)
-    return Setting("acks", "all, at times 1 or 0", OWN_PRODUCERS)
+    return Setting("acks", "all, sometimes 1 or 0", OWN_PRODUCERS)
 
 
 def interaction_warnings(config: EffectiveConfig, given: Mapping[str, str], brokers: int) -> list[str]:
-    """What settings do together that nobody expects who reads them one by one. given: the user's broker properties."""
+    """Return warnings about settings that have a surprising effect together. given: the user's broker properties."""
     kafka, client = config.kafka, config.client
     found = []
     if kafka.offsets_topic_replication_factor > brokers and not config.consumer.is_used:
         found.append(f"no consumer group can work: __consumer_offsets needs {kafka.offsets_topic_replication_factor} "
-                     "brokers, by offsets.topic.replication.factor")
+                     "brokers (offsets.topic.replication.factor)")
     if kafka.min_insync_replicas > kafka.default_replication_factor:
         found.append(f"min.insync.replicas={kafka.min_insync_replicas} does not help topics that have fewer replicas; "
                      f"default.replication.factor is {kafka.default_replication_factor}")
@@ -105,13 +105,13 @@ def interaction_warnings(config: EffectiveConfig, given: Mapping[str, str], brok
 
 
 def unmodelled_risks(properties: Iterable[Property], mode: str, scope: str = "broker") -> dict[str, str]:
-    """Which of a file's properties might change the verdict if they were modelled -> what they do.
+    """Return name -> effect for a file's unmodelled properties that might change the verdict.
 
     scope: broker, producer or consumer.
     """
     known = definitions(scope, RELEASE_OF_MODE[mode])
     return {
-        item.name: _MAY_DECIDE[item.name] for item in properties
-        if item.name in _MAY_DECIDE and item.name in known and item.name != _PLAYED_IN.get(mode)
+        item.name: _UNMODELLED_RISKS[item.name] for item in properties
+        if item.name in _UNMODELLED_RISKS and item.name in known and item.name != _MODELLED_IN.get(mode)
         and (item.value.lower() == "true" if item.name == "enable.auto.commit" else
              item.value.lower() != known[item.name].default)}

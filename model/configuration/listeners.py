@@ -1,6 +1,6 @@
-"""Where a node listens and what it advertises, as KafkaConfig reads it and with what it refuses.
+"""Validates a node's listeners and advertised listeners as KafkaConfig does.
 
-Names of listeners are written in any letter case; only controller.listener.names is compared as it stands.
+Listener names are case-insensitive, except in controller.listener.names.
 """
 
 import re
@@ -25,7 +25,7 @@ class Listener:
 
 
 def listener_refusals(settings: Settings, roles: frozenset[str]) -> Iterator[tuple[str, str]]:
-    """(property, what is wrong with it), as Kafka refuses a node of these roles; no roles: a broker on ZooKeeper."""
+    """Yield (property, error) for a node with these roles. No roles means a broker in ZooKeeper mode."""
     controllers = [name for name in settings.text(_CONTROLLERS).split(",") if name]
     if roles and not controllers:
         yield "process.roles", f"needs {_CONTROLLERS}, such as CONTROLLER"
@@ -61,24 +61,23 @@ def listener_refusals(settings: Settings, roles: frozenset[str]) -> Iterator[tup
     early = "early.start.listeners"
     if not {name.upper() for name in settings.list(early)} <= {*_names(listeners["listeners"]), *controllers}:
         yield early, "must only have names of listeners"
-    yield from _by_role(settings, roles, controllers, listeners, protocols)
+    yield from _role_errors(settings, roles, controllers, listeners, protocols)
 
 
 def _names(listeners: list[Listener]) -> list[str]:
-    """Their names, in order."""
     return [listener.name for listener in listeners]
 
 
 def _hint(roles: frozenset[str], controllers: list[str]) -> str:
-    """Where else a protocol could come from: controllers have one without the map, by their name as it stands."""
+    """Return a hint for KRaft nodes: controller listeners get a default protocol, but only if the case matches."""
     return f", or {_CONTROLLERS} ({', '.join(controllers)}) must name it, in capitals" if roles else ""
 
 
-def _by_role(
+def _role_errors(
     settings: Settings, roles: frozenset[str], controllers: list[str], listeners: dict[str, list[Listener]],
     protocols: dict[str, str],
 ) -> Iterator[tuple[str, str]]:
-    """What a node of these roles must, and must not, have."""
+    """Yield the errors that depend on the node's roles."""
     bound = _names(listeners["listeners"])
     which = f"{_CONTROLLERS} ({', '.join(controllers)})"
     if not roles and controllers and not settings.flag("zookeeper.metadata.migration.enable"):
@@ -88,7 +87,7 @@ def _by_role(
             yield "listeners", f"must have all of {which} for a controller"
             return
         if "broker" not in roles and not set(bound) <= set(controllers):
-            yield "listeners", f"must have only {which} for a controller that is no broker"
+            yield "listeners", f"must have only {which} for a controller that is not a broker"
     if roles == {"broker"}:
         if set(bound) & set(controllers):
             yield "listeners", f"must not have {which} for a broker"
@@ -96,32 +95,32 @@ def _by_role(
             yield _MAP, f"must have {which}, too"
     advertised = listeners["advertised.listeners"] or listeners["listeners"]
     source = "advertised.listeners" if listeners["advertised.listeners"] else "listeners"
-    # Controllers are reached by the quorum's list, not by where they listen.
+    # A controller listener may bind 0.0.0.0, because other nodes take its address from the list of voters.
     if any(one.host == "0.0.0.0" and (source != "listeners" or one.name not in controllers) for one in advertised):
         yield source, "0.0.0.0 cannot be advertised; give the address by which clients reach the node"
     if roles != {"controller"}:
         names = [one.name for one in advertised if one.name not in controllers]
         if not names:
-            yield "listeners", "must have one for clients, beside those of controllers"
+            yield "listeners", "must have a listener for clients, in addition to the controller listeners"
             return
         if not set(names) <= set(bound):
             yield "advertised.listeners", f"must only have names of listeners ({', '.join(bound)})"
             return
-        yield from _between_brokers(settings, names, protocols)
+        yield from _inter_broker_errors(settings, names, protocols)
     else:
-        yield from _between_brokers(settings, None, protocols)
+        yield from _inter_broker_errors(settings, None, protocols)
 
 
-def _between_brokers(
+def _inter_broker_errors(
     settings: Settings, advertised: list[str] | None, protocols: dict[str, str]
 ) -> Iterator[tuple[str, str]]:
-    """How brokers reach each other, which controllers must know, too. advertised: None for a controller alone."""
+    """Check the inter-broker listener. Kafka also checks it on an isolated controller (`advertised` is None)."""
     inter, protocol = "inter.broker.listener.name", "security.inter.broker.protocol"
     if settings.is_given(inter) and not settings.text(inter):
         yield inter, "must not be empty"
         return
     if settings.is_given(inter) and settings.is_given(protocol):
-        yield inter, f"cannot be used with {protocol}; take one of them out"
+        yield inter, f"cannot be used with {protocol}; remove one of them"
         return
     name = (settings.text(inter) or settings.text(protocol)).upper()
     if settings.is_given(inter) and name not in protocols:
@@ -130,17 +129,17 @@ def _between_brokers(
     if advertised is not None and name not in advertised:
         yield (inter if settings.is_given(inter) else protocol if settings.is_given(protocol) else
                "advertised.listeners" if settings.is_given("advertised.listeners") else "listeners",
-               f"brokers reach each other by {name}, which must be one of the advertised listeners "
-               f"({', '.join(advertised)}); {inter} chooses it")
+               f"the inter-broker listener {name} must be one of the advertised listeners "
+               f"({', '.join(advertised)}); choose it with {inter}")
         return
     plane = "control.plane.listener.name"
     others = {*(advertised or ())} - {name}
     if settings.knows(plane) and settings.is_given(plane) and settings.text(plane).upper() not in others:
-        yield plane, f"must be an advertised listener other than {name}, by which brokers reach each other"
+        yield plane, f"must be an advertised listener other than the inter-broker listener {name}"
     if (protocols[name] if settings.is_given(inter) else name).startswith("SASL"):
         mechanism = settings.text("sasl.mechanism.inter.broker.protocol")
-        of_listener, of_all = f"listener.name.{name.lower()}.sasl.enabled.mechanisms", "sasl.enabled.mechanisms"
-        source = of_listener if settings.list(of_listener) else of_all
+        per_listener, default = f"listener.name.{name.lower()}.sasl.enabled.mechanisms", "sasl.enabled.mechanisms"
+        source = per_listener if settings.list(per_listener) else default
         enabled = settings.list(source)
         if mechanism not in enabled:
             yield ("sasl.mechanism.inter.broker.protocol",
@@ -148,7 +147,7 @@ def _between_brokers(
 
 
 def _protocols(settings: Settings, is_kraft: bool, controllers: list[str]) -> dict[str, str]:
-    """Listener's name -> its security protocol. Without a map of its own, KRaft adds its controllers' listeners."""
+    """Return listener name -> security protocol. Without an explicit map, KRaft adds its controller listeners."""
     protocols = {}
     for entry in settings.list(_MAP):
         name, _, protocol = entry.rpartition(":")

@@ -1,7 +1,8 @@
-"""What Kafka 3.9 demands of a broker on ZooKeeper before and during a migration to KRaft (KIP-866).
+"""Checks a ZooKeeper-mode broker's file against Kafka 3.9's preconditions for a migration to KRaft (KIP-866).
 
 The sources are KafkaConfig.validateValues with zookeeper.metadata.migration.enable, and "ZooKeeper to KRaft Migration"
-in the manual. What the operator adds for the migration itself, such as the quorum's address, is not checked here.
+in Kafka's documentation. The settings that the operator adds for the migration, such as the quorum's address, are not
+checked.
 """
 
 from collections.abc import Iterator
@@ -13,19 +14,19 @@ from fencepost.model.configuration.node import NodeShape
 from fencepost.model.configuration.values import STANDARD_AUTHORIZER, protocol_version
 
 PROTOCOL_VERSION = "inter.broker.protocol.version"
-#: The protocol versions that brought the migration, metadata transactions and directory assignment (KIP-858), and the
-#: one that the manual asks for.
-_MIGRATION, _TRANSACTIONS, _DIRECTORIES, _MANUAL = (3, 4, 0), (3, 6, 1), (3, 7, 2), (3, 9, 0)
+#: The protocol versions that added migration, metadata transactions and directory assignment (KIP-858), and the version
+#: that Kafka's documentation requires.
+_MIGRATION, _TRANSACTIONS, _DIRECTORIES, _DOCUMENTED = (3, 4, 0), (3, 6, 1), (3, 7, 2), (3, 9, 0)
 _UPGRADE = f"set {PROTOCOL_VERSION}=3.9 and restart the brokers first"
 _OWN_ID = ("set broker.id to the id in the broker's meta.properties, and reserved.broker.max.id to at least that "
            "number")
 
 
 class Precondition(NamedTuple):
-    """A setting that needs a change or attention.
+    """A setting that needs a change or attention before a migration.
 
-    name: the property. setting: it as the user wrote it. origin: the file and line.
-    blocks: Kafka refuses to migrate with it. problem: what Kafka does. remedy: what to do.
+    name: the property. setting: `name=value` as the user wrote it. origin: the file and line.
+    blocks: Kafka refuses to migrate with it. problem: what Kafka does. remedy: what the user should do.
     """
 
     name: str
@@ -46,7 +47,7 @@ _Found = Iterator[tuple[str, bool, str, str]]
 
 
 def migration_preconditions(given: GivenProperties, node: NodeShape) -> list[Precondition]:
-    """What the file of one broker on ZooKeeper does not meet, blocking settings first."""
+    """Return the preconditions that one broker's file does not meet. Blocking ones come first."""
     found = []
     for name, blocks, problem, remedy in (*_protocol(given, node), *_broker_id(given, node), *_for_kraft(given)):
         item = given.items.get(name)
@@ -56,12 +57,12 @@ def migration_preconditions(given: GivenProperties, node: NodeShape) -> list[Pre
 
 
 def _protocol(given: GivenProperties, node: NodeShape) -> _Found:
-    version = protocol_version(given.modelled.get(PROTOCOL_VERSION, "")) or _MANUAL
+    version = protocol_version(given.modelled.get(PROTOCOL_VERSION, "")) or _DOCUMENTED
     if version < _MIGRATION:
         yield PROTOCOL_VERSION, True, "a broker does not start in migration mode below 3.4", _UPGRADE
     elif version < _TRANSACTIONS:  # KAFKA-17457
         yield PROTOCOL_VERSION, True, "a controller of Kafka 3.9 does not begin a migration below 3.6", _UPGRADE
-    elif version < _MANUAL:
+    elif version < _DOCUMENTED:
         yield PROTOCOL_VERSION, False, "the quorum accepts only brokers whose version is its metadata.version", _UPGRADE
     if node.log_directories == 1:
         return
@@ -75,7 +76,7 @@ def _protocol(given: GivenProperties, node: NodeShape) -> _Found:
 
 
 def _broker_id(given: GivenProperties, node: NodeShape) -> _Found:
-    """KAFKA-17543. A file without an id may be a template, so that alone blocks nothing."""
+    """Check for a generated broker id (KAFKA-17543). A file without an id may be a template, so it does not block."""
     if node.node_id == -1:
         name = "broker.id" if "broker.id" in given.items else "node.id"
         yield name, True, "a broker with a generated id does not start in migration mode", _OWN_ID
@@ -88,7 +89,7 @@ def _broker_id(given: GivenProperties, node: NodeShape) -> _Found:
 
 
 def _for_kraft(given: GivenProperties) -> _Found:
-    """What a broker on ZooKeeper may have, and one in KRaft mode may not."""
+    """Check for settings that are valid in ZooKeeper mode but not in KRaft mode."""
     listener, authorizer = given.items.get("control.plane.listener.name"), given.items.get("authorizer.class.name")
     if listener is not None and listener.value:
         yield listener.name, False, "a broker in KRaft mode does not start with it", "remove it in step 4"

@@ -1,29 +1,29 @@
-"""The configuration that the model uses, under Kafka's own property names.
+"""The properties that the model uses, as dataclasses.
 
-Each field's metadata holds the property's name, the unit of Kafka's value, Kafka's default, the campaign profile's
-value and the lower bound. Fields are in the model's units: times in microseconds. Properties that begin with
-`fencepost.` are constants of Kafka's code that it gives no name to, or a behaviour that differs between versions.
+Fields are in the model's units, so times are in microseconds. A field's metadata has Kafka's property name, Kafka's
+unit, the lower bound, and the value in the campaign profile. The field's default is Kafka's default. A property that
+starts with `fencepost.` is a constant in Kafka's code, or a behaviour that differs between versions.
 
-The campaign profile keeps Kafka's ratios and makes time-outs about a tenth, so that 30 virtual seconds hold many
-fail-overs.
+The campaign profile divides timeouts by about 10 and keeps their ratios, so that 30 virtual seconds include many
+failovers.
 """
 
 from dataclasses import Field, dataclass, field
 from typing import Any
 
-#: What Kafka counts in bytes and the model in records: one record's size.
+#: The assumed size of a record. Kafka's limits count bytes, and the model counts records.
 BYTES_PER_RECORD = 64
-#: How Kafka writes that something is never due: the largest number of 64 bits.
+#: Kafka's value for "never": Long.MAX_VALUE.
 NEVER = 2**63 - 1
 
 
 def _ms(name: str, default: int | float | None, campaign: int | float | None = None, low: int = 0) -> Any:
-    """A property in milliseconds, kept in microseconds; None where Kafka's default is to have no value."""
+    """A property in milliseconds, stored in microseconds. The default is None if Kafka has no default."""
     return _property(name, "ms", default, campaign, low, 1000)
 
 
 def _us(name: str) -> Any:
-    """What a piece of work takes, in microseconds: nothing, unless a user says otherwise."""
+    """The CPU time of a piece of work, in microseconds. The default is 0."""
     return _property(name, "us", 0, None, 0, 1)
 
 
@@ -71,7 +71,7 @@ class KafkaConfig:
     raft_shutdown_timeout_us: int = _ms("fencepost.raft.shutdown.timeout.ms", 5000, 500)
     raft_prevote: bool = _flag("fencepost.raft.prevote", True)
     quorum_dynamic: bool = _flag("fencepost.quorum.dynamic", False)
-    # Nobody waits for the records that an idle controller writes: their interval needs no tenth.
+    # Nothing waits for an idle controller's NoOpRecords, so the campaign profile does not shorten their interval.
     metadata_max_idle_interval_us: int = _ms("metadata.max.idle.interval.ms", 500, 500)
     metadata_log_max_record_bytes_between_snapshots: int = _number(
         "metadata.log.max.record.bytes.between.snapshots", 20 * 1024 * 1024, 75 * BYTES_PER_RECORD, low=1)
@@ -113,11 +113,11 @@ class KafkaConfig:
     replica_fetch_max_bytes: int = _number("replica.fetch.max.bytes", 1_048_576)
     truncation_on_fetch: bool = _flag("fencepost.replica.truncation.on.fetch", True)
     replica_high_watermark_checkpoint_interval_us: int = _ms("replica.high.watermark.checkpoint.interval.ms", 5000, 500)
-    # What a broker syncs to its disk by itself; its followers' copies are what Kafka relies on
+    # Flushing. By default a broker never syncs its log, because Kafka relies on replication.
     log_flush_interval_messages: int = _number("log.flush.interval.messages", NEVER, low=1)
     log_flush_interval_us: int | None = _ms("log.flush.interval.ms", None)
     log_flush_scheduler_interval_us: int = _ms("log.flush.scheduler.interval.ms", NEVER)
-    # How many entries log.dirs has, and the index of the one with KRaft's metadata log; -1 for a metadata.log.dir apart
+    # The number of log.dirs, and the index of the one with KRaft's metadata log (-1: a separate metadata.log.dir)
     log_directories: int = _number("fencepost.log.directories", 1, low=1)
     metadata_log_directory: int = _number("fencepost.metadata.log.directory", 0, low=-1)
     # Consumer groups
@@ -135,26 +135,26 @@ class KafkaConfig:
         "authorizer.class.name", "", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
     allow_everyone_if_no_acl_found: bool = _flag("allow.everyone.if.no.acl.found", False, True)
     super_users: str = _text("super.users", "User:admin")
-    # What work takes a process, beside the time that messages and disks take: a partition's metadata that is decided,
-    # told or taken over; a replica that begins to lead or follow; a znode that the controller has read or written
+    # CPU time, on top of network and disk time: to compute, send or apply one partition's metadata; to make one replica
+    # a leader or follower; for the controller to read or write one znode
     partition_metadata_work_us: int = _us("fencepost.work.partition.metadata.us")
     replica_role_work_us: int = _us("fencepost.work.replica.role.us")
     controller_znode_work_us: int = _us("fencepost.work.controller.znode.us")
 
     @property
     def super_user_names(self) -> tuple[str, ...]:
-        """The principals that pass whatever ACLs say."""
+        """The principals that bypass ACLs."""
         return tuple(user.strip() for user in self.super_users.split(";") if user.strip())
 
     @property
     def administrator(self) -> str:
-        """Who administers the cluster and reads its logs in the end: the first super user."""
+        """The principal that administers the cluster and does the final reads: the first super user."""
         return (*self.super_user_names, "User:admin")[0]
 
 
 @dataclass(frozen=True, slots=True)
 class ClientConfig:
-    """The producers', consumers' and administration clients' configuration."""
+    """The configuration of producers, consumers and admin clients."""
 
     acks: str = _text("acks", "all")
     enable_idempotence: bool = _flag("enable.idempotence", True)
@@ -174,21 +174,22 @@ class ClientConfig:
 
     @property
     def required_acks(self) -> int:
-        """-1 for all in-sync replicas, 1 for the leader, 0 for nobody."""
+        """`acks` as it is sent in a produce request: -1 (all), 1 or 0."""
         return -1 if self.acks == "all" else int(self.acks)
 
     def backoff_us(self, failures: int) -> int:
-        """How long to wait after so many failures in a row before this one (KIP-580, without its jitter)."""
+        """Return the retry backoff after this many earlier consecutive failures (KIP-580, without jitter)."""
         return min(self.retry_backoff_us << min(failures, 16), max(self.retry_backoff_us, self.retry_backoff_max_us))
 
 
 @dataclass(frozen=True, slots=True)
 class OldConsumerConfig:
-    """The configuration of the consumer before 0.9 (kafka.consumer.ConsumerConfig of 0.8.2), and whether it is used.
+    """The configuration of the consumer before Kafka 0.9 (kafka.consumer.ConsumerConfig in 0.8.2).
 
-    offsets_storage: "kafka" or "zookeeper". "kafka" without dual commit is today's consumer, whose group a coordinator
-    keeps; the others keep their group in ZooKeeper. (Then the default was "zookeeper", and dual commit was on with
-    "kafka".) offset_fencing: what that consumer lacked: a claim that fences former owners, and conditional writes.
+    offsets_storage: "kafka" or "zookeeper". "kafka" without dual commit selects the current consumer, which uses a
+    group coordinator. All other combinations keep the group in ZooKeeper. In 0.8.2 the default was "zookeeper", and
+    "kafka" enabled dual commit by default.
+    offset_fencing: adds what the old consumer lacked: a claim that fences former owners, and conditional writes.
     """
 
     offsets_storage: str = _text("offsets.storage", "kafka")
@@ -200,19 +201,19 @@ class OldConsumerConfig:
 
     @property
     def is_used(self) -> bool:
-        """Whether clients consume as before 0.9."""
+        """Whether the clients use the consumer before Kafka 0.9."""
         return self.offsets_storage == "zookeeper" or self.dual_commit_enabled
 
 
 @dataclass(frozen=True, slots=True)
 class ZooKeeperConfig:
-    """A ZooKeeper server's configuration (zoo.cfg, defaults of 3.8), and what its clients' library fixes.
+    """A ZooKeeper server's configuration (zoo.cfg, with the defaults of 3.8), and a constant of the client library.
 
-    Session time-outs that clients ask for are forced into 2 to 20 ticks, or what is set instead of either (-1: nothing
-    is). A client that has tried every server waits
-    for `client_spin_delay_us` before the next round, and up to as long before any attempt but its first.
-    `read_work_us` is what a read takes the server that answers it, and `child_work_us` what each name in a list of
-    children adds; `write_work_us` is what a write takes the leader.
+    min_session_timeout_us, max_session_timeout_us: the limits of a session timeout. -1 means 2 and 20 ticks.
+    client_spin_delay_us: a client's pause after trying all servers, and the limit of its random pause before a
+    reconnect.
+    read_work_us, child_work_us: a server's CPU time for a read, and for each name in a list of children.
+    write_work_us: the leader's CPU time for a write.
     """
 
     tick_time_us: int = _ms("tickTime", 3000, 200, low=2)
@@ -226,13 +227,13 @@ class ZooKeeperConfig:
     client_spin_delay_us: int = _ms("fencepost.zookeeper.client.spin.delay.ms", 1000, 100)
 
     def session_timeout_us(self, asked_us: int) -> int:
-        """The time-out that a client gets which asks for one, in microseconds."""
+        """Return the session timeout that a client gets if it requests `asked_us`."""
         shortest_us, longest_us = self.session_bounds_us
         return max(shortest_us, min(longest_us, asked_us))
 
     @property
     def session_bounds_us(self) -> tuple[int, int]:
-        """The shortest and the longest time-out that a client gets."""
+        """The shortest and the longest session timeout."""
         return (
             2 * self.tick_time_us if self.min_session_timeout_us < 0 else self.min_session_timeout_us,
             20 * self.tick_time_us if self.max_session_timeout_us < 0 else self.max_session_timeout_us)
@@ -242,7 +243,7 @@ class ZooKeeperConfig:
 
 
 def field_text(item: "Field[Any]", value: Any) -> str:
-    """A value of a configuration's field as properties files write it; nothing for no value."""
+    """Format a field's value as it would be written in a properties file. None becomes ""."""
     metadata = item.metadata
     if value is None:
         return ""

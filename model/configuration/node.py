@@ -1,4 +1,4 @@
-"""A server.properties file as a whole: what it sets, what Kafka would refuse it for, and what it says of its node."""
+"""Reads one server.properties file: its settings, its errors, and the node that it describes."""
 
 import contextlib
 from collections.abc import Iterable
@@ -14,13 +14,15 @@ from fencepost.model.configuration.values import refused, whole_number
 
 @dataclass(frozen=True, slots=True)
 class NodeShape:
-    """What a file says about its node, and through it about the cluster.
+    """A node, and a part of its cluster, as one file describes them. A value is None if the file does not say.
 
-    roles: broker, controller or both; none on ZooKeeper, or where the file does not say. node_id: None where the file
-    does not say. combined: whether the node has both roles, controllers: how many there are; None likewise.
-    voters: the ids of controller.quorum.voters, in order. rack: broker.rack, or None.
-    zookeepers: the different host:port entries of zookeeper.connect.
-    log_directories: how many log.dirs it has. metadata_directory: which of them has the metadata log; -1 for none.
+    roles: broker, controller or both. Empty in ZooKeeper mode, or if the file does not say.
+    combined: whether the node has both roles.
+    controllers: the number of controllers in the cluster.
+    voters: the sorted ids in controller.quorum.voters.
+    zookeepers: the distinct host:port entries of zookeeper.connect.
+    log_directories: the number of entries in log.dirs.
+    metadata_directory: the index of the entry with the metadata log, or -1 for a separate directory.
     """
 
     roles: frozenset[str] = frozenset()
@@ -35,7 +37,7 @@ class NodeShape:
 
 
 def mode_of(properties: Iterable[Property]) -> str | None:
-    """The mode that the node of a file is for: `kraft` with process.roles, `zk` with zookeeper.connect alone."""
+    """Return a file's mode: `kraft` if it has process.roles, `zk` if it has only zookeeper.connect, or None."""
     values = {item.name: item.value for item in properties}
     if values.get("process.roles"):
         return "kraft"
@@ -43,9 +45,9 @@ def mode_of(properties: Iterable[Property]) -> str | None:
 
 
 def read_server_file(properties: Iterable[Property], mode: str) -> tuple[GivenProperties, NodeShape]:
-    """Read a file as the release that the mode follows reads it; if that would not start, as another with that mode.
+    """Read a file like the release that the mode follows. If that rejects a KRaft file, try the other releases.
 
-    Raises PropertyError, a line for each thing for which the release would refuse to start.
+    Raises PropertyError with one line for each reason why the mode's release would not start.
     """
     listed, followed = list(properties), RELEASE_OF_MODE[mode]
     try:
@@ -55,19 +57,19 @@ def read_server_file(properties: Iterable[Property], mode: str) -> tuple[GivenPr
     for release in RELEASES if mode == "kraft" else ():
         with contextlib.suppress(PropertyError):
             given, shape = read_as(listed, mode, release)
-            given.remarks += [f"{line}, says Kafka {followed}; {release} starts with this file"
+            given.remarks += [f"{line} (in Kafka {followed}); Kafka {release} starts with this file"
                               for line in refused_by_followed.lines()]
             return given, shape
     raise refused_by_followed
 
 
 def read_as(properties: Iterable[Property], mode: str, release: str) -> tuple[GivenProperties, NodeShape]:
-    """Read a file as one release reads it. Raises PropertyError as `read_server_file`."""
+    """Read a file like one release of Kafka. Raises PropertyError like `read_server_file`."""
     given = classify_file(properties, "broker", release)
     voters = _voters(given)
-    given.wrong += startup_refusals(given, release)
-    if given.wrong:
-        raise PropertyError(*given.wrong)
+    given.errors += startup_refusals(given, release)
+    if given.errors:
+        raise PropertyError(*given.errors)
     settings = Settings(given, release)
     if mode == "kraft" and not voters:
         _note_dynamic_quorum(given)
@@ -79,13 +81,13 @@ def read_as(properties: Iterable[Property], mode: str, release: str) -> tuple[Gi
 
 
 def _directory_names(given: GivenProperties) -> list[str]:
-    """The entries of log.dirs, or else of log.dir; empty if the file has neither."""
+    """Return the entries of log.dirs, or else of log.dir, or [] if the file has neither."""
     listed = _known_text(given, "log.dirs") or _known_text(given, "log.dir")
     return [entry.strip().rstrip("/") for entry in listed.split(",") if entry.strip()]
 
 
 def _log_directories(given: GivenProperties) -> tuple[int, int]:
-    """How many there are, and the index of the one with the metadata log: the first, unless metadata.log.dir is set."""
+    """Return the number of log directories, and the index of the one with the metadata log."""
     listed, metadata = _directory_names(given), _known_text(given, "metadata.log.dir").rstrip("/")
     if len(listed) < 2 or not metadata:
         return len(listed) or 1, 0
@@ -93,20 +95,20 @@ def _log_directories(given: GivenProperties) -> tuple[int, int]:
 
 
 def _known_text(given: GivenProperties, name: str) -> str:
-    """A property's value; empty if it is missing, or has a variable in it."""
+    """Return a property's value, or "" if it is missing or Kafka resolves it at startup."""
     item = given.items.get(name)
-    return "" if item is None or given.is_filled_in(item) else item.value.strip()
+    return "" if item is None or given.is_resolved(item) else item.value.strip()
 
 
 def zookeeper_servers(connect: str) -> tuple[str, ...]:
-    """The different servers of a connect string, each as host:port. The chroot begins at the first slash."""
+    """Return the distinct servers of a connect string as host:port. The chroot, after the first slash, is ignored."""
     entries = [entry.strip().lower() for entry in connect.partition("/")[0].split(",")]
     with_ports = [entry if ":" in entry.rpartition("]")[2] else f"{entry}:2181" for entry in entries if entry]
     return () if "${" in connect.partition("/")[0] else tuple(dict.fromkeys(with_ports))
 
 
 def _note_dynamic_quorum(given: GivenProperties) -> None:
-    """Who names bootstrap servers and no voters has them in the log: such a node is formatted with kraft.version 1."""
+    """Enable the dynamic quorum (kraft.version 1) for a file that has bootstrap servers instead of voters."""
     item = given.items.get("controller.quorum.bootstrap.servers")
     if item is not None and item.value and DYNAMIC_QUORUM not in given.modelled:
         given.modelled[DYNAMIC_QUORUM] = "true"
@@ -114,7 +116,10 @@ def _note_dynamic_quorum(given: GivenProperties) -> None:
 
 
 def _bootstrap_controllers(settings: Settings) -> int | None:
-    """How many controllers the bootstrap servers show: one name can stand for all of them, but not this machine's."""
+    """Return the number of controllers among the bootstrap servers, or None if unknown.
+
+    A single name other than localhost may stand for several controllers, so then the number is unknown.
+    """
     try:
         servers = settings.list("controller.quorum.bootstrap.servers")
     except Unreadable:
@@ -134,9 +139,9 @@ def _node_id(settings: Settings) -> int | None:
 
 
 def _voters(given: GivenProperties) -> tuple[int, ...]:
-    """The ids of the voters; refuses what is no list of them."""
+    """Return the sorted ids in controller.quorum.voters. Reject the property if it is malformed."""
     item = given.items.get("controller.quorum.voters")
-    if item is None or not item.value or given.is_filled_in(item):
+    if item is None or not item.value or given.is_resolved(item):
         return ()
     voters = set()
     for entry in filter(None, (part.strip() for part in item.value.split(","))):

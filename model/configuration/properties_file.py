@@ -1,8 +1,10 @@
-"""Java's properties format, as Kafka's own files are written in it.
+r"""Parses Java's properties format, which Kafka's configuration files use.
 
-Comments begin with `#` or `!`; a name ends at the first `=`, `:` or blank; a backslash at the end joins the next line,
-whose leading blanks are dropped; `\\t \\n \\r \\f \\uXXXX` are escapes and every other escaped character is itself. A
-name that is given twice has its last value, as in Java.
+- A comment starts with `#` or `!`.
+- A name ends at the first `=`, `:` or whitespace.
+- A backslash at the end of a line continues it on the next line, whose leading whitespace is dropped.
+- `\t \n \r \f \uXXXX` are escapes. Any other escaped character stands for itself.
+- If a name occurs twice, its last value applies.
 """
 
 from collections.abc import Iterator
@@ -18,19 +20,19 @@ _ESCAPES = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
 
 
 class PropertyError(InputError):
-    """Properties are refused: one line for each, which names it and what it must be."""
+    """Invalid properties. Each argument is one line that names a property and says what it must be."""
 
     def __str__(self) -> str:
         return "\n".join(self.lines())
 
     def lines(self) -> list[str]:
-        """One for each property."""
+        """Return the error lines with normalised whitespace."""
         return [" ".join(str(line).split()) for line in self.args]
 
 
 @dataclass(frozen=True, slots=True)
 class Property:
-    """One property as given; `origin` says where ("server.properties line 12")."""
+    """One property. `origin` says where it was set, such as "server.properties line 12"."""
 
     name: str
     value: str
@@ -38,12 +40,12 @@ class Property:
 
 
 def read_properties_file(path: Path) -> list[Property]:
-    """The properties of a file, in order. Raises PropertyError when it cannot be read."""
+    """Return the properties of a file in order. Raises PropertyError if it cannot be read."""
     return parse_properties(read_text(path), str(path))
 
 
 def read_text(path: Path) -> str:
-    """The text of a file. Raises PropertyError when it cannot be read, or has more than MOST_BYTES."""
+    """Return the text of a file. Raises PropertyError if it cannot be read or is larger than MAX_FILE_BYTES."""
     try:
         with path.open("rb") as file:
             content = file.read(MAX_FILE_BYTES + 1)
@@ -54,12 +56,12 @@ def read_text(path: Path) -> str:
     try:
         return decoded(content)
     except UnicodeDecodeError:
-        # What Java itself assumes.
+        # Java's default encoding for properties files.
         return content.decode("latin-1")
 
 
 def parse_properties(text: str, source: str) -> list[Property]:
-    """The properties of a text, in order; `source` names it in origins and errors."""
+    """Return the properties of a text in order. `source` names the text in origins and errors."""
     properties = []
     for number, line in _logical_lines(text):
         origin = f"{source} line {number}"
@@ -69,7 +71,7 @@ def parse_properties(text: str, source: str) -> list[Property]:
 
 
 def _logical_lines(text: str) -> Iterator[tuple[int, str]]:
-    """Lines joined over their continuations, without comments and blank ones, with the number of the first."""
+    """Yield (first line number, line with its continuations joined). Skip comments and blank lines."""
     joined: list[str] = []
     first = 0
     for number, line in enumerate(text.replace("\r\n", "\n").replace("\r", "\n").split("\n"), 1):
@@ -88,12 +90,12 @@ def _logical_lines(text: str) -> Iterator[tuple[int, str]]:
 
 
 def _continues(line: str) -> bool:
-    """Whether the line ends with an odd number of backslashes."""
+    """Return whether the line ends with an odd number of backslashes."""
     return (len(line) - len(line.rstrip("\\"))) % 2 == 1
 
 
 def _split(line: str) -> tuple[str, str]:
-    """Name and value, still escaped."""
+    """Return the name and the value, both still escaped."""
     end = 0
     while end < len(line) and line[end] not in "=:" + _BLANKS:
         end += 2 if line[end] == "\\" else 1

@@ -1,4 +1,4 @@
-"""How many nodes a cluster has, their ids and their racks."""
+"""The shape of a cluster: the number of nodes, their ids and their racks."""
 
 from dataclasses import dataclass
 
@@ -10,12 +10,12 @@ MAX_ZOOKEEPERS = 7
 
 @dataclass(frozen=True, slots=True)
 class Shape:
-    """How many nodes of each kind; `combined` makes each of the `controllers` a broker too.
+    """The number of nodes of each kind. With `combined`, each controller is also a broker.
 
-    KRaft mode has no ZooKeeper servers, and ZooKeeper mode no controllers but the brokers.
-    own_broker_ids, own_controller_ids: the ids of a user's own nodes, one for each; without them nodes are counted.
-    racks: `broker.rack` of each broker in the order of `broker_ids`, None for one without; empty without racks.
-    controller_racks, zookeeper_racks: the same for isolated controllers and ZooKeeper servers. Only faults use them.
+    KRaft mode ignores `zookeepers`. ZooKeeper mode ignores `controllers`, because a broker is the controller.
+    own_broker_ids, own_controller_ids: the ids from the user's files, one per node. If empty, nodes are numbered.
+    racks: each broker's `broker.rack` or None, in the order of `broker_ids`. Empty if there are no racks.
+    controller_racks, zookeeper_racks: the racks of isolated controllers and ZooKeeper servers. Only faults use them.
     """
 
     controllers: int = 3
@@ -30,21 +30,21 @@ class Shape:
     zookeeper_racks: tuple[str | None, ...] = ()
 
     def controller_ids(self) -> tuple[int, ...]:
-        """Combined nodes are the first brokers; isolated controllers count from 101."""
+        """Return the ids of the first brokers if `combined`. Isolated controllers are numbered from 101 by default."""
         if self.combined:
             return self.broker_ids()[:self.controllers]
         return self.own_controller_ids or tuple(range(FIRST_CONTROLLER_ID, FIRST_CONTROLLER_ID + self.controllers))
 
     def broker_ids(self) -> tuple[int, ...]:
-        """Brokers count from 1."""
+        """Return the brokers' ids, numbered from 1 by default."""
         return self.own_broker_ids or tuple(range(1, 1 + self.brokers))
 
     def zookeeper_ids(self) -> tuple[int, ...]:
-        """ZooKeeper servers count from 201."""
+        """Return the ZooKeeper servers' ids, numbered from 201."""
         return tuple(range(FIRST_ZOOKEEPER_ID, FIRST_ZOOKEEPER_ID + self.zookeepers))
 
     def client_ids(self) -> tuple[int, ...]:
-        """Clients' nodes count from 1001."""
+        """Return the clients' node ids, numbered from 1001."""
         return tuple(range(FIRST_CLIENT_ID, FIRST_CLIENT_ID + self.clients))
 
     def node_racks(self) -> dict[int, str]:

@@ -1,7 +1,7 @@
-"""What Kafka refuses when it starts although each value is a good one: KafkaConfig's own checks of 3.9 and 4.x.
+"""Kafka's startup checks across several properties (KafkaConfig in 3.9 and 4.x).
 
-Two things are taken that Kafka would not start with, for the model has no need of them: a file that says neither
-process.roles nor zookeeper.connect (settings without a node), and a controller without `listeners`.
+Two kinds of file are accepted although Kafka would not start, because the model does not need the missing properties: a
+file with neither process.roles nor zookeeper.connect, and a controller's file without `listeners`.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -12,29 +12,29 @@ from fencepost.model.configuration.listeners import listener_refusals
 from fencepost.model.configuration.settings import Settings, Unreadable
 from fencepost.model.configuration.values import ACL_AUTHORIZERS, whole_number
 
-#: (property, what is wrong with it)
+#: (property, error)
 Refusals = Iterator[tuple[str, str]]
 
 
 def startup_refusals(given: GivenProperties, release: str) -> list[str]:
-    """The reasons for which that release would not start with the file, a line each."""
-    return refusals(given, Settings(given, release), (_log, _replication, _groups, _network, _read_later, _node))
+    """Return one line for each reason why this release would not start with the file."""
+    return refusals(given, Settings(given, release), (_log, _replication, _groups, _network, _checked_on_use, _node))
 
 
 def refusals(given: GivenProperties, settings: Settings, checks: Iterable[Callable[[Settings], Refusals]]) -> list[str]:
-    """What the checks refuse, a line each."""
-    return [_told(given, name, words) for check in checks for name, words in _found(check, settings)]
+    """Run the checks and return their errors, one line each."""
+    return [_error_line(given, name, words) for check in checks for name, words in _found(check, settings)]
 
 
 def _found(check: Callable[[Settings], Refusals], settings: Settings) -> Refusals:
-    """What a check refuses, up to the first value that cannot be read here."""
+    """Yield a check's errors. Stop at the first value that cannot be checked."""
     try:
         yield from check(settings)
     except Unreadable:
         return
 
 
-def _told(given: GivenProperties, name: str, words: str) -> str:
+def _error_line(given: GivenProperties, name: str, words: str) -> str:
     item = given.items.get(name)
     if item is None:
         return f"{given.source}: {name}: {words}"
@@ -54,7 +54,7 @@ def _log(settings: Settings) -> Refusals:
             break
     source = "log.dirs" if settings.is_given("log.dirs") else "log.dir"
     if not settings.list(source):
-        yield source, "must name a folder"
+        yield source, "must name a directory"
     buffer, threads = settings.number("log.cleaner.dedupe.buffer.size"), settings.number("log.cleaner.threads")
     if threads == 0:
         yield "log.cleaner.threads", "must be at least 1"
@@ -70,7 +70,7 @@ def _replication(settings: Settings) -> Refusals:
 
 
 def _order(settings: Settings, low: str, high: str) -> tuple[str, str] | None:
-    """What is wrong where the value of `low` is above that of `high`."""
+    """Return (property, error) if the value of `low` is above that of `high`, or else None."""
     lower, higher = settings.number(low), settings.number(high)
     if lower is None or higher is None or lower <= higher:
         return None
@@ -80,7 +80,7 @@ def _order(settings: Settings, low: str, high: str) -> tuple[str, str] | None:
 
 
 def _groups(settings: Settings) -> Refusals:
-    """Groups of the new protocols keep their time-outs between bounds of their own."""
+    """Check that the timeouts of consumer, share and streams groups are within their minimum and maximum."""
     for kind in ("consumer", "share", "streams"):
         for what in ("heartbeat.interval.ms", "session.timeout.ms"):
             low, value, high = (f"group.{kind}.{part}{what}" for part in ("min.", "", "max."))
@@ -91,8 +91,8 @@ def _groups(settings: Settings) -> Refusals:
                     break
 
 
-def _read_later(settings: Settings) -> Refusals:
-    """What Kafka reads only after its ConfigDef has let it pass."""
+def _checked_on_use(settings: Settings) -> Refusals:
+    """Check the values that pass Kafka's ConfigDef and fail when they are used."""
     protocols = "group.coordinator.rebalance.protocols"
     if settings.is_given(protocols) and "classic" not in settings.list(protocols):
         yield protocols, "must have classic"
@@ -127,7 +127,7 @@ def _network(settings: Settings) -> Refusals:
 def _node(settings: Settings) -> Refusals:
     node, broker = settings.number("node.id"), settings.number("broker.id")
     if settings.is_given("node.id") and settings.is_given("broker.id") and node != broker:
-        yield "broker.id", f"must be the same as node.id ({node}); or take broker.id out"
+        yield "broker.id", f"must be the same as node.id ({node}); or remove broker.id"
     for server in settings.list("controller.quorum.bootstrap.servers"):
         if not server.rpartition(":")[0] or whole_number(server.rpartition(":")[2]) is None:
             yield "controller.quorum.bootstrap.servers", "must be a list of host:port"
@@ -156,7 +156,7 @@ def _node(settings: Settings) -> Refusals:
         if roles == ["broker"] and str(identity) in voters:
             yield source, f"must not be in controller.quorum.voters ({listed}) for a broker"
     if settings.knows("control.plane.listener.name") and settings.text("control.plane.listener.name"):
-        yield "control.plane.listener.name", "is for brokers on ZooKeeper; take it out"
+        yield "control.plane.listener.name", "is only for brokers in ZooKeeper mode; remove it"
     if settings.text("authorizer.class.name") in ACL_AUTHORIZERS:
         yield "authorizer.class.name", ("keeps its ACLs in ZooKeeper; with process.roles use "
                                         "org.apache.kafka.metadata.authorizer.StandardAuthorizer")

@@ -1,6 +1,6 @@
-"""What a value must be: by Kafka's own definition of its property, and by what the model can hold.
+"""Validates single values against Kafka's definition of the property and against the model's limits.
 
-A bad value is refused in one line that names the property, its value (unless that may be a secret) and what it must be.
+An error is one line with the property, its value (unless that may be a secret), and what the value must be.
 """
 
 import contextlib
@@ -20,37 +20,37 @@ from fencepost.model.configuration.known import (
 from fencepost.model.configuration.properties_file import Property, PropertyError
 
 STANDARD_AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-#: The one that keeps its ACLs in ZooKeeper, by its two names.
+#: The two names of the authorizer that keeps its ACLs in ZooKeeper.
 ACL_AUTHORIZERS = ("kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer")
 
 _BITS = {"short": 16, "int": 32, "long": 64}
 _PROTOCOL_VERSION = re.compile(r"(\d{1,2})\.(\d{1,2})(?:\.\d{1,2})*(?:-IV(\d{1,2}))?", re.ASCII)
 _LAST_INTERNAL_VERSION = 99
-#: Kafka's words for valid values: a range, "[0,...]" or "[1,...,9] or -1", and names, "(case insensitive) [a, b]".
+#: Kafka's notation for valid values: ranges ("[0,...]", "[1,...,9] or -1") and names ("(case insensitive) [a, b]").
 _RANGE = re.compile(r"\[(-?[\d.]+)?,?\.\.\.,?(-?[\d.]+)?\](?: or (-?\d+))?")
 _NAMES = re.compile(r"(\(case insensitive\) )?\[([^\[\]:]+)\]")
 
 
 def check_value(item: Property) -> int | bool | str:
-    """The value in the model's units (microseconds for times). Raises PropertyError when it cannot have that value."""
+    """Return the value in the model's units (microseconds for times). Raises PropertyError if it is invalid."""
     return _checked(item, modelled_fields()[TOPIC_PROPERTIES.get(item.name, item.name)])
 
 
 def check_old_consumer_value(item: Property) -> int | bool | str:
-    """As `check_value`, for a property of the consumer before 0.9."""
+    """Like `check_value`, for a property of the consumer before 0.9."""
     if item.name == "offsets.storage" and item.value not in ("kafka", "zookeeper"):
         raise refused(item, "kafka or zookeeper")
     return _checked(item, old_consumer_fields()[item.name])
 
 
 def check_defined(item: Property, definition: Definition) -> None:
-    """Refuse what Kafka's ConfigDef refuses. Classes are not looked for."""
+    """Raise PropertyError if Kafka's ConfigDef rejects the value. Does not check that a class exists."""
     if definition.kind == "boolean":
         check_flag(item)
     elif definition.kind in ("short", "int", "long", "double"):
-        _check_measure(item, definition)
+        _check_numeric(item, definition)
     elif (definition.valid == "non-empty string" or definition.kind == "class") and not item.value:
-        raise refused(item, "not empty")
+        raise refused(item, "non-empty")
     elif "-IV" in definition.valid:
         if not _is_version(item.value, definition.valid.strip("[]").split(", ")):
             raise refused(item, "a version such as 3.9, 2.6 or 2.7-IV1")
@@ -65,7 +65,7 @@ def check_defined(item: Property, definition: Definition) -> None:
 
 
 def _is_version(text: str, versions: list[str]) -> bool:
-    """Whether it is one of them: 3.9 and 3.9.1 stand for the last of 3.9 (MetadataVersion.fromVersionString)."""
+    """Return whether `text` names one of the versions. 3.9 and 3.9.1 both do (MetadataVersion.fromVersionString)."""
     short = ".".join(text.split(".")[:3 if text.startswith("0.") else 2])
     return any(version == short or version.startswith(f"{short}-") for version in versions)
 
@@ -74,8 +74,8 @@ def _listed(names: list[str]) -> str:
     return names[0] if len(names) == 1 else f"{', '.join(names[:-1])} or {names[-1]}"
 
 
-def _check_measure(item: Property, definition: Definition) -> None:
-    """A number of its type and in its range."""
+def _check_numeric(item: Property, definition: Definition) -> None:
+    """Check that the value is a number of the right type and in range."""
     number: float | None = whole_number(item.value)
     if definition.kind == "double":
         number = None
@@ -109,14 +109,14 @@ def _checked(item: Property, holder: "Field[Any]") -> int | bool | str:
 
 
 def check_flag(item: Property) -> bool:
-    """Whether it is set. Raises PropertyError when it is neither true nor false."""
+    """Return the boolean value. Raises PropertyError if it is neither true nor false."""
     if item.value.lower() not in ("true", "false"):
         raise refused(item, "true or false")
     return item.value.lower() == "true"
 
 
 def check_number(item: Property, metadata: Mapping[str, Any], highest: int) -> int:
-    """The number in the model's units, by its field's metadata. Raises PropertyError for none, or one out of range."""
+    """Return the number in the model's units. Raises PropertyError if it is not an integer or is out of range."""
     number = whole_number(item.value)
     if number is None or not metadata["low"] <= number <= highest:
         raise refused(item, f"a whole number from {metadata['low']} to {highest}{_unit_words(metadata['unit'])}")
@@ -139,7 +139,7 @@ def _check_text(item: Property) -> str:
 
 
 def protocol_version(text: str) -> tuple[int, int, int] | None:
-    """(major, minor, IV) of a version such as "2.7-IV1" or "0.10.2"; without an IV it is the last; None for others."""
+    """Parse a version such as "2.7-IV1" or "0.10.2" into (major, minor, IV), or None. The default IV is the last."""
     match = _PROTOCOL_VERSION.fullmatch(text)
     if match is None:
         return None
@@ -148,13 +148,13 @@ def protocol_version(text: str) -> tuple[int, int, int] | None:
 
 
 def whole_number(text: str) -> int | None:
-    """The number that a text is, or None when it is none or has 20 digits and more."""
+    """Parse an integer. Return None if the text is not one or has 20 or more digits."""
     digits = text[1:] if text[:1] in ("-", "+") else text
     return int(text) if digits.isascii() and digits.isdigit() and len(digits) < 20 else None
 
 
 def refused(item: Property, expected: str) -> PropertyError:
-    """The error that names the property, its value and what it must be."""
+    """Return the error that names the property, its value and what the value must be."""
     quoted = len(item.value) > 1 and item.value[0] == item.value[-1] and item.value[0] in "'\""
     return PropertyError(
-        f"{item.origin}: {shown(item)}: must be {expected}{'; take the quotes out' if quoted else ''}")
+        f"{item.origin}: {shown(item)}: must be {expected}{'; remove the quotes' if quoted else ''}")

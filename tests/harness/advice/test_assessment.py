@@ -343,7 +343,7 @@ def test_the_header_and_the_changes_are_about_the_given_topics(advise: Advise, t
         "unclean.leader.election.enable=true\n\tTopic: logs\tPartition: 0\tLeader: 1\tReplicas: 1,3\tIsr: 1,3\n"))
     text = " ".join(advise("full-restart,disk-during-maintenance", "--cluster-file", topics, "--brokers", 3,
                            changes=True, default_replication_factor="1")[1].split())
-    assert [part for part in ("default.replication.factor", "divided by", "at times 1 or 0") if part in text] == []
+    assert [part for part in ("default.replication.factor", "divided by", "sometimes 1 or 0") if part in text] == []
     assert "3 replicas for logs (is 2)" in text
     assert "(is true; a topic's own unclean.leader.election.enable=true overrides" in text
     assert "default.replication.factor=3" in advise("broker")[1]

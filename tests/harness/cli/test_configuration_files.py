@@ -55,7 +55,7 @@ def test_a_folder_has_a_file_for_each_node(files, tmp_path, capsys):
     assert spec.sources["default.replication.factor"].endswith("c1.properties line 6"), "b5 has another"
     said = capsys.readouterr().err
     assert "replica.lag.time.max.ms differs between nodes: 9000 in " in said
-    assert "the model has one value for all, replica.lag.time.max.ms=8000" in said
+    assert "the model has one value for all nodes and uses replica.lag.time.max.ms=8000" in said
     assert "min.insync.replicas differs" not in said
 
 
@@ -78,7 +78,7 @@ def test_files_of_some_of_the_brokers_are_taken(files, capsys):
                   files(a=f"broker.id=1\nzookeeper.connect=a:1\n{replicas}",
                         b=f"broker.id=2\nzookeeper.connect=a:1\n{replicas}")):
         assert spec_of(*each(paths))[0].shape.brokers == 3
-        assert "topics have 3 replicas, so the run has as many brokers; the files are those of " in (
+        assert "topics have 3 replicas, so the run has 3 brokers; the files describe only " in (
             capsys.readouterr().err)
 
 
@@ -157,7 +157,7 @@ def test_an_environment_fills_in_variables_and_wins_over_the_file(files, tmp_pat
     ("producer", "transactional.id=a", None),
     ("producer", "transactional.id=a\nacks=0", "needs enable.idempotence, which is off"),
     ("producer", "request.timeout.ms=130000", None),
-    ("producer", "delivery.timeout.ms=30000", "must be at least linger.ms and request.timeout.ms together (30005)"),
+    ("producer", "delivery.timeout.ms=30000", "must be at least linger.ms + request.timeout.ms (30005)"),
     ("consumer", "heartbeat.interval.ms=45000", "must be less than session.timeout.ms (45000)"),
     ("consumer", "group.protocol=consumer", None),
     ("consumer", "group.protocol=consumer\nsession.timeout.ms=9000", "cannot be set with group.protocol=consumer"),

@@ -117,7 +117,7 @@ def test_every_name_that_kafka_knows_is_accepted_with_its_default(release):
     for name, definition in definitions("broker", release).items():
         if definition.default:
             given_properties = classify_file([Property(name, definition.default, "f")], "broker", release)
-            assert not given_properties.wrong
+            assert not given_properties.errors
             assert not given_properties.plugins
 
 
@@ -227,9 +227,11 @@ def test_good_values_pass(text):
 
 def test_what_nobody_fills_in_is_taken_as_it_stands():
     assert refusal("num.partitions=${env:PARTITIONS}").endswith(
-        "Kafka takes ${...} as it stands, unless config.providers names its provider; --env-file can fill it in")
+        "Kafka reads ${...} as plain text unless config.providers names its provider; "
+        "use --env-file to give it a value")
     assert read("log.dirs=${DIRS}").remarks == [
-        "f.properties: Kafka takes ${...} as it stands, unless config.providers names its provider; here in log.dirs"]
+        "f.properties: Kafka reads ${...} as plain text unless config.providers names its provider; "
+        "this affects log.dirs"]
     assert "Kafka takes" not in " ".join(read("config.providers=env\nlog.dirs=${env:DIRS}").remarks)
 
 
@@ -239,7 +241,7 @@ def test_what_the_model_cannot_run_is_no_reason_to_refuse_a_file(text):
     given = read(text)
     assert (given.modelled, given.not_modelled) == ({}, [text.partition("=")[0]])
     assert given.remarks == [
-        f"f.properties line 1: {text}: Kafka takes this, the model cannot run it; Kafka's default counts"]
+        f"f.properties line 1: {text}: Kafka accepts this, but the model cannot run it; the run uses Kafka's default"]
 
 
 def test_a_default_for_topics_must_be_one_that_they_can_have():
@@ -249,8 +251,8 @@ def test_a_default_for_topics_must_be_one_that_they_can_have():
 
 def test_a_file_of_another_release_is_taken():
     assert read("log.segment.bytes=1000").remarks == [
-        "f.properties line 1: log.segment.bytes=1000: must be a whole number from 1048576 to 2147483647, says "
-        "Kafka 4.0; 3.9 starts with this file"]
+        "f.properties line 1: log.segment.bytes=1000: must be a whole number from 1048576 to 2147483647 "
+        "(in Kafka 4.0); Kafka 3.9 starts with this file"]
 
 
 @pytest.mark.parametrize(("text", "words"), [

@@ -103,10 +103,10 @@ def _is_read(name: str, value: str) -> bool:
 
 @pytest.mark.parametrize(("text", "words"), [
     ("server.1=a:1:2\nserver.2=b:1:2\nsyncLimit=5",
-     "zoo.cfg: initLimit: an ensemble needs it; ZooKeeper does not start without"),
-    ("server.1=a:1:2\nserver.2=b:1:2:observer", "zoo.cfg: observers need more than one server that votes"),
+     "zoo.cfg: initLimit: missing; ZooKeeper does not start an ensemble without it"),
+    ("server.1=a:1:2\nserver.2=b:1:2:observer", "zoo.cfg: observers need more than one voting server"),
     ("server.1=a:1:2\nstandaloneEnabled=false\ninitLimit=5",
-     "zoo.cfg: syncLimit: an ensemble needs it; ZooKeeper does not start without"),
+     "zoo.cfg: syncLimit: missing; ZooKeeper does not start an ensemble without it"),
     ("\ntickTime=x", "zoo.cfg line 2: tickTime=x: must be a whole number from 2 to 2147483647 (milliseconds)"),
     ("initLimit=0", "zoo.cfg line 1: initLimit=0: must be a whole number from 1 to 2147483647"),
     ("peerType=watcher", "zoo.cfg line 1: peerType=watcher: must be participant or observer"),

@@ -104,9 +104,9 @@ def test_each_setting_is_told_with_its_source() -> None:
     assert told.lines() == [
         "Kafka 4.0 (KRaft), 3 controllers, 3 brokers; all times divided by 10",
         "server.properties: min.insync.replicas=2",
-        "the topics' own: flush.messages=1",
+        "topic config: flush.messages=1",
         "Kafka's defaults: default.replication.factor=1, offsets.topic.replication.factor=3, "
-        "unclean.leader.election.enable=false", "Fencepost's producers: acks=all, at times 1 or 0"]
+        "unclean.leader.election.enable=false", "Fencepost's producers: acks=all, sometimes 1 or 0"]
     assert told.to_data()["settings"][2] == {
         "name": "min.insync.replicas", "value": "2", "source": "/etc/kafka/server.properties line 5"}
 
@@ -122,7 +122,7 @@ def test_an_option_that_changes_it_is_told_with_all_the_rest() -> None:
         "Kafka 4.0 (KRaft), 3 controllers, 3 brokers",
         "the campaign profile: default.replication.factor=3, offsets.topic.replication.factor=3, "
         "min.insync.replicas=2, log.flush.interval.messages=never",
-        "the topics' own: unclean.leader.election.enable=true", "Fencepost's producers: acks=all, at times 1 or 0"]
+        "topic config: unclean.leader.election.enable=true", "Fencepost's producers: acks=all, sometimes 1 or 0"]
 
 
 @pytest.mark.parametrize(("properties", "brokers", "told"), [
