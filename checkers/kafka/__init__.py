@@ -1,1 +1,1 @@
-"""The rules that a run of Kafka or ZooKeeper must keep, a package for each subject."""
+"""The checkers of Kafka and ZooKeeper, in one package for each subject. The reference shows their docstrings."""

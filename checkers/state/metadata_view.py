@@ -134,7 +134,12 @@ class MetadataView:
     on_zookeeper: broker -> whether it is still there, by its registration with that quorum.
     """
 
+    CONSUMES = frozenset({"metadata-applied"})
+
     def __init__(self, header: dict[str, Any]) -> None:
+        #: What the last `metadata-applied` changed (None: nothing), and those of its records that were new.
+        self.changes: Changes | None = None
+        self.new_records: list[tuple[int, str, dict[str, Any]]] = []
         self.next_offset = 0
         self.brokers: dict[int, Registration] = {}
         self.partitions: dict[str, PartitionState] = {}
@@ -178,9 +183,10 @@ class MetadataView:
 
     # --- folding --------------------------------------------------------------------------------------------------
 
-    def apply(self, event: Event) -> Changes | None:
-        """Fold what is new in a `metadata-applied`; None where nothing is."""
+    def take(self, event: Event) -> None:
+        """Apply the new records of a `metadata-applied`."""
         changes: Changes | None = None
+        self.new_records = []
         settings_changed = False
         for offset, kind, fields in event.value.get("records") or ():
             if offset < self.next_offset:
@@ -189,6 +195,7 @@ class MetadataView:
                 continue
             self.next_offset = offset + 1
             self._records[offset] = (kind, fields)
+            self.new_records.append((offset, kind, fields))
             handler = _HANDLERS.get(kind)
             if handler is not None:
                 if changes is None:
@@ -198,7 +205,7 @@ class MetadataView:
                     settings_changed = True
         if settings_changed:
             self._note_minimums()
-        return changes
+        self.changes = changes
 
     def _note_minimums(self) -> None:
         for topic_id, name in self._topic_names.items():

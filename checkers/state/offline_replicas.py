@@ -4,12 +4,13 @@ Such a fault concerns only these replicas: the broker has to serve its others, a
 """
 
 from fencepost.histories.event import FAULT, Event
-
-FAILURE = "log-directory-failure"
+from fencepost.histories.fault_traits import Trait, has_trait
 
 
 class OfflineReplicas:
-    """Takes faults and `node-started`."""
+    """Takes every fault, and the events of `CONSUMES`."""
+
+    CONSUMES = frozenset({"node-started"})
 
     def __init__(self) -> None:
         #: (topic-partition, broker) -> when its directory is repaired
@@ -17,7 +18,7 @@ class OfflineReplicas:
 
     def take(self, event: Event) -> None:
         """Learn from an event."""
-        if event.type == FAULT and event.f == FAILURE and event.error is None and event.node is not None:
+        if has_trait(event.f, Trait.FAILS_LOG_DIRECTORY) and event.error is None and event.node is not None:
             for key in event.value["partitions"]:
                 self._until_us[key, event.node] = event.time_us + event.value["duration_us"]
         elif event.type == FAULT and event.f == "heal":

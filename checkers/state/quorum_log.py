@@ -6,12 +6,12 @@ that a log which holds the last committed batch holds them all.
 """
 
 from bisect import bisect_left, bisect_right
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+from fencepost.checkers.policy.causes import majority_can_forget
 from fencepost.checkers.state.voters import VoterSets
 from fencepost.histories.event import Event
 
-METADATA_LOG = "__cluster_metadata-0"
 QUORUM_STATE = "quorum-state"
 
 
@@ -143,8 +143,8 @@ class QuorumLedger:
     voters: who they are at each moment.
     """
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        self.voters = VoterSets(header)
+    def __init__(self, voters: VoterSets) -> None:
+        self.voters = voters
         self.logs: dict[int, VoterLog] = {voter: VoterLog() for voter in self.voters.known}
         self.losses: list[Loss] = []
 
@@ -171,7 +171,6 @@ class QuorumLedger:
         change: it does not vote.
         """
         voters = self.voters.in_force
-        majority = len(voters) // 2 + 1
         holders = self.holders(batch, voters)
         concerned = [
             loss for loss in self.losses
@@ -181,4 +180,4 @@ class QuorumLedger:
         wiped_nodes = {loss.node for loss in wiped}
         owing = {loss.node for loss in concerned} - wiped_nodes
         still_held = len(holders) + len(owing)
-        return wiped if wiped and still_held < len(voters) - majority + 1 else []
+        return wiped if wiped and majority_can_forget(still_held, len(voters)) else []

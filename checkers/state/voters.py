@@ -32,6 +32,8 @@ class VoterSets:
         self._by_node: dict[int, dict[int, list[Any]]] = {}
         #: node -> the directory and the address that it has now
         self._own: dict[int, list[Any]] = {}
+        #: Whether the last event changed `counted` or `lost`.
+        self.changed = False
         self._leader: tuple[int, int | None] = (-1, None)
 
     @property
@@ -54,11 +56,11 @@ class VoterSets:
         may take a majority of each to elect a leader."""
         return tuple(dict.fromkeys((self.in_force, *map(self.of, self.in_force))))
 
-    def take(self, event: Event) -> bool:
-        """Learn from an event; whether others are counted, or lost, than before."""
+    def take(self, event: Event) -> None:
+        """Learn from an event of `CONSUMES`."""
         node = event.node
         if not self.can_change or node is None:
-            return False
+            return
         before = self.counted, self.lost
         if event.f == VOTERS:
             self._by_node[node] = {voter: named for voter, *named in event.value["voters"]}
@@ -68,4 +70,4 @@ class VoterSets:
             self._leader = ((event.epochs or {})["leader_epoch"], node)
         if node == self._leader[1]:
             self._in_force = self._by_node.get(node, self._in_force)
-        return before != (self.counted, self.lost)
+        self.changed = before != (self.counted, self.lost)

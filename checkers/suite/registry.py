@@ -1,181 +1,89 @@
-"""Which checkers judge a history, and how they are run together.
+"""The registry: all checkers and their rules. The suite, the report and the reference are made from it."""
 
-Each checker module has `build(header) -> list[Checker]`. Checkers are fed in the order of the list, so that several of
-one module may share what the first of them (a ledger, say) has learnt from the same event.
-"""
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.black_box.kept_writes import KeptWrites
+from fencepost.checkers.kafka.black_box.leaders import ToldEpochs, ToldLeaders
+from fencepost.checkers.kafka.black_box.logs import ReadLogs
+from fencepost.checkers.kafka.black_box.refusals import Refusals
+from fencepost.checkers.kafka.black_box.services import Services
+from fencepost.checkers.kafka.black_box.stale_requests import StaleRequests
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.clients.access import DenialEnforced
+from fencepost.checkers.kafka.clients.consistent_read import ConsistentRead
+from fencepost.checkers.kafka.clients.duplicates import Duplicates
+from fencepost.checkers.kafka.clients.logs import ClientLogs
+from fencepost.checkers.kafka.clients.metadata import ClientMetadata
+from fencepost.checkers.kafka.clients.offsets import ClientOffsets
+from fencepost.checkers.kafka.clients.producer_order import ProducerOrder
+from fencepost.checkers.kafka.clients.validation import InvalidRequestRefused
+from fencepost.checkers.kafka.metadata.authorisation import AclEnforced
+from fencepost.checkers.kafka.metadata.broker_admission import BrokerAdmission
+from fencepost.checkers.kafka.metadata.consistency import MetadataConsistency
+from fencepost.checkers.kafka.metadata.epoch_fencing import EpochFencing
+from fencepost.checkers.kafka.metadata.reads import MetadataReads
+from fencepost.checkers.kafka.metadata.single_controller import SingleController
+from fencepost.checkers.kafka.migration.dual_writes import DualWrites
+from fencepost.checkers.kafka.migration.handover import HandOver
+from fencepost.checkers.kafka.migration.progress import DuringMigration, MigrationProgress
+from fencepost.checkers.kafka.migration.strays import Strays
+from fencepost.checkers.kafka.offsets.committed_offsets import CommittedOffsets
+from fencepost.checkers.kafka.offsets.owners import OffsetOwners
+from fencepost.checkers.kafka.quorum.check_quorum import StaleLeader
+from fencepost.checkers.kafka.quorum.elections import RaftElections
+from fencepost.checkers.kafka.quorum.log import RaftLogRules
+from fencepost.checkers.kafka.quorum.pre_vote import LeaderStability
+from fencepost.checkers.kafka.quorum.snapshots import RaftSnapshots
+from fencepost.checkers.kafka.recovery.during_faults import DuringFaults
+from fencepost.checkers.kafka.recovery.liveness import Liveness
+from fencepost.checkers.kafka.recovery.liveness_zookeeper import ZkLiveness
+from fencepost.checkers.kafka.replication.commitment import Commitment
+from fencepost.checkers.kafka.replication.committed_records import CommittedRecords
+from fencepost.checkers.kafka.replication.configured_acks import ConfiguredAcks
+from fencepost.checkers.kafka.replication.isr_membership import IsrMembership
+from fencepost.checkers.kafka.replication.logs import Replication
+from fencepost.checkers.kafka.replication.min_isr import MinIsr
+from fencepost.checkers.kafka.run.catastrophes import BeyondPromises
+from fencepost.checkers.kafka.run.gaps import RunGaps
+from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
+from fencepost.checkers.kafka.run.served_clients import ServedClients
+from fencepost.checkers.kafka.zookeeper.client_locks import ClientLocks
+from fencepost.checkers.kafka.zookeeper.client_losses import ClientLosses
+from fencepost.checkers.kafka.zookeeper.client_reads import ClientReads
+from fencepost.checkers.kafka.zookeeper.client_service import ClientService
+from fencepost.checkers.kafka.zookeeper.client_writes import ClientWrites
+from fencepost.checkers.kafka.zookeeper.eligible_members import EligibleMembers
+from fencepost.checkers.kafka.zookeeper.log import ZooKeeperLog
+from fencepost.checkers.kafka.zookeeper.registration import ZkRegistration
+from fencepost.checkers.kafka.zookeeper.sessions import ZooKeeperSessions
+from fencepost.checkers.kafka.zookeeper.write_fencing import ZkWriteFencing
 
-from collections.abc import Callable, Collection, Iterable
-from typing import Any
-
-from fencepost.checkers.core.findings import VALID, Checker, Result
-from fencepost.checkers.kafka import black_box as outside
-from fencepost.checkers.kafka import migration, recovery
-from fencepost.checkers.kafka.black_box import gaps
-from fencepost.checkers.kafka.clients import access, evidence, validation
-from fencepost.checkers.kafka.clients import metadata as client_metadata
-from fencepost.checkers.kafka.clients import offsets as client_offsets
-from fencepost.checkers.kafka.metadata import (
-    authorisation,
-    broker_admission,
-    consistency,
-    epoch_fencing,
-    reads,
-    single_controller,
-)
-from fencepost.checkers.kafka.offsets import owners
-from fencepost.checkers.kafka.quorum import check_quorum, elections, pre_vote, snapshots
-from fencepost.checkers.kafka.quorum import log as quorum_log
-from fencepost.checkers.kafka.replication import commitment
-from fencepost.checkers.kafka.zookeeper import (
-    client_locks,
-    client_losses,
-    client_reads,
-    client_service,
-    client_writes,
-    eligible_members,
-    registration,
-    sessions,
-    write_fencing,
-)
-from fencepost.checkers.kafka.zookeeper import log as zookeeper_log
-from fencepost.checkers.suite import beyond, data_plane, requested_faults
-from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, OPERATIONS
-
-#: The mode of histories of ZooKeeper's own clients, without Kafka.
-ENSEMBLE = "zookeeper"
-#: The builders of the checkers of such histories.
-ENSEMBLE_BUILDERS: tuple[Callable[[dict[str, Any]], list[Checker]], ...] = (
-    client_losses.build, client_writes.build, client_reads.build, client_locks.build, client_service.build,
-    evidence.build, requested_faults.build, gaps.build)
-#: The target of histories of a real Kafka cluster, which tells nothing of what its replicas and controllers decide.
-REAL_KAFKA = "kafka"
-#: The builders of the checkers of such histories.
-REAL_KAFKA_BUILDERS: tuple[Callable[[dict[str, Any]], list[Checker]], ...] = (
-    elections.build, outside.build, client_metadata.build, validation.build, evidence.build, requested_faults.build)
-#: The builders of all others, in the order in which their checkers are fed.
-BUILDERS: tuple[Callable[[dict[str, Any]], list[Checker]], ...] = (
-    elections.build,
-    quorum_log.build,
-    snapshots.build,
-    check_quorum.build,
-    pre_vote.build,
-    single_controller.build,
-    write_fencing.build,
-    epoch_fencing.build,
-    broker_admission.build,
-    consistency.build,
-    reads.build,
-    authorisation.build,
-    access.build,
-    data_plane.build,
-    commitment.build,
-    client_offsets.build,
-    owners.build,
-    client_metadata.build,
-    validation.build,
-    recovery.build,
-    registration.build,
-    eligible_members.build,
-    zookeeper_log.build,
-    sessions.build,
-    evidence.build,
-    requested_faults.build,
-    beyond.build,
+#: In the order of their results.
+CHECKERS: tuple[type[BaseChecker], ...] = (
+    RaftElections, RaftLogRules, RaftSnapshots, StaleLeader, LeaderStability,
+    SingleController, ZkWriteFencing, EpochFencing, BrokerAdmission, MetadataConsistency, MetadataReads, AclEnforced,
+    DenialEnforced, CommittedRecords, MinIsr, ConsistentRead, Replication, IsrMembership, CommittedOffsets, ClientLogs,
+    ProducerOrder, ConfiguredAcks, Duplicates, Commitment, ClientOffsets, OffsetOwners,
+    Refusals, ReadLogs, KeptWrites, ToldLeaders, ToldEpochs, Services, StaleRequests,
+    ClientMetadata, InvalidRequestRefused, DuringFaults, DuringMigration, Liveness, ZkLiveness,
+    ZkRegistration, EligibleMembers, ZooKeeperLog, ZooKeeperSessions,
+    HandOver, DualWrites, MigrationProgress, Strays,
+    ClientLosses, ClientWrites, ClientReads, ClientLocks, ClientService,
+    ServedClients, RequestedFaults, BeyondPromises, RunGaps,
 )
 
+RULES: tuple[Rule, ...] = tuple(dict.fromkeys(rule for checker in CHECKERS for rule in checker.rules))
 
-def build_checkers(header: dict[str, Any]) -> list[Checker]:
-    """New checkers for a history with this header."""
-    builders = BUILDERS
-    if header.get("mode") == ENSEMBLE:
-        builders = ENSEMBLE_BUILDERS
-    elif header.get("target") == REAL_KAFKA:
-        builders = REAL_KAFKA_BUILDERS
-    elif header.get("mode") == "migration":
-        builders = (migration.build,)
-    return [checker for build in builders for checker in build(header)]
+#: In a migration, the results of the ZooKeeper side have this suffix.
+ZOOKEEPER_SIDE = "-in-zookeeper"
 
 
-#: These decide what the findings of the others mean, and check nothing of the cluster themselves.
-_POLICIES = (requested_faults.RequestedFaults, beyond.BeyondPromises)
+def find_rule(name: str, checker: str | None = None) -> Rule | None:
+    """Return the rule of this name. None if there is none, or if there are two and `checker` does not decide.
 
-
-class CheckerSet:
-    """Feeds several checkers and collects their results; one that raises ends as `unknown`, the others go on."""
-
-    def __init__(self, checkers: list[Checker]) -> None:
-        self.checkers = checkers
-        self._beyond = [checker for checker in checkers if isinstance(checker, beyond.BeyondPromises)]
-        self._failures: dict[int, str] = {}
-        self._by_name: dict[str, list[tuple[int, Checker]]] = {}
-        #: The name of an event -> how many there were.
-        self._seen: dict[str, int] = {}
-
-    def feed(self, event: Event) -> None:
-        """Pass the next event to every checker that wants it."""
-        wanting = self._by_name.get(event.f)
-        if wanting is None:
-            wanting = self._by_name[event.f] = self._wanting(event.f)
-            self._seen[event.f] = 0
-        self._seen[event.f] += 1
-        for position, checker in wanting:
-            try:
-                checker.feed(event)
-            except Exception as error:  # a broken checker must not hide what the others find
-                self._fail(position, f"it failed at event {event.index} ({event.f}): {type(error).__name__}: {error}")
-
-    def violated(self, rules: Collection[str] = ()) -> bool:
-        """Whether any checker has found a violation so far (of one of these rules, if any are given)."""
-        return any(
-            not rules or violation.rule in rules for checker in self.checkers for violation in checker.violations
-            if all(each.is_judged(checker.name, violation) for each in self._beyond))
-
-    def finish(self) -> list[Result]:
-        """The result of each checker, in their order."""
-        results = [self._finish(position, checker) for position, checker in enumerate(self.checkers)]
-        for checker in self.checkers:
-            if isinstance(checker, _POLICIES):
-                checker.reclaim(results)
-        return results
-
-    def _finish(self, position: int, checker: Checker) -> Result:
-        failure = self._failures.get(position)
-        if failure is None:
-            try:
-                return self._with_evidence(checker, checker.finish())
-            except Exception as error:  # as above
-                failure = f"it failed at the end: {type(error).__name__}: {error}"
-        return Result(
-            checker.name, list(checker.violations), notes=[f"checker {checker.name}: {failure}"], gaps=[failure],
-            crashed=True)
-
-    def _with_evidence(self, checker: Checker, result: Result) -> Result:
-        """A checker that saw none of its events has checked nothing."""
-        consumed = checker.consumes or frozenset()
-        wanted = checker.needs.union(consumed.intersection({*OPERATIONS, *ENSEMBLE_OPERATIONS})) or consumed
-        if result.verdict == VALID and wanted and wanted.isdisjoint(self._by_name):
-            result.is_applicable = False
-            result.notes.append(f"nothing to judge: the history has no {' and no '.join(sorted(wanted)[:3])}")
-        if not isinstance(checker, _POLICIES):
-            result.events_checked = sum(
-                count for name, count in self._seen.items() if checker.consumes is None or name in consumed)
-        return result
-
-    def _wanting(self, name: str) -> list[tuple[int, Checker]]:
-        return [
-            (position, checker) for position, checker in enumerate(self.checkers)
-            if position not in self._failures and (checker.consumes is None or name in checker.consumes)]
-
-    def _fail(self, position: int, failure: str) -> None:
-        self._failures[position] = failure
-        for name, wanting in self._by_name.items():
-            self._by_name[name] = [entry for entry in wanting if entry[0] != position]
-
-
-def run_checkers(header: dict[str, Any], events: Iterable[Event]) -> list[Result]:
-    """Judge a whole history: the result of every checker."""
-    checkers = CheckerSet(build_checkers(header))
-    for event in events:
-        checkers.feed(event)
-    return checkers.finish()
+    checker: the name of the result that reported it.
+    """
+    found = [rule for rule in RULES if rule.name == name]
+    if len(found) > 1:
+        reporter = (checker or "").removesuffix(ZOOKEEPER_SIDE)
+        found = [rule for rule in found if any(each.name == reporter and rule in each.rules for each in CHECKERS)]
+    return found[0] if len(found) == 1 else None

@@ -1,42 +1,52 @@
-"""Generates `rules.md`."""
+"""Generates `rules.md` from the registry of rules and from the policy."""
 
-import pkgutil
 from importlib import import_module
-from types import ModuleType
 
 from docs.generate.markdown import body, page
-from fencepost.checkers import kafka
-from fencepost.checkers.core.findings import BaseChecker
+from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, KRAFT, MIGRATION, WITH_QUORUM, WITH_ZOOKEEPER, ZK, Rule
+from fencepost.checkers.kafka.checker import Target
+from fencepost.checkers.policy.causes import REASONS
+from fencepost.checkers.policy.policy import STEPS
+from fencepost.checkers.suite.registry import CHECKERS, RULES
+
+_MODES = {
+    KAFKA_MODES: "", WITH_QUORUM: "KRaft", WITH_ZOOKEEPER: "ZK", (KRAFT,): "KRaft, not migration",
+    (ZK,): "ZK, not migration", (MIGRATION,): "", (ENSEMBLE,): "real ZooKeeper only"}
 
 
 def render() -> str:
-    """The page about the rules, from the modules that check them."""
-    sections: list[str] = []
-    for room in _packages_and_modules(kafka):
-        modules = [module for module in _packages_and_modules(room) if _has_checker(module)]
-        if modules:
-            sections.append(f"## {_last_name(room)}\n\n{(room.__doc__ or '').strip()}")
-        for module in modules:
-            title = (module.__doc__ or "").partition("\n")[0]
-            sections.append(f"### {_last_name(module)}\n\n{title}\n\n{body(module.__doc__)}")
+    """The page about the rules."""
+    subjects: dict[str, list[Rule]] = {}
+    for rule in RULES:
+        first = next(checker for checker in CHECKERS if rule in checker.rules)
+        subjects.setdefault(first.__module__.rpartition(".")[0], []).append(rule)
+    index, sections, names = [], [], []
+    for package, rules in subjects.items():
+        docstring = import_module(package).__doc__ or ""
+        title = docstring.partition("\n")[0].rstrip(".")
+        sections += [f"## {title}", body(docstring)]
+        links = []
+        for rule in rules:
+            # Markdown renderers number the second heading of the same name.
+            links.append(f"[{rule.name}](#{rule.name.lower()}{'-1' if rule.name in names else ''})")
+            names.append(rule.name)
+            sections += [f"### {rule.name}", f"{rule.statement} ({_remarks(rule)})"]
+        index.append(f"- **{title}:** {', '.join(links)}")
     return page(
-        "Rules", "Each checker is a module of `fencepost.checkers`, in the package of what it judges; these are their "
-        "own words. A rule's name is what a violation is reported under.", *sections)
+        "Rules",
+        "Each rule has its source in brackets. It is checked in every simulated mode unless it is marked *KRaft* or "
+        "*ZK*; both include migrations. *Real*: also checked on real Kafka. *Local*: holds even after a catastrophic "
+        "fault. "
+        "*TLA+* is Kafka's TLA+ specifications, *manual* its documentation, *guide* ZooKeeper's Programmer's Guide.",
+        "\n".join(index), *sections, "## Expected losses",
+        "A finding is a violation unless these steps, in this order, decide otherwise:",
+        "\n".join(f"{number}. {step.__doc__}" for number, step in enumerate(STEPS, 1)),
+        "The known reasons are these. Kafka accepts those with \\* by design.",
+        "\n".join(
+            f"- `{reason.name}`{'*' if reason.is_by_design else ''}: {reason.description}" for reason in REASONS))
 
 
-def _packages_and_modules(package: ModuleType) -> list[ModuleType]:
-    """What a package contains, by name; nothing for a plain module."""
-    names = sorted(info.name for info in pkgutil.iter_modules(getattr(package, "__path__", [])))
-    return [import_module(f"{package.__name__}.{name}") for name in names]
-
-
-def _last_name(module: ModuleType) -> str:
-    return module.__name__.rpartition(".")[2]
-
-
-def _has_checker(module: ModuleType) -> bool:
-    """Whether a module defines a checker, and not only puts those of others together."""
-    return any(
-        isinstance(thing, type) and issubclass(thing,
-            BaseChecker) and thing.__module__ == module.__name__ and thing.name
-        for thing in vars(module).values())
+def _remarks(rule: Rule) -> str:
+    targets = {target for checker in CHECKERS if rule in checker.rules for target in checker.targets}
+    real = "" if Target.REAL_KAFKA not in targets else "real" if Target.SIMULATION in targets else "real only"
+    return "; ".join(filter(None, (rule.source, _MODES[rule.modes], real, "" if rule.assumes else "local")))

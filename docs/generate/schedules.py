@@ -3,8 +3,7 @@
 import inspect
 from collections.abc import Sequence
 
-from docs.generate.markdown import body, names_in_code, page, table
-from fencepost.checkers.suite import beyond as judged_beyond
+from docs.generate.markdown import body, page, table
 from fencepost.harness.schedules import schedule_file
 from fencepost.nemesis.core import failpoints as points
 from fencepost.nemesis.core import faults, targets
@@ -39,10 +38,6 @@ def render() -> str:
         *tables,
         "## Beyond what is promised", body(beyond.__doc__),
         table(("what happens",), [(_told(story),) for story in dict.fromkeys(beyond.BEYOND_SEQUENCES)]),
-        body(judged_beyond.__doc__),
-        "The rules of `ALWAYS` are " + names_in_code(tuple(name for names in judged_beyond.ALWAYS.values(
-            ) for name in names))
-        + ".",
         "## Fields", "Besides those that every fault has:", table(("field", "what may stand there", "meaning"), rows),
         "## Points", body(points.__doc__),
         table(("point", "what the node has just done", "mode", "passed"), [

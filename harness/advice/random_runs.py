@@ -18,7 +18,7 @@ _OFFSETS, _METADATA = "CommittedOffsetReadable", "ConsistentCommittedData"
 #: Without idempotence Kafka permits duplicates; the table has a column for them.
 _DUPLICATE = "duplicate"
 #: The rules that a loss breaks. The first is reported at once, so a run can end there, which makes shrinking faster.
-_LOSS_RULES = (COMPLETENESS, ACKED, _OFFSETS, _METADATA)
+_LOSS_RULES = (COMPLETENESS.name, ACKED.name, _OFFSETS, _METADATA)
 #: The workload has two groups, so more partitions of __consumer_offsets would be idle.
 _OFFSETS_PARTITIONS = 3
 _BROKERS = 3
@@ -49,11 +49,11 @@ def check_run(spec: RunSpec) -> Outcome:
     if rule is None:
         evidence.gap(*(f"a run with random faults broke the rule {name}" for name in sorted(messages)))
         return replace(outcome, other_rules=tuple(sorted(messages)))
-    losses = [violation for violation in violations if violation.rule in (*_LOSS_RULES, NOWHERE)]
+    losses = [violation for violation in violations if violation.rule in (*_LOSS_RULES, NOWHERE.name)]
     records, offsets = (_loss([violation for violation in losses if _is_of_offsets(violation) == wanted])
                         for wanted in (False, True))
     return replace(outcome, records=records, offsets=offsets or outcome.offsets, spec=result.spec, rule=rule,
-                   example=messages.get(ACKED, messages[rule]))
+                   example=messages.get(ACKED.name, messages[rule]))
 
 
 def _is_of_offsets(violation: Violation) -> bool:
@@ -61,7 +61,7 @@ def _is_of_offsets(violation: Violation) -> bool:
 
 
 def _loss(violations: list[Violation]) -> Loss:
-    kinds = {NOWHERE: Loss.NO_COPY, _METADATA: Loss.METADATA}
+    kinds = {NOWHERE.name: Loss.NO_COPY, _METADATA: Loss.METADATA}
     return max((kinds.get(violation.rule, Loss.COPY_LEFT) for violation in violations), default=Loss.KEPT)
 
 

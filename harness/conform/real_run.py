@@ -15,7 +15,7 @@ from pathlib import Path
 from statistics import median_low
 from typing import Any
 
-from fencepost.checkers.kafka.black_box.gaps import is_recovery_checked
+from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.harness.conform.facts import CONTROLLER, ENSEMBLE, Roles, holder_at, roles_in
 from fencepost.harness.real.kafka.target import CLIENTS, known
 from fencepost.harness.real.zookeeper.ensemble import CONFIGURATION

@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.findings import INVALID
+from fencepost.checkers.suite.registry import find_rule
 from fencepost.harness.analysis.causes import Cause
 from fencepost.harness.report.page import packed, page
 from fencepost.harness.report.picture import picture
-from fencepost.harness.report.rule_words import rule_words
 from fencepost.harness.report.steps import steps_to_violations
 from fencepost.harness.runs.replay import stored_results
 from fencepost.harness.simulation.generated_cluster import GENERATED
@@ -165,7 +165,8 @@ def run_picture(run: CheckedRun, events: Sequence[Event] | None = None) -> dict[
     with malformed_events_reported(run):
         data = picture(run.header, run.events if events is None else events, run.results.get("violations", []))
     for violation, reported in zip(data["violations"], run.results.get("violations", []), strict=False):
-        violation["means"] = rule_words(violation["rule"], reported.get("checker"), run.header.get("mode"))
+        rule = find_rule(violation["rule"], reported.get("checker"))
+        violation["means"] = None if rule is None else rule.statement.replace("`", "")
     positions = {event.index: position for position, event in enumerate(data["events"])}
     for violation, steps in zip(data["violations"], run.steps, strict=False):
         violation["steps"] = [

@@ -3,7 +3,7 @@
 from collections.abc import Collection
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.suite.registry import CheckerSet, build_checkers
+from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.event import Event
 
@@ -17,7 +17,7 @@ class OnlineChecker:
     def __init__(self, execution: Execution, rules: Collection[str], batch_events: int = 1) -> None:
         self._execution = execution
         self._rules = rules
-        self._checkers = CheckerSet(build_checkers(execution.header))
+        self._checkers = CheckerSet(execution.header)
         self._batch_events = batch_events
         self._batch: list[Event] = list(execution.recorder.events)
         self.failed = False

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import Conclusion, conclude, injected_faults
-from fencepost.checkers.suite.registry import run_checkers
 from fencepost.harness.analysis.causes import Causes
 from fencepost.harness.analysis.coverage import Coverage, coverage
 from fencepost.harness.analysis.fencing import fenced_requests

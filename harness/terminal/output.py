@@ -6,9 +6,9 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fencepost.checkers.kafka.clients.evidence import ServedClients
-from fencepost.checkers.suite.beyond import BeyondPromises
-from fencepost.checkers.suite.registry import ENSEMBLE
+from fencepost.checkers.core.rule import ENSEMBLE
+from fencepost.checkers.kafka.run.catastrophes import BeyondPromises
+from fencepost.checkers.kafka.run.served_clients import ServedClients
 from fencepost.harness.analysis.outages.totals import outage_lines
 from fencepost.harness.analysis.skips import skip_line
 from fencepost.harness.text.plain import say

@@ -14,7 +14,7 @@ A fault that is `asked` strikes whatever it destroys, the last copy of committed
 could be lost. Schedules that somebody wrote are read so, unless they say `"asked": false`.
 
 A fault that is `beyond` does the same, and once it has destroyed what had been durable, only those rules are judged
-that hold even so (`fencepost.checkers.suite.beyond`). `--faults beyond` draws such faults.
+that hold even so (`fencepost.checkers.policy`). `--faults beyond` draws such faults.
 
 A fault that `remains` has no duration: it outlasts the heal, to the end of the run. It strikes a server only if a
 majority of its role is left, or if it is asked; what is demanded of the quiet phase is demanded of all others.

@@ -3,7 +3,7 @@
 What the quorum has committed lasts as long as a majority keeps its disks, and what a partition's leader has
 acknowledged as long as one in-sync replica keeps its log. Here just that is taken away, at one moment, by kinds of
 faults that all other schedules skip where it could happen. What must hold even so is said by
-`fencepost.checkers.suite.beyond`.
+`fencepost.checkers.policy`.
 """
 
 from collections.abc import Sequence

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
-from fencepost.checkers.suite.registry import run_checkers
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.recorder import Recorder
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from fencepost.checkers.suite.registry import run_checkers
+from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec, spec_from_data

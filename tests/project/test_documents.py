@@ -11,8 +11,6 @@ from command_line import Command, in_process
 from documents import examples, python_files, words
 from locations import ROOT
 
-from fencepost.model.bugs.catalogue import all_bugs
-
 SAMPLE_PROPERTIES = """
 node.id=1
 process.roles=broker,controller
@@ -134,10 +132,3 @@ def test_the_readmes_histories(tmp_path: Path, command: Command) -> None:
         "{:process 0, :type :invoke, :f :cas, :value [0 1]}\n{:process 0, :type :ok, :f :cas, :value [0 1]}\n")
     found = [example for example in examples(ROOT / "README.md") if example.arguments[0] == "check"]
     assert [command(*example.arguments)[0] for example in found] == [0]
-
-
-def test_every_rule_that_must_catch_a_bug_is_described() -> None:
-    described = set(re.findall(r"\w+", (ROOT / "docs" / "reference" / "rules.md").read_text()))
-    missing = {(bug.bug_id, rule) for bug in all_bugs().values() for rule in (*bug.rules, *bug.also)
-               if rule not in described}
-    assert missing == set()

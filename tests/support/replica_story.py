@@ -3,8 +3,8 @@
 from typing import Any
 
 from fencepost.checkers.core.findings import UNKNOWN, Result
-from fencepost.checkers.suite.data_plane import build
-from fencepost.checkers.suite.registry import CheckerSet
+from fencepost.checkers.suite.checker_set import run_checkers
+from fencepost.checkers.suite.registry import CHECKERS
 from fencepost.histories.event import FAIL, INFO, INVOKE, OBSERVE, OK, Event
 
 TOPIC, TOPIC_ID, KEY = "orders", "orders@1f", "orders-0"
@@ -178,10 +178,9 @@ class Story:
     # --- the verdict ----------------------------------------------------------------------------------------------
 
     def results(self) -> list[Result]:
-        checkers = CheckerSet(build(self.header))
-        for event in self.events:
-            checkers.feed(event)
-        return checkers.finish()
+        names = ("committed-records", "min-isr", "consistent-read", "replication", "isr-membership",
+                 "committed-offsets", "client-logs", "producer-order", "configured-acks", "duplicates")
+        return run_checkers(self.header, self.events, [checker for checker in CHECKERS if checker.name in names])
 
     def rules(self) -> dict[str, int]:
         """How often each rule was violated; fails if a checker did."""

@@ -2,28 +2,18 @@
 
 from typing import Any
 
+from checked_history import results_of
+
 from fencepost.checkers.core.findings import Result, Violation
-from fencepost.checkers.kafka import recovery
-from fencepost.checkers.kafka.metadata import (
-    authorisation,
-    broker_admission,
-    consistency,
-    epoch_fencing,
-    reads,
-    single_controller,
-)
-from fencepost.checkers.kafka.quorum import check_quorum, elections, log, pre_vote, snapshots
-from fencepost.checkers.kafka.zookeeper import eligible_members, write_fencing
-from fencepost.checkers.suite.registry import CheckerSet
+from fencepost.checkers.suite.registry import CHECKERS
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
 
 FETCH_TIMEOUT_US = 200_000
 #: Those that look at replicas of partitions are left out: these histories do not show any.
-MODULES = (
-    elections, log, snapshots, check_quorum, pre_vote, single_controller, write_fencing, epoch_fencing, consistency,
-    reads, authorisation, recovery, eligible_members, broker_admission,
-)
+CONTROL_PLANE = [checker for checker in CHECKERS
+                 if checker.__module__.split(".")[3] in ("quorum", "metadata", "recovery")
+                 or checker.name in ("zk-write-fencing", "eligible-members")]
 
 
 class WrittenHistory:
@@ -118,10 +108,7 @@ class WrittenHistory:
 
     def results(self) -> list[Result]:
         """What each checker says."""
-        checkers = CheckerSet([checker for module in MODULES for checker in module.build(self.header)])
-        for event in self.recorder.events:
-            checkers.feed(event)
-        results = checkers.finish()
+        results = results_of(self.header, self.recorder.events, *CONTROL_PLANE)
         failed = [note for result in results for note in result.notes if result.verdict == "unknown"]
         assert not failed, failed
         return results

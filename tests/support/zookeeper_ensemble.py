@@ -4,9 +4,10 @@ from collections.abc import Sequence
 from dataclasses import fields, replace
 from typing import Any
 
+from checked_history import results_of
+
 from fencepost.checkers.core.findings import Violation
 from fencepost.checkers.kafka.zookeeper import log, sessions
-from fencepost.checkers.suite import registry
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.configuration.modelled import ZooKeeperConfig
@@ -23,7 +24,6 @@ from fencepost.model.zookeeper.server import ZooKeeperServer
 MS = 1_000
 SECOND = 1_000_000
 
-CHECKERS = (log, sessions)
 
 
 def campaign_config(**changes: Any) -> ZooKeeperConfig:
@@ -168,10 +168,7 @@ class Ensemble:
     def violations(self) -> list[Violation]:
         """What the checkers say of the history."""
         header = {"mode": "zk", "zookeepers": list(self.servers)}
-        checkers = registry.CheckerSet([each for module in CHECKERS for each in module.build(header)])
-        for event in self.recorder.events:
-            checkers.feed(event)
-        results = checkers.finish()
+        results = results_of(header, self.recorder.events, log.ZooKeeperLog, sessions.ZooKeeperSessions)
         assert {result.verdict for result in results} <= {"valid", "invalid"}, results
         return [violation for result in results for violation in result.violations]
 

@@ -1,23 +1,7 @@
-"""Rules about a cluster that is seen from outside only: a real one, whose replicas and controllers tell nothing of what
-they decide. They judge what clients were told, by the final reads that close a run, and what brokers say of leaders.
+"""Real clusters.
 
-Histories that hold the cluster's own observations are judged by other rules, which know more.
+A real cluster is checked by what its clients and brokers report. A record is lost if the final read goes past its
+offset or shows a later record. The verdict is UNKNOWN if that read ends earlier or begins later, if the log has gaps or
+foreign records, or if a needed request is always denied. Metadata reads count from 5 s after the write. A service is
+checked only if requests to it kept failing for the whole recovery period. Deleted topics are not checked.
 """
-
-from typing import Any
-
-from fencepost.checkers.core.findings import Checker
-from fencepost.checkers.kafka.black_box import gaps
-from fencepost.checkers.kafka.black_box.kept_writes import KeptWrites
-from fencepost.checkers.kafka.black_box.leaders import ToldEpochs, ToldLeaders
-from fencepost.checkers.kafka.black_box.logs import ReadLogs
-from fencepost.checkers.kafka.black_box.refusals import Refusals
-from fencepost.checkers.kafka.black_box.services import Services
-from fencepost.checkers.kafka.black_box.stale_requests import StaleRequests
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checkers for a history with this header."""
-    return [
-        *gaps.build(header), Refusals(header), ReadLogs(header), KeptWrites(header), ToldLeaders(header),
-        ToldEpochs(header), Services(header), StaleRequests(header)]

@@ -15,10 +15,14 @@ time, or never. The verdict is `unknown` if a read leaves out an offset or a set
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Result, seconds
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.metadata.reads import ACKNOWLEDGED
+from fencepost.checkers.kafka.offsets.committed_offsets import READABLE
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 
-COMMITTED, ACKNOWLEDGED = "CommittedOffsetReadable", "AcknowledgedMetadataWrite"
 GRACE_US = 5_000_000
 #: What stands for a topic that is there, whatever its id.
 _THERE, _GONE = "there", "gone"
@@ -48,10 +52,12 @@ class KeptWrites(BaseChecker):
     """Checks the rules above at the end of the history."""
 
     name = "kept-writes"
+    rules = (READABLE, ACKNOWLEDGED)
+    targets = (Target.REAL_KAFKA,)
     consumes = frozenset((*_WRITES, *_READS))
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._open: dict[int, Event] = {}
         self._writes: dict[Place, list[_Write]] = {}
         #: place -> what was read there last: the value, and the read's two events
@@ -60,7 +66,6 @@ class KeptWrites(BaseChecker):
         self._described: dict[str, frozenset[str]] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.process is None:
             return
         if event.type == INVOKE:
@@ -114,7 +119,7 @@ class KeptWrites(BaseChecker):
             return
         if not settled:
             if place[0] == "offset" and value != _NO_OFFSET:
-                self.violate(COMMITTED, f"{_words(place)}, read at {seconds(read.time_us)}, is {value}, which no "
+                self.report(READABLE, f"{_words(place)}, read at {seconds(read.time_us)}, is {value}, which no "
                              "client has committed", read, (reading.index,), key=read.key)
             return
         last = max(settled, key=lambda write: write.invocation.index)
@@ -125,8 +130,8 @@ class KeptWrites(BaseChecker):
         words = (
             f"{_words(place)} was {done} at {seconds(last.answer.time_us)}, answered ok, and nobody is known to have "
             f"{change} it since; read at {seconds(read.time_us)}, it is {value}")
-        rule = COMMITTED if place[0] == "offset" else ACKNOWLEDGED
-        self.violate(rule, words, read, (last.invocation.index, last.answer.index, reading.index), key=read.key)
+        rule = READABLE if place[0] == "offset" else ACKNOWLEDGED
+        self.report(rule, words, read, (last.invocation.index, last.answer.index, reading.index), key=read.key)
 
 
 def _is_overwritten(write: _Write, settled: Iterable[_Write]) -> bool:

@@ -9,30 +9,41 @@ Example: broker 3 has said that 1 leads orders-0 in epoch 8; later it sends clie
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, seconds
+from fencepost.checkers.core.rule import (
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.replication.isr_membership import ONE_LEADER
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-ONE_LEADER, FORWARD = "AtMostOneLeaderPerLeaderEpoch", "MetadataGoesForward"
+FORWARD = Rule(
+    "MetadataGoesForward",
+    "Until it restarts, a broker never reports an older leader epoch of a partition than it reported before.",
+    "KIP-320")
+
 
 
 class ToldLeaders(BaseChecker):
     """Checks the rule in constant time per event."""
 
     name = "told-leaders"
+    rules = (ONE_LEADER,)
+    targets = (Target.REAL_KAFKA,)
     needs = frozenset({"leader-seen"})
     consumes = frozenset({"leader-seen"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         #: (partition, topic id, epoch) -> who was named first
         self._named: dict[tuple[str | None, str, int], Event] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         epoch = (event.epochs or {})["leader_epoch"]
         first = self._named.setdefault((event.key, event.value.get("topic_id") or "", epoch), event)
         if first.node != event.node:
-            self.violate(
+            self.report(
                 ONE_LEADER, f"At {seconds(event.time_us)} broker {event.value['told_by']} said that {event.node} leads "
                 f"{event.key} in epoch {epoch}; at {seconds(first.time_us)} broker {first.value['told_by']} said that "
                 f"{first.node} does. An epoch has one leader.", event, (first.index,))
@@ -42,16 +53,17 @@ class ToldEpochs(BaseChecker):
     """Checks the second rule, where it is known when brokers were started."""
 
     name = "told-epochs"
+    rules = (FORWARD,)
+    targets = (Target.REAL_KAFKA,)
     needs = frozenset({"leader-seen", "node-started"})
     consumes = frozenset({"leader-seen", "node-started"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         #: broker -> (partition, topic id) -> the newest epoch that it told of
         self._told: dict[int, dict[tuple[str | None, str], Event]] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.f == "node-started":
             self._told.pop(event.node or 0, None)
             return
@@ -62,7 +74,7 @@ class ToldEpochs(BaseChecker):
         if epoch >= before:
             told[about] = event
             return
-        self.violate(
+        self.report(
             FORWARD, f"At {seconds(event.time_us)} broker {event.value['told_by']} said that {event.node} leads "
             f"{event.key} in epoch {epoch}, though at {seconds(newest.time_us)} it had said that {newest.node} does in "
             f"epoch {before}. It has gone back to old metadata, and sends clients to where the leader was.", event,

@@ -31,8 +31,12 @@ from itertools import pairwise
 from typing import Any
 
 from fencepost.checkers.anomalies.logs import analyse
-from fencepost.checkers.core.findings import BaseChecker, Result, seconds
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import (
+    Rule,
+)
 from fencepost.checkers.kafka.black_box.settings import permitting
+from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.clients.log_operations import (
     Produce,
     append_of,
@@ -41,14 +45,21 @@ from fencepost.checkers.kafka.clients.log_operations import (
     records_of,
     told_offset,
 )
+from fencepost.checkers.kafka.clients.logs import ANOMALIES, DUPLICATE, LINEARIZABLE
+from fencepost.checkers.kafka.replication.committed_records import ACKED
 from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import Log
 from fencepost.checkers.linearizability.operation import Operation
+from fencepost.checkers.policy import causes
+from fencepost.checkers.policy.causes import Cause
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 
-ACKED, LINEARIZABLE = "NoAckedRecordLost", "PartitionLogLinearizable"
-REFUSED = "RefusedRecordAbsent"
-_POLLING, DUPLICATE = ("int-poll-skip", "int-nonmonotonic-poll"), "duplicate"
+REFUSED = Rule(
+    "RefusedRecordAbsent", "No consumer reads a record whose write definitely failed.",
+    "Adya's G1a")
+
 _ACKS = {"all": (-1,), "-1": (-1,), "1": (-1, 1), "0": (-1, 0)}
 _LOG = Log()
 
@@ -69,10 +80,12 @@ class ReadLogs(BaseChecker):
     """Checks the rules above at the end of the history."""
 
     name = "read-logs"
+    rules = (ACKED, LINEARIZABLE, *ANOMALIES.values(), REFUSED)
+    targets = (Target.REAL_KAFKA,)
     consumes = frozenset({"produce", "poll", "final-read", "delete-topic", "elect-leader", "leader-seen"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._owed = _ACKS[(header.get("producer_properties") or {}).get("acks", "all")]
         self._open: dict[int, Event] = {}
         self._partitions: dict[str, _Partition] = {}
@@ -88,7 +101,6 @@ class ReadLogs(BaseChecker):
         self._unchecked: dict[str, dict[str, int]] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         self._last = event
         if event.f == "leader-seen":
             self._leaders.setdefault(event.key or "", []).append(event)
@@ -155,7 +167,7 @@ class ReadLogs(BaseChecker):
             if produce is None:
                 foreign += 1
             elif (answer := produce.completion) is not None and answer.type == FAIL:
-                self.violate(
+                self.report(
                     REFUSED, f"{record} was refused with {answer.error} at {seconds(answer.time_us)}, so it must not "
                     f"be in the log. At {seconds(read.time_us)} it was read at offset {offset} of {key}", read,
                     (produce.invocation.index, answer.index), key=key)
@@ -215,12 +227,10 @@ class ReadLogs(BaseChecker):
             f"{seconds(answer.time_us)}{more}, is gone: in the final read {there}{since}")
         others = [event.index for event in (answer, before, after) if event is not None]
         asked = self._unclean.get(key)
+        cause = Cause(setting=permitting(self.header, acks))
         if asked is not None:
-            self.excuse(ACKED, "unclean-election-asked-for", words, final, (*others, asked.index))
-            return
-        setting = permitting(self.header, acks)
-        permits = f"The setting {setting} permits this loss. " if setting else ""
-        self.violate(ACKED, permits + words, final, others, None if after is None else after.node, key)
+            cause = Cause(causes.UNCLEAN_ELECTION, events=(asked.index,))
+        self.report(ACKED, words, final, others, None if after is None else after.node, key, cause=cause)
 
     def _leaders_around(self, key: str, answer: Event) -> tuple[Event | None, Event | None]:
         """Who was known to lead when a record was acknowledged, and who led next."""
@@ -266,7 +276,7 @@ class ReadLogs(BaseChecker):
             until = produce.acknowledged if told == offset else None
             shown[append_of(produce, record, offset, until or end)] = events
             if answer is not None and told != offset and (told, record) not in lying:
-                self.violate(
+                self.report(
                     LINEARIZABLE, f"{record} was acknowledged at offset {told} of {key} at {seconds(answer.time_us)}, "
                     f"but the final read has it at offset {offset}", end, events, key=key)
         for invocation, completion, read in partition.reads:
@@ -279,7 +289,7 @@ class ReadLogs(BaseChecker):
         self._cannot_check("the order of records could not be decided", key, len(records) if analysis.undecided else 0)
         for _, death in analysis.deaths:
             words, members = misplaced(key, death, operations, end.time_us)
-            self.violate(LINEARIZABLE, words, end, [
+            self.report(LINEARIZABLE, words, end, [
                 index for member in members for index in shown.get(member, ())], key=key)
 
     def _judge_polls(self, key: str, partition: _Partition) -> None:
@@ -287,10 +297,12 @@ class ReadLogs(BaseChecker):
         calls = [poll_call(invocation, completion, {key: records}) for invocation, completion, records
                  in partition.reads if records]
         for anomaly in analyse(calls, final_polls=False).anomalies:
-            once = anomaly.kind == DUPLICATE and str(anomaly.data.get("value")) in partition.produces
-            if anomaly.allowed is None and (once or anomaly.kind in _POLLING):
+            rule = ANOMALIES.get(anomaly.kind)
+            if rule is None or anomaly.allowed is not None:
+                continue
+            if rule != DUPLICATE or str(anomaly.data.get("value")) in partition.produces:
                 shown = [completions[index] for index in anomaly.operations]
-                self.violate(anomaly.kind, anomaly.message, shown[-1], [event.index for event in shown], key=key)
+                self.report(rule, anomaly.message, shown[-1], [event.index for event in shown], key=key)
 
 
 def _offset(produce: Produce, record: str) -> int | None:

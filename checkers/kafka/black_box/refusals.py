@@ -7,7 +7,9 @@ GROUP_AUTHORIZATION_FAILED. Other operations, such as those on ACLs, are optiona
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Result
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
 
 LOGIN_REFUSED = "SASL_AUTHENTICATION_FAILED"
@@ -37,15 +39,15 @@ class Refusals(BaseChecker):
     """Finds the operations that a run needs and that were refused each time."""
 
     name = "refusals"
+    targets = (Target.REAL_KAFKA,)
     consumes = frozenset(_RIGHTS)
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         #: (operation, what it is about) -> the error of its last refusal; None once one has succeeded.
         self._refused: dict[tuple[str, str], str | None] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.type == INVOKE:
             return
         about = event.f, event.key or (event.value or {}).get("group", "")

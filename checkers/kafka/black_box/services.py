@@ -11,10 +11,13 @@ or settings.
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Result, seconds
-from fencepost.checkers.kafka.black_box.gaps import is_recovery_checked
+from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
-from fencepost.checkers.kafka.recovery.services import SERVICES
+from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.recovery.services import SERVICE_RULES, SERVICES
+from fencepost.checkers.kafka.run.gaps import is_recovery_checked
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 
 
@@ -22,10 +25,12 @@ class Services(BaseChecker):
     """Checks the rules above at the end of the history."""
 
     name = "services"
+    rules = SERVICE_RULES
+    targets = (Target.REAL_KAFKA,)
     consumes = frozenset({"heal", *SERVICES})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._heal: Event | None = None
         #: Topic -> whether its creation was only ever refused. Clients then ask in vain for what does not exist.
         self._lacking: dict[str | None, bool] = {}
@@ -33,7 +38,6 @@ class Services(BaseChecker):
         self._refused: dict[tuple[str, str], Event | None] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.f == "create-topic" and (event.type == OK or is_refusal(event.error)):
             self._lacking[event.key] = event.type != OK and self._lacking.get(event.key, True)
         if event.f == "heal":
@@ -58,5 +62,5 @@ class Services(BaseChecker):
             if any(self._lacking.values()) or not is_recovery_checked(self.header):
                 self.gap(words)
             else:
-                self.violate(service.rule, words, last, (self._heal.index,), key=last.key)
+                self.report(service.rule, words, last, (self._heal.index,), key=last.key)
         return super().finish()

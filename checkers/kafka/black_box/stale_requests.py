@@ -5,23 +5,24 @@ Example: a heartbeat of broker 2 under the broker epoch that it had before it wa
 STALE_BROKER_EPOCH.
 """
 
-from fencepost.checkers.core.findings import BaseChecker, seconds
+from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.metadata.epoch_fencing import RULE
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-
-RULE = "EpochFencing"
 
 
 class StaleRequests(BaseChecker):
     """Checks the rule in constant time per event."""
 
     name = "stale-requests"
+    rules = (RULE,)
+    targets = (Target.REAL_KAFKA,)
     needs = frozenset({"stale-request"})
     consumes = frozenset({"stale-request"})
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.error is None:
             epochs = ", ".join(f"{name.replace('_', ' ')} {epoch}" for name, epoch in (event.epochs or {}).items())
-            self.violate(
+            self.report(
                 RULE, f"At {seconds(event.time_us)} node {event.node} accepted {event.value['request']} with {epochs}, "
                 "though that is over.", event)

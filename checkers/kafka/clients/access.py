@@ -16,10 +16,19 @@ acks=0 is answered by nobody. Brokers of ZooKeeper mode do not tell what they ha
 from collections.abc import Iterator
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
+from fencepost.checkers.core.rule import (
+    WITH_QUORUM,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import INFO, INVOKE, OK, Event
 
-RULE = "DenialEnforced"
+RULE = Rule(
+    "DenialEnforced", "Once every broker has applied a DENY ACL, no request that it forbids succeeds.",
+    "KIP-801", modes=WITH_QUORUM)
+
 
 #: principal, operation, resource type, resource name
 Denial = tuple[str, str, str, str]
@@ -29,14 +38,15 @@ class DenialEnforced(BaseChecker):
     """Checks the rule; `header["principals"]` are the clients', in their order."""
 
     name = "access"
+    rules = (RULE,)
     needs = frozenset({"metadata-applied"})
     consumes = frozenset({
         "metadata-applied", "create-acl", "delete-acl", "produce", "poll", "commit-offsets", "fetch-offsets",
         "describe-config",
     })
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._principals: tuple[str, ...] = tuple(header["principals"])
         self._applied = dict.fromkeys(header.get("brokers") or (), 0)
         #: Records below it are known: each counts once, whoever applies it first.
@@ -51,8 +61,12 @@ class DenialEnforced(BaseChecker):
         #: process -> the invocation of what it does, and the denials that bound it then
         self._open: dict[int, tuple[Event, dict[Denial, int]]] = {}
 
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        """Only if the header names the clients' principals, and the brokers have an authorizer."""
+        return bool(header.get("principals")) and (header.get("properties") or {}).get("authorizer.class.name") != ""
+
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.f == "metadata-applied":
             self._on_applied(event)
         elif event.process is None:
@@ -107,7 +121,7 @@ class DenialEnforced(BaseChecker):
         for operation, resource_type, name in _rights(invocation, event):
             for denial, index in bound.items():
                 if self._binding.get(denial) == index and _denies(denial, principal, operation, resource_type, name):
-                    self.violate(
+                    self.report(
                         RULE,
                         f"At {seconds(event.time_us)} {principal} was served {event.f}, which needs {operation} on "
                         f"{resource_type}:{name}. An ACL denies {denial[0]} {denial[1]} there (event {index}), and "
@@ -142,9 +156,3 @@ def _rights(invocation: Event, answer: Event) -> Iterator[tuple[str, str, str]]:
 
 def _topic(partition: str) -> str:
     return partition.rpartition("-")[0]
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header; none where nobody says who the clients are, or nothing authorises."""
-    authorises = (header.get("properties") or {}).get("authorizer.class.name") != ""
-    return [DenialEnforced(header)] if header.get("principals") and authorises else []

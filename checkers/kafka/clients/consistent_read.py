@@ -9,33 +9,39 @@ An empty poll proves nothing. Records whose loss has been judged (`excuses`) are
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, seconds
+from fencepost.checkers.core.rule import (
+    INTACT_RECORDS,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
-from fencepost.checkers.state.records import Ledger
 from fencepost.checkers.state.replica_logs import Entry
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
 
-RULE = "ConsistentRead"
+RULE = Rule(
+    "ConsistentRead", "A record that a consumer has read stays at its offset.",
+    "TLA+", assumes=INTACT_RECORDS)
+
 
 
 class ConsistentRead(BaseChecker):
     """Checks the rule at every read, and at every start of a leader for what was read from deposed ones."""
 
     name = "consistent-read"
+    rules = (RULE,)
     needs = frozenset({"log-append", "leader-start", "metadata-applied"})
     consumes = frozenset({"poll", "final-read", "leader-start"})
 
-    def __init__(self, header: dict[str, Any], ledger: Ledger) -> None:
-        super().__init__(header)
-        self._ledger = ledger
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         #: partition -> offset -> (what was shown, event)
         self._shown: dict[str, dict[int, tuple[Entry, Event]]] = {}
         #: partition -> what was shown before it was committed
         self._loose: dict[str, list[tuple[Entry, Event]]] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event of the history."""
-        self._ledger.take(event)
         if event.f == "leader-start":
             self._leader_start(event)
         elif event.type == OK and event.f == "poll":
@@ -47,11 +53,11 @@ class ConsistentRead(BaseChecker):
     def _read(self, key: str, topic_id: str | None, records: Any, event: Event) -> None:
         for offset, record in records:
             places = [
-                (partition, entry) for partition, entry in self._ledger.written(key, record)
+                (partition, entry) for partition, entry in self.state.ledger.written(key, record)
                 if entry.offset == offset and topic_id in (None, partition.topic_id)]
             if not places:
                 if self.is_applicable:
-                    self.violate(RULE, f"client process {event.process} was shown {record} at offset {offset} of "
+                    self.report(RULE, f"client process {event.process} was shown {record} at offset {offset} of "
                                  f"{key}, where no replica ever wrote it", event, key=key)
                 continue
             self._note(*self._likeliest(places), event)
@@ -70,9 +76,9 @@ class ConsistentRead(BaseChecker):
         shown = self._shown.setdefault(partition.name, {})
         before = shown.get(entry.offset)
         if before is not None and before[0].record != entry.record:
-            owed = self._ledger.is_owed(partition, entry, event)
-            if owed and self._ledger.is_owed(partition, before[0], event):
-                self.violate(
+            owed = self.state.ledger.is_owed(partition, entry, event)
+            if owed and self.state.ledger.is_owed(partition, before[0], event):
+                self.report(
                     RULE, f"client process {event.process} was shown {entry.record} at offset {entry.offset} of "
                     f"{partition.key} at {seconds(event.time_us)}; at {seconds(before[1].time_us)} it was "
                     f"{before[0].record}", event, (before[1].index,), key=partition.key)
@@ -85,7 +91,7 @@ class ConsistentRead(BaseChecker):
                 self._check(partition, partition.newest, entry, event, event)
 
     def _leader_start(self, event: Event) -> None:
-        partition = self._ledger.of(event)
+        partition = self.state.ledger.of(event)
         loose = self._loose.get(partition.name)
         newest = partition.newest
         if not loose or newest is None or newest.event is not event:
@@ -101,10 +107,10 @@ class ConsistentRead(BaseChecker):
         if start is None or not start.follows(entry):
             return
         held = start.entries[entry.offset].record if entry.offset < len(start.entries) else None
-        if held == entry.record or not self._ledger.is_owed(partition, entry, event):
+        if held == entry.record or not self.state.ledger.is_owed(partition, entry, event):
             return
         what = "whose log ends before it" if held is None else f"which holds {held} there"
-        self.violate(
+        self.report(
             RULE, f"client process {read.process} was shown {entry.record} at offset {entry.offset} of {partition.key} "
             f"at {seconds(read.time_us)}, of epoch {entry.epoch}, but broker {start.node} leads epoch {start.epoch} "
             f"since {seconds(start.event.time_us)}, {what}", event, (read.index, start.event.index), start.node,

@@ -10,38 +10,41 @@ Kafka documents this as at-least-once delivery, so each such record is an expect
 
 from typing import Any
 
-from fencepost.checkers.core.findings import KEPT_PER_RULE, BaseChecker, Result
+from fencepost.checkers.core.findings import KEPT_PER_RULE, Result
+from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.clients.logs import DUPLICATE
+from fencepost.checkers.policy import causes
+from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.partition_ledger import PartitionLedger
-from fencepost.checkers.state.records import Ledger
 from fencepost.checkers.state.replica_logs import Entry
+from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, Event
-
-RETRIES = "duplicate-without-idempotence"
 
 
 class Duplicates(BaseChecker):
     """Checks the rule above at the end of the history, with one finding for each record."""
 
     name = "duplicates"
+    rules = (DUPLICATE,)
     needs = frozenset({"log-append", "leader-start", "high-watermark", "metadata-applied"})
     consumes = frozenset({"produce"})
 
-    def __init__(self, header: dict[str, Any], ledger: Ledger) -> None:
-        super().__init__(header)
-        self._ledger = ledger
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         #: record of a producer that retries without idempotence -> its invocation
         self._sent: dict[str, Event] = {}
 
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        return bool(header.get("retries_without_idempotence"))
+
     def feed(self, event: Event) -> None:
-        """Take the next event of the history."""
-        self._ledger.take(event)
         if event.type == INVOKE and event.value.get("retries"):
             self._sent.update(dict.fromkeys(event.value["records"], event))
 
     def finish(self) -> Result:
         """Report each record that is committed at several offsets."""
-        found = [(partition, copies) for partition in self._ledger.partitions.values()
+        found = [(partition, copies) for partition in self.state.ledger.partitions.values()
                  for copies in self._copies(partition) if len(copies) > 1]
         for partition, copies in found:
             self._report(partition, copies)
@@ -62,7 +65,4 @@ class Duplicates(BaseChecker):
         message = (f"{copies[0].record} is duplicated at offsets {offsets} and {copies[-1].offset} of "
                    f"{partition.key}: its producer retried with enable.idempotence=false")
         commits = [index for index in map(partition.committed_by, copies) if index is not None]
-        if self.header.get("excuses", True):
-            self.excuse(DUPLICATE, RETRIES, message, invocation, commits)
-        else:
-            self.violate(DUPLICATE, message, invocation, commits)
+        self.report(DUPLICATE, message, invocation, commits, cause=Cause(causes.RETRY_DUPLICATE))

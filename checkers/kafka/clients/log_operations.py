@@ -2,10 +2,10 @@
 
 from typing import Any
 
-from fencepost.checkers.core.findings import seconds
+from fencepost.checkers.core.observations import ACKS_ALL
 from fencepost.checkers.linearizability import Death
 from fencepost.checkers.linearizability.operation import Operation
-from fencepost.checkers.state.records import ACKS_ALL
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
 from fencepost.histories.pairing import Call
 

@@ -21,7 +21,12 @@ that is forked (see `PartitionLedger`) is no one log any more, and not judged.
 from typing import Any
 
 from fencepost.checkers.anomalies.logs import analyse
-from fencepost.checkers.core.findings import BaseChecker, Result
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import (
+    INTACT_RECORDS,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.clients.log_operations import (
     Produce,
     append_of,
@@ -35,14 +40,27 @@ from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import Log
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.checkers.state.partition_ledger import PartitionLedger
-from fencepost.checkers.state.records import Ledger
 from fencepost.checkers.state.replica_logs import Entry
+from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.pairing import Call
 
-LINEARIZABLE = "PartitionLogLinearizable"
-#: The anomalies of single polls and of idempotent producers, which Kafka rules out whatever the group does.
-_POLLING, DUPLICATE = ("int-poll-skip", "int-nonmonotonic-poll"), "duplicate"
+LINEARIZABLE = Rule(
+    "PartitionLogLinearizable",
+    "The acknowledged writes and the reads of a partition fit one append-only log, in real-time order.",
+    "manual", assumes=INTACT_RECORDS)
+POLL_SKIP = Rule(
+    "int-poll-skip", "One poll skips no record between those that it returns.",
+    "Jepsen's Kafka workload", assumes=INTACT_RECORDS)
+POLL_ORDER = Rule(
+    "int-nonmonotonic-poll", "One poll returns the records of a partition in the order of their offsets.",
+    "Jepsen's Kafka workload", assumes=INTACT_RECORDS)
+DUPLICATE = Rule(
+    "duplicate", "A record that the application sent once is in the log at most once.",
+    "KIP-98", assumes=INTACT_RECORDS)
+
+#: The anomalies that Kafka rules out whatever a group does, by name.
+ANOMALIES = {rule.name: rule for rule in (POLL_SKIP, POLL_ORDER, DUPLICATE)}
 _LOG = Log()
 
 
@@ -50,12 +68,12 @@ class ClientLogs(BaseChecker):
     """Checks the rules above, at the end of the history and partition by partition."""
 
     name = "client-logs"
+    rules = (LINEARIZABLE, POLL_SKIP, POLL_ORDER, DUPLICATE)
     needs = frozenset({"log-append", "leader-start", "high-watermark", "metadata-applied"})
     consumes = frozenset({"produce", "poll", "final-read"})
 
-    def __init__(self, header: dict[str, Any], ledger: Ledger) -> None:
-        super().__init__(header)
-        self._ledger = ledger
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._open: dict[int, Event] = {}
         self._producing: dict[int, Produce] = {}
         #: record -> its produce; a client never sends a record id twice
@@ -66,8 +84,6 @@ class ClientLogs(BaseChecker):
         self._last: Event | None = None
 
     def feed(self, event: Event) -> None:
-        """Take the next event of the history."""
-        self._ledger.take(event)
         self._last = event
         process = event.process
         if process is None:
@@ -94,7 +110,7 @@ class ClientLogs(BaseChecker):
         if self._last is not None and self.is_applicable:
             shown = self._shown()
             resolved = 0
-            for partition in self._ledger.partitions.values():
+            for partition in self.state.ledger.partitions.values():
                 resolved += self._judge_log(partition, shown.get(partition.name, {}), self._last)
             if resolved:
                 self.notes.append(
@@ -126,7 +142,7 @@ class ClientLogs(BaseChecker):
         """A retry may have written the record there in several epochs, or again in a topic that was created anew: where
         it is committed. Where it is not, it may still be owed; if one entry is lost for good, so is the read."""
         places: dict[PartitionLedger, list[Entry]] = {}
-        for partition, entry in self._ledger.written(key, record):
+        for partition, entry in self.state.ledger.written(key, record):
             if entry.offset == offset and not partition.forked:
                 places.setdefault(partition, []).append(entry)
         committed = [place for place, entries in places.items() if any(map(place.is_committed, entries))]
@@ -179,7 +195,7 @@ class ClientLogs(BaseChecker):
     ) -> None:
         words, members = misplaced(partition.key, death, operations, end.time_us)
         indexes = [index for member in members for index in self._events(member, shown)]
-        self.violate(LINEARIZABLE, words, end, indexes, key=partition.key)
+        self.report(LINEARIZABLE, words, end, indexes, key=partition.key)
 
     def _events(self, operation: Operation, shown: dict[tuple[int, str], tuple[Event, Event]]) -> list[int]:
         if operation.f == "append":
@@ -194,12 +210,13 @@ class ClientLogs(BaseChecker):
     def _judge_anomalies(self) -> None:
         calls, events = self._calls()
         for anomaly in analyse(calls, final_polls=False).anomalies:
-            counts = anomaly.kind in _POLLING or (
-                anomaly.kind == DUPLICATE and self._is_idempotent(anomaly.data["value"]))
-            if counts and anomaly.allowed is None:
+            rule = ANOMALIES.get(anomaly.kind)
+            if rule is None or anomaly.allowed is not None:
+                continue
+            if rule != DUPLICATE or self._is_idempotent(anomaly.data["value"]):
                 evidence = [events[index] for index in anomaly.operations]
                 key = str(anomaly.data["key"]).partition("/")[0]
-                self.violate(anomaly.kind, anomaly.message, evidence[-1], [event.index for event in evidence], key=key)
+                self.report(rule, anomaly.message, evidence[-1], [event.index for event in evidence], key=key)
 
     def _is_idempotent(self, record: str) -> bool:
         return record in self._produces and bool(self._produces[record].invocation.value["idempotent"])

@@ -20,15 +20,24 @@ image, which may be old. A history whose quorum contradicts itself (it lost its 
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, Result
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import (
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.linearizability import Death
 from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import Log, SequentialModel
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
-from fencepost.checkers.state.metadata_view import MetadataView
+from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import FAIL, INFO, INVOKE, OBSERVE, OK, Event
 
-RULE = "MetadataWritesLinearizable"
+RULE = Rule(
+    "MetadataWritesLinearizable",
+    "Creations, deletions and setting changes of topics take effect in one order, each between its request and its "
+    "response.",
+    "KIP-631")
+
 
 _LOG = Log()
 
@@ -91,22 +100,22 @@ class ClientMetadata(BaseChecker):
     """Checks the rule at the end of the history."""
 
     name = "client-metadata"
+    rules = (RULE,)
+    targets = (Target.SIMULATION, Target.REAL_KAFKA)
     needs = frozenset({"metadata-applied"})
     consumes = frozenset({"create-topic", "delete-topic", "alter-config", "metadata-applied"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._open: dict[int, _Write] = {}
         #: (f, key) -> the writes
         self._writes: dict[tuple[str, str], list[_Write]] = {}
         self._records: list[_Record] = []
         self._names: dict[str, str] = {}
-        self._view = MetadataView(header)
         self._last: Event | None = None
         self._with_zookeeper = header.get("mode") in ("zk", "migration")
 
     def feed(self, event: Event) -> None:
-        """Take the next event of the history."""
         self._last = event
         if event.type == OBSERVE:
             self._applied(event)
@@ -119,12 +128,7 @@ class ClientMetadata(BaseChecker):
             self._open.pop(event.process).completion = event
 
     def _applied(self, event: Event) -> None:
-        begin = self._view.next_offset
-        if self._view.apply(event) is None:
-            return
-        for offset, kind, fields in event.value["records"]:
-            if offset < begin:
-                continue
+        for _, kind, fields in self.state.metadata.new_records:
             if kind == "TopicRecord":
                 self._names[fields["topic_id"]] = fields["name"]
                 self._records.append(_Record("create-topic", fields["name"], (fields["topic_id"],), event))
@@ -137,7 +141,7 @@ class ClientMetadata(BaseChecker):
 
     def finish(self) -> Result:
         """Place every record that is a client's work, and judge the whole and each name."""
-        if self._last is not None and self.is_applicable and self._view.contradicted is None:
+        if self._last is not None and self.is_applicable and self.state.metadata.contradicted is None:
             placed: list[Operation] = []
             names: dict[str, list[Operation]] = {}
             resolved = 0
@@ -202,7 +206,7 @@ class ClientMetadata(BaseChecker):
             if event is not None and write.invocation.time_us == operation.call
             and write.invocation.process == operation.process]
         reasons = "; ".join(death.reasons) or "no order of the writes allows it"
-        self.violate(
+        self.report(
             RULE, f"the clients' writes of the metadata do not explain {what}: {words} by process {operation.process} "
             f"cannot be placed: {reasons}", end, events)
 
@@ -238,8 +242,3 @@ def _may_be_first_copy(write: _Write, record: _Record) -> bool:
     answer = write.answer
     return (record.f != "alter-config" and answer is not None
             and write.invocation.index < record.committed.index < answer.index)
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker of clients' writes of the metadata."""
-    return [ClientMetadata(header)]

@@ -24,15 +24,29 @@ partition was loaded more than once is not judged.
 from dataclasses import dataclass
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, Result
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import (
+    INTACT_RECORDS,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.committed_offsets import KAFKA, NONE_COMMITTED, ZOOKEEPER
 from fencepost.checkers.linearizability import Death
 from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import ConsumerOffset
 from fencepost.checkers.linearizability.operation import Operation
+from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import FAIL, INFO, INVOKE, OBSERVE, OK, Event
 
-OFFSETS, GENERATIONS = "CommittedOffsetLinearizable", "CommitGenerationLinearizable"
+OFFSETS = Rule(
+    "CommittedOffsetLinearizable",
+    "Within one coordinator epoch, the commits and fetches of an offset behave as one linearizable register.",
+    "manual", assumes=INTACT_RECORDS)
+GENERATIONS = Rule(
+    "CommitGenerationLinearizable",
+    "An offset commit succeeds only if its generation was current at some moment between request and response.",
+    "manual", assumes=INTACT_RECORDS)
+
 
 _FETCHES = ("fetch-offsets", "final-offsets")
 _NOT_YET_SEEN = "what was loaded"
@@ -83,13 +97,14 @@ class ClientOffsets(BaseChecker):
     """Checks the rule at the end of the history, register by register."""
 
     name = "client-offsets"
+    rules = (OFFSETS, GENERATIONS)
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded", "group-generation"})
     consumes = frozenset({
         "offset-commit-accepted", "coordinator-loaded", "group-generation", "commit-offsets", "delete-topic",
         "offset-expired", *_FETCHES})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._in_zookeeper = (header.get("consumer_config") or {}).get("offsets.storage") == ZOOKEEPER
         self._open: dict[int, Event] = {}
         #: (group, coordinator epoch) -> what was accepted there, by the offset of its last record
@@ -104,7 +119,6 @@ class ClientOffsets(BaseChecker):
         self._last: Event | None = None
 
     def feed(self, event: Event) -> None:
-        """Take the next event of the history."""
         self._last = event
         if event.type == OBSERVE:
             self._observe(event, (event.epochs or {}).get("coordinator_epoch", -1))
@@ -192,7 +206,7 @@ class ClientOffsets(BaseChecker):
         for _, death in linearizable(operations, _MODEL).deaths:
             self._report(GENERATIONS, group, epoch, "accepted", death, end)
 
-    def _report(self, rule: str, group: str, epoch: int, what: str, death: Death, end: Event) -> None:
+    def _report(self, rule: Rule, group: str, epoch: int, what: str, death: Death, end: Event) -> None:
         operation = death.operation
         events = [event for fetch in self._fetched.get((group, epoch), ()) for event in fetch]
         events += [
@@ -201,7 +215,7 @@ class ClientOffsets(BaseChecker):
         shown = [event.index for event in events if event.process == operation.process
                  and event.time_us in (operation.call, operation.ret)]
         reasons = "; ".join(death.reasons) or "no order of the operations allows it"
-        self.violate(
+        self.report(
             rule, f"what the coordinator of {group} {what} at coordinator epoch {epoch} is no register: "
             f"{operation.words()} by process {operation.process} cannot be placed: {reasons}", end, shown, key=group)
 
@@ -248,8 +262,3 @@ def _offsets(fetch: Event) -> dict[str, int]:
     """What the coordinator answered; with dual commit that is one of two."""
     offsets: dict[str, int] = (fetch.value.get("stores") or {}).get(KAFKA, fetch.value["offsets"])
     return offsets
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker of what clients saw of committed offsets."""
-    return [ClientOffsets(header)]

@@ -11,32 +11,38 @@ is not committed, or of a partition that is forked (see `PartitionLedger`).
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Result
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import (
+    INTACT_RECORDS,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.partition_ledger import PartitionLedger
-from fencepost.checkers.state.records import Ledger
 from fencepost.checkers.state.replica_logs import Entry
+from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, Event
 
-RULE = "ProducerOrder"
+RULE = Rule(
+    "ProducerOrder", "The records of an idempotent producer are in a partition in the order in which it sent them.",
+    "KIP-98", assumes=INTACT_RECORDS)
+
 
 
 class ProducerOrder(BaseChecker):
     """Checks the rule at the end of the history, partition by partition."""
 
     name = "producer-order"
+    rules = (RULE,)
     needs = frozenset({"log-append", "leader-start", "high-watermark", "metadata-applied"})
     consumes = frozenset({"produce"})
 
-    def __init__(self, header: dict[str, Any], ledger: Ledger) -> None:
-        super().__init__(header)
-        self._ledger = ledger
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         #: record of an idempotent producer -> the invocation that sent it, and its place in that
         self._sent: dict[str, tuple[Event, int]] = {}
         self._last: Event | None = None
 
     def feed(self, event: Event) -> None:
-        """Take the next event of the history."""
-        self._ledger.take(event)
         self._last = event
         if event.type == INVOKE and event.value.get("idempotent"):
             self._sent.update((record, (event, place)) for place, record in enumerate(event.value["records"]))
@@ -44,7 +50,7 @@ class ProducerOrder(BaseChecker):
     def finish(self) -> Result:
         """Judge what is committed."""
         if self._last is not None and self.is_applicable:
-            for partition in self._ledger.partitions.values():
+            for partition in self.state.ledger.partitions.values():
                 if not partition.forked:
                     self._judge(partition, self._last)
         return super().finish()
@@ -63,7 +69,7 @@ class ProducerOrder(BaseChecker):
                 newest[invocation.process] = entry
                 continue
             indexes = (partition.committed_by(before), partition.committed_by(entry))
-            self.violate(
+            self.report(
                 RULE, f"{entry.record} lies at offset {entry.offset} of {partition.key}, behind {before.record} at "
                 f"offset {before.offset}, which its idempotent producer (process {invocation.process}) sent later", end,
                 [invocation.index, *(index for index in indexes if index is not None)], key=partition.key)

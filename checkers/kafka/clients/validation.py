@@ -8,10 +8,19 @@ min.insync.replicas=0 for orders and is answered ok; from then on acks=all promi
 import re
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
+from fencepost.checkers.core.rule import (
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, Target, View
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 
-RULE = "InvalidRequestRefused"
+RULE = Rule(
+    "InvalidRequestRefused",
+    "A request with an illegal topic name, partition count, replica list or `min.insync.replicas` is refused.",
+    "manual")
+
 
 _MINIMUM = "min.insync.replicas"
 #: What stands for the cluster's default, of partitions and replicas.
@@ -22,17 +31,19 @@ class InvalidRequestRefused(BaseChecker):
     """Checks the rule in constant time per event."""
 
     name = "validation"
+    rules = (RULE,)
+    targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    views = (View.WHOLE,)
     consumes = frozenset({"create-topic", "alter-config", "reassign", "node-started"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         #: Brokers may be added.
         self._brokers: dict[int, None] = dict.fromkeys(header.get("brokers") or ())
         #: process -> its request
         self._open: dict[int, Event] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.process is None:
             if event.node is not None:
                 self._brokers[event.node] = None
@@ -46,7 +57,7 @@ class InvalidRequestRefused(BaseChecker):
     def _check(self, invocation: Event, event: Event) -> None:
         why = self._fault(invocation.f, invocation.key or "", invocation.value or {})
         if why is not None:
-            self.violate(
+            self.report(
                 RULE, f"At {seconds(event.time_us)} {event.f} {event.key} was answered ok, though {why}. It must be "
                 "refused.", event, (invocation.index,), key=event.key)
 
@@ -81,8 +92,3 @@ def _fault_of_setting(name: str | None, value: str | None) -> str | None:
     if name != _MINIMUM or value is None or (str(value).isdecimal() and int(value) >= 1):
         return None
     return f"{_MINIMUM} is at least 1, not {value}"
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header."""
-    return [InvalidRequestRefused(header)]

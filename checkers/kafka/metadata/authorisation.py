@@ -15,10 +15,19 @@ what then counts is a setting (allow.everyone.if.no.acl.found).
 from bisect import bisect_left
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, Result, seconds
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import (
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-RULE = "AclEnforced"
+RULE = Rule(
+    "AclEnforced", "A broker allows or denies each request according to the ACLs that it has applied.",
+    "KIP-11, KIP-801")
+
 
 #: Operations whose permission includes DESCRIBE.
 IMPLY_DESCRIBE = frozenset({"READ", "WRITE", "DELETE", "ALTER", "DESCRIBE", "ALL"})
@@ -31,11 +40,13 @@ class AclEnforced(BaseChecker):
     """Checks the rule; work per decision is that of the ACLs of its resource."""
 
     name = "authorisation"
+    rules = (RULE,)
+    views = (View.QUORUM, View.ZOOKEEPER)
     needs = frozenset({"authorised", "metadata-applied"})
     consumes = frozenset({"authorised", "metadata-applied"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._folded_end = 0
         #: offsets of the changes, and by each change: the ACLs from there on -> event of the record
         self._offsets: list[int] = []
@@ -43,7 +54,6 @@ class AclEnforced(BaseChecker):
         self._waiting: list[Event] = []
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.f == "authorised":
             if event.value["metadata_offset"] <= self._folded_end:
                 self._judge(event)
@@ -101,7 +111,7 @@ class AclEnforced(BaseChecker):
         why = "no ACL allows it"
         if deciding is not None:
             why = f"the ACL {' '.join(deciding)} (event {acls[deciding]}) decides"
-        self.violate(
+        self.report(
             RULE,
             f"At {seconds(event.time_us)} broker {event.node} {'allowed' if allowed else 'refused'} {principal} the "
             f"operation {operation} on {event.key}. It had applied the metadata up to offset "
@@ -120,8 +130,3 @@ def decide(acls: list[Acl], principal: str, operation: str) -> tuple[bool, Acl |
         if acl[2] == "ALLOW" and acl[1] in allowing:
             return True, acl
     return False, None
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header."""
-    return [AclEnforced(header)]

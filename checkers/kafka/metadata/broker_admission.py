@@ -19,23 +19,45 @@ out there, and the broker is fenced and leaves every ISR (KAFKA-15019).
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
+from fencepost.checkers.core.rule import (
+    WITH_QUORUM,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-CAUGHT_UP, ONE_CHANGE = "BrokersCaughtUpFirst", "ShutdownAwaitsOneChange"
-LEADS_NOTHING = "ShutdownLeadsNothing"
-NOT_SPURIOUS = "NoSpuriousFencing"
+CAUGHT_UP = Rule(
+    "BrokersCaughtUpFirst",
+    "A broker is unfenced only after it has applied its own registration, and may shut down only after all active "
+    "brokers know that it leads nothing.",
+    "KIP-631", modes=WITH_QUORUM)
+ONE_CHANGE = Rule(
+    "ShutdownAwaitsOneChange",
+    "A controlled shutdown waits only for the change that moved the broker's leaderships, not for later ones.",
+    "KAFKA-14292", modes=WITH_QUORUM)
+LEADS_NOTHING = Rule(
+    "ShutdownLeadsNothing", "A controlled shutdown ends only when the broker leads no partition.",
+    "KIP-631", modes=WITH_QUORUM)
+NOT_SPURIOUS = Rule(
+    "NoSpuriousFencing",
+    "The controller fences a broker for silence only if no heartbeat has arrived for a whole session.",
+    "KAFKA-15019", modes=WITH_QUORUM)
+
 
 
 class BrokerAdmission(BaseChecker):
     """Checks the rules above against what the controller had been told."""
 
     name = "broker-admission"
+    rules = (CAUGHT_UP, ONE_CHANGE, LEADS_NOTHING, NOT_SPURIOUS)
+    views = (View.QUORUM,)
     needs = frozenset({"broker-changed"})
     consumes = needs | {"controller-claimed", "metadata-write"}
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         #: An operation with more records than this is written in several batches.
         self._batch = int((header.get("properties") or {}).get("fencepost.controller.max.records.per.batch", 10_000))
         self._session_us = int((header.get("timing") or {}).get("broker_session_timeout_us", 0))
@@ -43,7 +65,6 @@ class BrokerAdmission(BaseChecker):
         self._leaving: dict[tuple[int | None, int], tuple[int, int]] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.f == "broker-changed":
             self._check_caught_up(event)
             self._check_awaited(event)
@@ -68,7 +89,7 @@ class BrokerAdmission(BaseChecker):
         value = event.value
         noted = self._leaving.pop((event.node, value["broker"]), None)
         if noted is not None and value["state"] != "UNFENCED" and value["awaited_offset"] > noted[0]:
-            self.violate(
+            self.report(
                 ONE_CHANGE, f"At {seconds(event.time_us)} controller {event.node} ended the controlled shutdown of "
                 f"broker {value['broker']} when all others had applied offset {value['awaited_offset']}, although "
                 f"offset {noted[0]} took its leaderships away (event {noted[1]})", event, (noted[1],))
@@ -77,14 +98,14 @@ class BrokerAdmission(BaseChecker):
         leads = event.value.get("leads")
         if leads:
             broker = event.value["broker"]
-            self.violate(
+            self.report(
                 LEADS_NOTHING, f"At {seconds(event.time_us)} controller {event.node} let broker {broker} shut down, "
                 f"which still led {', '.join(leads)}", event, (), broker, leads[0])
 
     def _check_silence(self, event: Event) -> None:
         broker, silent_us = event.value["broker"], event.value.get("silent_us")
         if silent_us is not None and silent_us < self._session_us:
-            self.violate(
+            self.report(
                 NOT_SPURIOUS, f"At {seconds(event.time_us)} controller {event.node} fenced broker {broker} for its "
                 f"silence, although a heartbeat had come from it {seconds(silent_us)} before; its session lasts "
                 f"{seconds(self._session_us)}", event, (), broker)
@@ -94,12 +115,7 @@ class BrokerAdmission(BaseChecker):
         behind = [broker for broker, offset in value["reported"] if offset < value["awaited_offset"]]
         if behind:
             did = "unfenced" if value["state"] == "UNFENCED" else "ended the controlled shutdown of"
-            self.violate(
+            self.report(
                 CAUGHT_UP, f"At {seconds(event.time_us)} controller {event.node} {did} broker {value['broker']}, "
                 f"although broker {behind[0]} had not reported that it has applied offset {value['awaited_offset']}",
                 event, (), behind[0])
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker of this module, in KRaft mode."""
-    return [] if header.get("mode") == "zk" else [BrokerAdmission(header)]

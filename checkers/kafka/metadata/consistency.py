@@ -29,35 +29,62 @@ once, from whoever is first.
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
+from fencepost.checkers.core.rule import (
+    WITH_QUORUM,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-DETERMINISM = "StateMachineDeterminism"
-LOG_MATCHING = "MetadataLogMatching"
-EPOCH_UNIQUE = "BrokerEpochUnique"
-EPOCH_ON_RESTART = "BrokerEpochOnlyOnRestart"
-PARTITION_EPOCH = "PartitionEpochMonotone"
-TOPIC_ID = "TopicIdConsistency"
-BOOTSTRAP = "BootstrapRecordsPresent"
+DETERMINISM = Rule(
+    "StateMachineDeterminism", "All nodes that have applied the metadata up to the same offset have the same state.",
+    "KIP-631")
+LOG_MATCHING = Rule(
+    "MetadataLogMatching", "A node applies only committed metadata, once and in order.",
+    "KIP-631")
+EPOCH_UNIQUE = Rule(
+    "BrokerEpochUnique",
+    "A broker epoch belongs to one incarnation of one broker, and the next incarnation gets a higher one.",
+    "KIP-380")
+EPOCH_ON_RESTART = Rule(
+    "BrokerEpochOnlyOnRestart", "A broker keeps its broker epoch until it restarts or is unregistered.",
+    "KAFKA-16952", modes=WITH_QUORUM)
+PARTITION_EPOCH = Rule(
+    "PartitionEpochMonotone",
+    "The controller accepts an ISR change only for the current partition epoch, and a partition's epochs never "
+    "decrease.",
+    "KIP-497")
+TOPIC_ID = Rule(
+    "TopicIdConsistency",
+    "A name belongs to one topic at a time, a topic id is never reused, and records refer only to existing topics.",
+    "KIP-516")
+BOOTSTRAP = Rule(
+    "BootstrapRecordsPresent", "The first committed record of a new cluster sets `metadata.version`.",
+    "KAFKA-20839", modes=WITH_QUORUM)
+
 
 
 class MetadataConsistency(BaseChecker):
     """Checks the rules above; work per event is that of the records it names."""
 
     name = "metadata-consistency"
+    rules = (DETERMINISM, LOG_MATCHING, EPOCH_UNIQUE, EPOCH_ON_RESTART, PARTITION_EPOCH, TOPIC_ID, BOOTSTRAP)
+    views = (View.QUORUM, View.ZOOKEEPER)
     needs = frozenset({"metadata-applied"})
     consumes = frozenset({
         "metadata-applied", "raft-high-watermark", "node-started", "alter-partition", "broker-registration",
         "metadata-write",
     })
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         offered = header.get("observations")
         self._sees_commits = offered is None or "raft-high-watermark" in offered
         self._keeps_broker_epochs = header.get("mode") != "zk"
         if not self._keeps_broker_epochs:
-            self.notes.append(f"{EPOCH_ON_RESTART} is a rule of KRaft mode: not judged")
+            self.notes.append(f"{EPOCH_ON_RESTART.name} is a rule of KRaft mode: not checked")
         self._committed_end = -1
         #: end offset -> digest, epoch and event of the first that applied it
         self._images: dict[int, tuple[str, int, Event]] = {}
@@ -82,7 +109,6 @@ class MetadataConsistency(BaseChecker):
         }
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.f == "metadata-applied":
             self._on_applied(event)
         elif event.f == "raft-high-watermark":
@@ -108,20 +134,20 @@ class MetadataConsistency(BaseChecker):
         known = self._images.setdefault(end, (digest, epoch, event))
         other = known[2]
         if known[0] != digest:
-            self.violate(
+            self.report(
                 DETERMINISM,
                 f"{who} has applied the metadata up to offset {end} and has the image {digest}; the "
                 f"{other.value['role']} of node {other.node} had the image {known[0]} there (event {other.index}). The "
                 f"same records must give the same state.", event, (other.index,))
         if known[1] != epoch:
-            self.violate(
+            self.report(
                 LOG_MATCHING,
                 f"{who} applied a batch that ends at offset {end} under epoch {epoch}; the {other.value['role']} of "
                 f"node {other.node} applied one there under epoch {known[1]} (event {other.index}). What is committed "
                 f"is the same everywhere.", event, (other.index,))
         self._check_order(event, end, who)
         if self._sees_commits and end > self._committed_end:
-            self.violate(
+            self.report(
                 LOG_MATCHING,
                 f"{who} applied the metadata up to offset {end}, but no leader of the quorum has committed more than "
                 f"{max(0, self._committed_end)}. Only what is committed may be applied.", event)
@@ -132,7 +158,7 @@ class MetadataConsistency(BaseChecker):
         position = (event.node or 0, event.value["role"])
         before = self._positions.get(position)
         if before is not None and end <= before[0]:
-            self.violate(
+            self.report(
                 LOG_MATCHING,
                 f"{who} applied the metadata up to offset {end} after it had been at offset {before[0]} (event "
                 f"{before[1]}). Records are applied once and in order.", event, (before[1],))
@@ -151,7 +177,7 @@ class MetadataConsistency(BaseChecker):
 
     def _check_bootstrap(self, event: Event, written: int, offset: int, record: list[Any]) -> None:
         if not _is_version(record):
-            self.violate(
+            self.report(
                 BOOTSTRAP,
                 f"The first record that the new cluster has committed, at offset {offset}, is a {record[0]}. Its first "
                 f"controller wrote the metadata.version before all others (event {written}), which was not committed; "
@@ -165,7 +191,7 @@ class MetadataConsistency(BaseChecker):
         self._brokers[broker] = (epoch, incarnation, event.index)
         owner = self._broker_epochs.setdefault(epoch, (broker, incarnation, event.index))
         if owner[:2] != (broker, incarnation):
-            self.violate(
+            self.report(
                 EPOCH_UNIQUE,
                 f"The committed registration at offset {offset} gives broker {broker} (incarnation {incarnation}) the "
                 f"broker epoch {epoch}, which belongs to broker {owner[0]}, incarnation {owner[1]} (event {owner[2]}).",
@@ -175,7 +201,7 @@ class MetadataConsistency(BaseChecker):
         if before[1] == incarnation and before[0] != epoch:
             self._violate_same_incarnation(event, broker, incarnation, before[0], epoch, before[2])
         elif before[1] != incarnation and epoch <= before[0]:
-            self.violate(
+            self.report(
                 EPOCH_UNIQUE,
                 f"The committed registration at offset {offset} gives the new incarnation {incarnation} of broker "
                 f"{broker} the broker epoch {epoch}; the one before had {before[0]} (event {before[2]}). It must rise.",
@@ -198,7 +224,7 @@ class MetadataConsistency(BaseChecker):
         if not self._keeps_broker_epochs or self._reregistered.setdefault((broker, epoch), False):
             return
         self._reregistered[(broker, epoch)] = True
-        self.violate(
+        self.report(
             EPOCH_ON_RESTART,
             f"At {seconds(event.time_us)} controller {event.node} gave broker {broker} the broker epoch {epoch}, "
             f"although the same incarnation ({incarnation}) is registered under {before}. That fences the broker's own "
@@ -212,7 +238,7 @@ class MetadataConsistency(BaseChecker):
         if event.value.get("unchanged"):
             return
         if event.error in (None, "NEW_LEADER_ELECTED") and sent is not None and current is not None and sent != current:
-            self.violate(
+            self.report(
                 PARTITION_EPOCH,
                 f"At {seconds(event.time_us)} controller {event.node} accepted broker {event.value['broker']}'s ISR "
                 f"{event.value['isr']} for {event.key}, decided at partition epoch {sent}, while the partition is at "
@@ -224,7 +250,7 @@ class MetadataConsistency(BaseChecker):
         epochs = [fields["leader_epoch"], fields["partition_epoch"]]
         before = self._partitions.get(key)
         if before is not None and (epochs[0] < before[0] or epochs[1] < before[1]):
-            self.violate(
+            self.report(
                 PARTITION_EPOCH,
                 f"The committed PartitionRecord at offset {offset} sets {self._name(*key)} to leader epoch {epochs[0]} "
                 f"and partition epoch {epochs[1]}, after it had been at {before[0]} and {before[1]}. They only "
@@ -235,7 +261,7 @@ class MetadataConsistency(BaseChecker):
         key = (fields["topic_id"], fields["partition"])
         epochs = self._partitions.get(key)
         if epochs is None:
-            self.violate(
+            self.report(
                 TOPIC_ID,
                 f"The committed PartitionChangeRecord at offset {offset} changes partition {key[1]} of topic id "
                 f"{key[0]}, which does not exist at this offset.", event)
@@ -254,13 +280,13 @@ class MetadataConsistency(BaseChecker):
         holder = self._topics.get(name)
         if holder is not None:
             index = self._topic_ids[holder][1]
-            self.violate(
+            self.report(
                 TOPIC_ID,
                 f"The committed TopicRecord at offset {offset} creates topic {name} with id {topic_id}, although "
                 f"{name} exists with id {holder} (event {index}).", event, (index,), key=name)
         used = self._topic_ids.get(topic_id)
         if used is not None:
-            self.violate(
+            self.report(
                 TOPIC_ID,
                 f"The committed TopicRecord at offset {offset} gives topic {name} the id {topic_id}, which topic "
                 f"{used[0]} has or had (event {used[1]}). An id is used once.", event, (used[1],), key=name)
@@ -280,7 +306,7 @@ class MetadataConsistency(BaseChecker):
         name = self._topic_ids.get(topic_id, ("", 0))[0]
         if self._topics.get(name) == topic_id:
             return True
-        self.violate(
+        self.report(
             TOPIC_ID,
             f"The committed {kind} at offset {offset} names topic id {topic_id}, which does not exist at this offset.",
             event, key=name or None)
@@ -289,8 +315,3 @@ class MetadataConsistency(BaseChecker):
 
 def _is_version(record: list[Any]) -> bool:
     return record[0] == "FeatureLevelRecord" and bool(record[1]["name"] == "metadata.version")
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header."""
-    return [MetadataConsistency(header)]

@@ -26,11 +26,24 @@ for another incarnation (KIP-380). `PartitionEpochMonotone` and `BrokerEpochUniq
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
+from fencepost.checkers.core.rule import (
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-RULE = "EpochFencing"
-LEADER_EPOCH_MONOTONE = "LeaderEpochMonotone"
+RULE = Rule(
+    "EpochFencing",
+    "A node refuses a request with a stale epoch, generation or static member id, and never returns to an older "
+    "epoch.",
+    "KIP-320, KIP-345, KIP-380, KIP-903", assumes=())
+LEADER_EPOCH_MONOTONE = Rule(
+    "LeaderEpochMonotone",
+    "A replica becomes leader or follower only in a leader epoch that is newer than its last one.",
+    "KAFKA-1188")
+
 
 #: epochs that must be the receiver's own; of the others, older ones must not pass
 EXACT = frozenset({"leader_epoch", "generation"})
@@ -46,14 +59,16 @@ class EpochFencing(BaseChecker):
     """Checks the rule in constant time per event."""
 
     name = "epoch-fencing"
+    rules = (RULE, LEADER_EPOCH_MONOTONE)
+    views = (View.WHOLE,)
     consumes = frozenset({
         "request-accepted", "alter-partition", "broker-heartbeat", "leader-start", "follower-start", "isr-changed",
         "broker-state", "metadata-write", "metadata-applied", "node-started", "log-opened", "broker-list",
         "controller-claimed", "broker-registration", "request-fenced",
     })
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         #: node -> (partition or what else, topic id, epoch's name) -> (epoch, event), of this incarnation
         self._applied: dict[int, dict[tuple[str, str, str], tuple[int, int]]] = {}
         #: controller node -> broker -> (broker epoch of its last registration that this controller applied, event)
@@ -74,7 +89,6 @@ class EpochFencing(BaseChecker):
         }
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.node is not None:
             self._handlers[event.f](event, event.node)
 
@@ -99,7 +113,7 @@ class EpochFencing(BaseChecker):
             elif sent < own or (sent > own and name in EXACT):
                 age = "older" if sent < own else "newer"
                 about = f" about {event.key}" if event.key else ""
-                self.violate(
+                self.report(
                     RULE,
                     f"At {seconds(event.time_us)} node {node} accepted {_a(value.get('request', 'request'))}"
                     f"{about} from node {value.get('from')} with {_words(name)} {sent}, which is {age} than its own "
@@ -110,7 +124,7 @@ class EpochFencing(BaseChecker):
         member, holder = value.get("member"), value.get("current_member_of_instance")
         if holder not in (None, member):
             answer = "accepted it" if event.error is None else f"answered {event.error}"
-            self.violate(
+            self.report(
                 RULE,
                 f"At {seconds(event.time_us)} member {member} of group {event.key} sent {_a(value['request'])}, and "
                 f"node {node} {answer}. Instance {value['instance']} is member {holder} by now: the old one must be "
@@ -120,7 +134,7 @@ class EpochFencing(BaseChecker):
         """A controller that names no broker epoch means the registration that it has read last."""
         listed = self._lists.get((event.epochs or {}).get("controller_epoch", -1), {}).get(node)
         if name == "broker_epoch" and listed is not None and listed[0] < own:
-            self.violate(
+            self.report(
                 RULE,
                 f"At {seconds(event.time_us)} node {node} accepted {_a(event.value.get('request', 'request'))} from "
                 f"{event.value.get('from')} without a broker epoch. It is registered under {own}, and the sender has "
@@ -141,7 +155,7 @@ class EpochFencing(BaseChecker):
         if event.error not in ACCEPTED:
             sent, current = epochs.get("broker_epoch", -1), epochs.get("current_broker_epoch", -1)
             if 0 <= sent < current and event.error != STALE_BROKER_EPOCH:
-                self.violate(
+                self.report(
                     RULE,
                     f"At {seconds(event.time_us)} controller {node} answered broker {value['broker']} {event.error}, "
                     f"which asked for an ISR of {event.key} under broker epoch {sent}. It is registered under "
@@ -151,7 +165,7 @@ class EpochFencing(BaseChecker):
         for name in ("leader_epoch", "broker_epoch"):
             sent, current = epochs.get(name, -1), epochs.get(f"current_{name}", -1)
             if sent != current and sent >= 0 and current >= 0:
-                self.violate(
+                self.report(
                     RULE,
                     f"At {seconds(event.time_us)} controller {node} accepted the ISR {value['isr']} for {event.key} "
                     f"from broker {value['broker']} under {_words(name)} {sent}, while the current one is {current}. "
@@ -160,7 +174,7 @@ class EpochFencing(BaseChecker):
         for broker, sent in zip(value["isr"], value.get("broker_epochs") or (), strict=False):
             current, index = registered.get(broker, (-1, 0))
             if sent is not None and 0 <= sent < current:
-                self.violate(
+                self.report(
                     RULE,
                     f"At {seconds(event.time_us)} controller {node} let broker {broker} into the ISR of {event.key} "
                     f"with broker epoch {sent}, although it had applied broker {broker}'s registration under epoch "
@@ -171,7 +185,7 @@ class EpochFencing(BaseChecker):
         epochs = event.epochs or {}
         sent, current = epochs.get("broker_epoch", -1), epochs.get("current_broker_epoch", -1)
         if event.error is None and sent != current:
-            self.violate(
+            self.report(
                 RULE,
                 f"At {seconds(event.time_us)} controller {node} accepted a heartbeat of broker {event.value['broker']} "
                 f"with broker epoch {sent}, while the registered one is {current}. It must be refused.", event)
@@ -180,7 +194,7 @@ class EpochFencing(BaseChecker):
         value = event.value
         silent_us = value.get("previous_silent_us")
         if event.error is None and silent_us is not None:
-            self.violate(
+            self.report(
                 RULE,
                 f"At {seconds(event.time_us)} controller {node} registered broker {value['broker']} as incarnation "
                 f"{value['incarnation_id']}. It had heard of {value['previous_incarnation_id']} {seconds(silent_us)} "
@@ -203,7 +217,7 @@ class EpochFencing(BaseChecker):
         what = (str(event.key), str(event.value.get("topic_id")))
         known = roles.get(what)
         if known is not None and known[0] == epoch:
-            self.violate(
+            self.report(
                 LEADER_EPOCH_MONOTONE,
                 f"At {seconds(event.time_us)} node {node} took its role in {event.key} ({event.f}) under leader epoch "
                 f"{epoch} once more (event {known[1]}). A role is taken under a newer leader epoch only.",
@@ -224,7 +238,7 @@ class EpochFencing(BaseChecker):
         known = applied.get(what)
         if known is not None and epoch < known[0]:
             about = f" of {event.key}" if event.key else ""
-            self.violate(
+            self.report(
                 LEADER_EPOCH_MONOTONE if what[2] == "leader_epoch" else RULE,
                 f"At {seconds(event.time_us)} node {node} went back to {_words(what[2])} {epoch}{about} ({event.f}), "
                 f"after it had applied {known[0]} (event {known[1]}). Within a process epochs only rise.",
@@ -267,8 +281,3 @@ def _change(what: str, before: list[int] | None, after: list[int] | None) -> str
 
 def _leader(known: list[int]) -> str:
     return f"{'nobody' if known[0] < 0 else known[0]} (leader epoch {known[1]})"
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header."""
-    return [EpochFencing(header)]

@@ -21,12 +21,28 @@ credentials are not judged.
 from bisect import bisect_right
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, Result, seconds
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import (
+    WITH_QUORUM,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 
-COMMITTED = "CommittedMetadataRead"
-MONOTONIC = "MonotonicMetadataRead"
-ACKNOWLEDGED = "AcknowledgedMetadataWrite"
+COMMITTED = Rule(
+    "CommittedMetadataRead",
+    "A read of metadata may be stale, but returns the committed state at the offset that it names.",
+    "KIP-631", modes=WITH_QUORUM)
+MONOTONIC = Rule(
+    "MonotonicMetadataRead",
+    "A broker never gives a client older metadata than it gave that client before, even after a restart.",
+    "KIP-631", modes=WITH_QUORUM)
+ACKNOWLEDGED = Rule(
+    "AcknowledgedMetadataWrite", "An acknowledged change of a topic, setting, quota, credential or ACL is committed.",
+    "manual")
+
 
 READS = frozenset({"describe-topics", "describe-config"})
 WRITES = frozenset({"create-topic", "delete-topic", "alter-config", "alter-client", "create-acl"})
@@ -69,14 +85,14 @@ class MetadataReads(BaseChecker):
     """Checks the rules above; reads are compared with the records at the end."""
 
     name = "metadata-reads"
+    rules = (COMMITTED, MONOTONIC, ACKNOWLEDGED)
     needs = frozenset({"metadata-applied"})
     consumes = READS | WRITES | {"metadata-applied"}
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         #: A client's process ids differ by this many.
         self._clients = max(1, len(header.get("clients") or ()))
-        self._folded_end = 0
         self._names: dict[str, str] = {}
         self._topics = Versions()
         self._configs: dict[str, Versions] = {}
@@ -90,9 +106,9 @@ class MetadataReads(BaseChecker):
         self._last: dict[tuple[int, int], tuple[int, int]] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.process is None:
-            self._fold(event)
+            for offset, kind, fields in self.state.metadata.new_records:
+                self._apply(offset, kind, fields, event.index)
         elif event.type == INVOKE:
             self._invoked[event.process] = event.value
         elif event.type == OK:
@@ -110,16 +126,11 @@ class MetadataReads(BaseChecker):
         for event in self._reads:
             self._check_read(event)
         if self._unplaced:
-            self.notes.append(f"{self._unplaced} reads name no metadata offset: {COMMITTED} and {MONOTONIC} not judged")
+            self.notes.append(f"{self._unplaced} reads name no metadata offset: "
+                              f"{COMMITTED.name} and {MONOTONIC.name} were not checked")
         return super().finish()
 
     # --- the committed records --------------------------------------------------------------------------------------
-
-    def _fold(self, event: Event) -> None:
-        for offset, kind, fields in event.value.get("records") or ():
-            if offset >= self._folded_end:
-                self._folded_end = offset + 1
-                self._apply(offset, kind, fields, event.index)
 
     def _apply(self, offset: int, kind: str, fields: dict[str, Any], index: int) -> None:
         if kind == "TopicRecord":
@@ -152,7 +163,7 @@ class MetadataReads(BaseChecker):
         before = self._last.get((client, broker))
         self._last[(client, broker)] = (offset, event.index)
         if before is not None and offset < before[0]:
-            self.violate(
+            self.report(
                 MONOTONIC,
                 f"At {seconds(event.time_us)} broker {broker} answered client {client}'s {event.f} from metadata "
                 f"offset {offset}, after it had answered it from offset {before[0]} (event {before[1]}). A broker does "
@@ -169,7 +180,7 @@ class MetadataReads(BaseChecker):
             differing = sorted(
                 name for name in {**shown, **committed} if shown.get(name) != committed.get(name))
             what = ", ".join(f"{name}: {shown.get(name)} instead of {committed.get(name)}" for name in differing[:3])
-            self.violate(
+            self.report(
                 COMMITTED,
                 f"At {seconds(event.time_us)} broker {event.value['node']} answered {event.f}"
                 f"{f' of {event.key}' if event.key else ''} from metadata offset {offset} with what is not committed "
@@ -186,7 +197,7 @@ class MetadataReads(BaseChecker):
         what = (event.f, key, *(str(value.get(name)) for name in names))
         if what not in self._ever and not self._was_unset(event.f, key, value):
             described = ", ".join(f"{name} {value.get(name)}" for name in names)
-            self.violate(
+            self.report(
                 ACKNOWLEDGED,
                 f"At {seconds(event.time_us)} process {event.process}'s {event.f} of {key} ({described}) was answered "
                 f"ok, but no committed record does that. What is acknowledged must be committed before.", event)
@@ -198,8 +209,3 @@ class MetadataReads(BaseChecker):
         if f != "alter-config" or value.get("value") is not None or topic not in self._names.values():
             return False
         return topic not in self._configs or self._configs[topic].ever_lacked(value["name"])
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header."""
-    return [MetadataReads(header)]

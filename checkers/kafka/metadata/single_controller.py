@@ -13,11 +13,22 @@ hear of the topic that was created at 89, and creates it again (KAFKA-15345).
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
+from fencepost.checkers.core.rule import (
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-RULE = "SingleControllerPerEpoch"
-PREFIX = "ControllerStateIsPrefix"
+RULE = Rule(
+    "SingleControllerPerEpoch",
+    "At most one process acts as the controller in a controller epoch, and only after it has won that epoch.",
+    "KIP-631")
+PREFIX = Rule(
+    "ControllerStateIsPrefix", "A controller becomes active only after it has loaded all metadata of earlier epochs.",
+    "KAFKA-15345")
+
 
 _DEEDS = {
     "controller-claimed": "claimed", "metadata-write": "wrote metadata under",
@@ -29,12 +40,14 @@ class SingleController(BaseChecker):
     """Checks the rule in constant time per event."""
 
     name = "single-controller"
+    rules = (RULE, PREFIX)
+    views = (View.QUORUM, View.ZOOKEEPER)
     needs = frozenset({"controller-claimed"})
     consumes = frozenset({
         "controller-claimed", "metadata-write", "control-request", "raft-state", "node-started"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         offered = header.get("observations")
         self._sees_elections = header.get("mode") != "zk" and (offered is None or "raft-state" in offered)
         #: controller epoch -> (node, event) of the first that acted under it
@@ -43,7 +56,6 @@ class SingleController(BaseChecker):
         self._won: dict[int, dict[int, int]] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         node = event.node
         if node is None:
             return
@@ -63,7 +75,7 @@ class SingleController(BaseChecker):
         first, index = self._actors.setdefault(epoch, (node, event.index))
         if first != node:
             did = _DEEDS[event.f]
-            self.violate(
+            self.report(
                 RULE,
                 f"At {seconds(event.time_us)} node {node} {did} controller epoch {epoch}, under which node {first} had "
                 f"acted (event {index}). An epoch has one controller.", event, (index,))
@@ -73,20 +85,15 @@ class SingleController(BaseChecker):
         index = won.get(epoch, event.index)
         if self._sees_elections and epoch not in won:
             last = f"last won epoch {max(won)} (event {won[max(won)]})" if won else "has won none"
-            self.violate(
+            self.report(
                 RULE,
                 f"At {seconds(event.time_us)} the controller of node {node} became active in epoch {epoch}, but its "
                 f"replica {last} since the process started. Only the leader of the quorum's epoch may act.",
                 event, (index,))
         next_offset, epoch_start = event.value["next_offset"], event.value["epoch_start_offset"]
         if next_offset <= epoch_start:
-            self.violate(
+            self.report(
                 PREFIX,
                 f"At {seconds(event.time_us)} the controller of node {node} became active in epoch {epoch} with its "
                 f"state at offset {next_offset}, although its epoch begins at offset {epoch_start}. It decides from a "
                 f"state that lacks what was committed before.", event, (index,))
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header."""
-    return [SingleController(header)]

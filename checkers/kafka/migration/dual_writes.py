@@ -16,22 +16,42 @@ Topics that a broker on ZooKeeper creates just as the quorum takes over are none
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, seconds
+from fencepost.checkers.core.rule import (
+    MIGRATION,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, takes_over, words
+from fencepost.checkers.kafka.migration.views import MigrationChecker
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-BEHIND, UP_TO, WHOLE = "WrittenBehind", "WrittenUpToOffset", "RolledBackWhole"
+BEHIND = Rule(
+    "WrittenBehind",
+    "During dual writes, ZooKeeper gets only values that the quorum has committed, and never an older value after a "
+    "newer one.",
+    "KIP-866", modes=(MIGRATION,))
+UP_TO = Rule(
+    "WrittenUpToOffset", "ZooKeeper has all metadata up to the offset that `/migration` names.",
+    "KAFKA-15010", modes=(MIGRATION,))
+WHOLE = Rule(
+    "RolledBackWhole", "At a rollback, ZooKeeper has all metadata that the quorum has committed.",
+    "KIP-866", modes=(MIGRATION,))
 
 
-class DualWrites(BaseChecker):
+
+class DualWrites(MigrationChecker):
     """Keeps what each entry was in the quorum, and how far ZooKeeper has followed."""
 
     name = "migration-dual-writes"
+    rules = (BEHIND, UP_TO, WHOLE)
+    views = (View.WHOLE,)
     needs = frozenset({"metadata-applied", "migration-written"})
     consumes = needs | {"migration-step"}
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._ensemble = frozenset(header["zookeepers"])
         self._zookeeper, self._quorum = MetadataTables(), MetadataTables()
         #: entry -> what it was in the quorum: [(offset, value), ...]; entry -> the place there that ZooKeeper has
@@ -43,7 +63,6 @@ class DualWrites(BaseChecker):
         self._has_taken_over = False
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.f == "migration-step":
             if event.value["step"] == "delete-znodes":
                 self._return(event)
@@ -74,7 +93,7 @@ class DualWrites(BaseChecker):
         for entry in self._open if self._has_taken_over else ():
             is_now, was = self._zookeeper.entries.get(entry), self._quorum.entries.get(entry)
             if is_now != was:
-                self.violate(
+                self.report(
                     WHOLE, f"the operator went back to ZooKeeper at {seconds(event.time_us)}, where {words(entry)} is "
                     f"{is_now}; the quorum had committed {was} at offset {self._versions[entry][-1][0]}", event)
         self._has_taken_over = False
@@ -94,7 +113,7 @@ class DualWrites(BaseChecker):
             why = "which the quorum has never committed" if was is None else (
                 f"which it was at offset {was} of the quorum's log, after it had been what it became at offset "
                 f"{versions[reached][0]}")
-            self.violate(
+            self.report(
                 BEHIND, f"ZooKeeper has had {value} for {words(entry)} since {seconds(event.time_us)}, {why}", event)
 
     def _is_known(self, entry: Entry) -> bool:
@@ -112,7 +131,7 @@ class DualWrites(BaseChecker):
             due = [offset for offset, _ in versions[place + 1:] if offset <= written]
             if due and self._zookeeper.entries.get(entry) != versions[place + len(due)][1]:
                 del self._open[entry]
-                self.violate(
+                self.report(
                     UP_TO, f"controller {event.node} said at {seconds(event.time_us)} that ZooKeeper holds the "
                     f"metadata up to offset {written}, but {words(entry)} is {self._zookeeper.entries.get(entry)} "
                     f"there; it has been {versions[place + len(due)][1]} since offset {due[-1]}", event)

@@ -11,22 +11,38 @@ is created in the quorum's log while ZooKeeper's controller still creates others
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, seconds
+from fencepost.checkers.core.rule import (
+    MIGRATION,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, said_by, takes_over, words
+from fencepost.checkers.kafka.migration.views import MigrationChecker
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OBSERVE, Event
 
-WHOLE, ONE_SIDE = "MetadataArrivesWhole", "OneSideDecides"
+WHOLE = Rule(
+    "MetadataArrivesWhole",
+    "The quorum starts with all metadata that ZooKeeper had when the quorum claimed `/controller`.",
+    "KIP-866", modes=(MIGRATION,))
+ONE_SIDE = Rule(
+    "OneSideDecides", "Before it takes over from ZooKeeper, the quorum commits nothing but registrations.",
+    "KIP-866", modes=(MIGRATION,))
 
 
-class HandOver(BaseChecker):
+
+class HandOver(MigrationChecker):
     """Compares the two sides once, when the quorum has taken over."""
 
     name = "migration-hand-over"
+    rules = (WHOLE, ONE_SIDE)
+    views = (View.WHOLE,)
     needs = frozenset({"metadata-applied", "migration-claimed"})
     consumes = needs | {"delete-topic"}
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._ensemble = frozenset(header["zookeepers"])
         self._zookeeper = MetadataTables()
         #: entry -> the offset of the last record about it
@@ -39,7 +55,6 @@ class HandOver(BaseChecker):
         self._unwanted: dict[str, None] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.f == "delete-topic" and event.type == INVOKE:
             self._unwanted[event.key or ""] = None
         if event.type != OBSERVE or self._has_taken_over:
@@ -63,7 +78,7 @@ class HandOver(BaseChecker):
             self._has_taken_over = True
             self._compare(taken, event)
         elif taken:
-            self.violate(
+            self.report(
                 ONE_SIDE, f"the quorum has decided {words(next(iter(taken)))} at {seconds(event.time_us)}, although it "
                 "has yet to take the metadata over from ZooKeeper", event)
 
@@ -71,7 +86,7 @@ class HandOver(BaseChecker):
         claim = () if self._claim is None else (self._claim.index,)
         for entry, value in self._claimed.items():
             if taken.get(entry) != value and not self._is_unwanted(entry):
-                self.violate(
+                self.report(
                     WHOLE, f"the quorum took the metadata over at {seconds(event.time_us)}, with {taken.get(entry)} "
                     f"for {words(entry)}. ZooKeeper held {value} when it claimed /controller", event, claim)
 

@@ -10,31 +10,32 @@ work and connected to a majority of either side, and to the broker.
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, seconds
-from fencepost.checkers.state.disturbances import FaultWindows
-from fencepost.checkers.state.metadata_view import MetadataView, identity
-from fencepost.histories.event import FAULT, Event
-
-STRAY = "NoStrayReplica"
+from fencepost.checkers.kafka.checker import View
+from fencepost.checkers.kafka.migration.views import MigrationChecker
+from fencepost.checkers.kafka.recovery.liveness import STRAY
+from fencepost.checkers.state.metadata_view import identity
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
 
 #: The broker, and the replica: "orders-0/<topic id>".
 Replica = tuple[int, str]
 
 
-class Strays(BaseChecker):
+class Strays(MigrationChecker):
     """Keeps which replicas brokers on ZooKeeper have, and since when the quorum has not placed them there."""
 
     name = "migration-strays"
+    rules = (STRAY,)
+    views = (View.QUORUM,)
     needs = frozenset({"log-opened", "replica-stopped", "metadata-applied", "migration-state"})
     #: All: faults are known by their type, not by their names.
     consumes = None
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._within_us = (header.get("recovery_us") or {}).get("connections", 0)
         self._controllers, self._ensemble = tuple(header["controllers"]), tuple(header["zookeepers"])
-        self._view = MetadataView(header)
-        self._disturbances = FaultWindows()
         self._held: dict[Replica, None] = {}
         self._strays: dict[Replica, int] = {}
         #: Broker -> when its registration changed last.
@@ -44,12 +45,11 @@ class Strays(BaseChecker):
         #: Who writes to ZooKeeper, and since when.
         self._driver: tuple[int, int] | None = None
 
-    def feed(self, event: Event) -> None:
-        """Take the next event."""
+    def before(self, event: Event) -> None:
         if self._strays and self._driver is not None and self._within_us:
             self._judge(event, *self._driver)
-        if event.type == FAULT or event.f in FaultWindows.CONSUMES:
-            self._disturbances.take(event)
+
+    def feed(self, event: Event) -> None:
         if event.f in ("migration-state", "node-stopped"):
             self._take_state(event)
         elif event.f in ("log-opened", "replica-stopped", "disk-lost", "migration-step", "metadata-applied"):
@@ -66,7 +66,7 @@ class Strays(BaseChecker):
     def _take(self, event: Event) -> None:
         node, value = event.node or 0, event.value
         if event.f == "metadata-applied":
-            changes = self._view.apply(event) if node in self._controllers else None
+            changes = self.state.metadata.changes
             for change in () if changes is None else changes.brokers:
                 self._changed_us[change.broker] = event.time_us
         elif event.f == "log-opened" and self._is_on_zookeeper(node):
@@ -82,27 +82,28 @@ class Strays(BaseChecker):
     def _is_on_zookeeper(self, broker: int) -> bool:
         """A broker that starts in KRaft mode deletes them itself; one that has left the migration is told nothing."""
         return self._steps.get(broker, "hybrid") == "hybrid" and (
-            not self._view.is_migrated or self._view.on_zookeeper.get(broker, False))
+            not self.state.metadata.is_migrated or self.state.metadata.on_zookeeper.get(broker, False))
 
     def _look(self, time_us: int) -> None:
         """Find the replicas that are none, as far as the quorum decides; it tells only unfenced brokers."""
-        partitions = self._view.partitions if self._view.is_migrated else None
+        partitions = self.state.metadata.partitions if self.state.metadata.is_migrated else None
         self._strays = {} if partitions is None else {
             (node, name): self._strays.get((node, name), time_us) for node, name in self._held
             if self._is_unfenced(node) and (name not in partitions or node not in partitions[name].replicas)}
 
     def _is_unfenced(self, broker: int) -> bool:
-        return broker in self._view.brokers and not self._view.brokers[broker].fenced
+        return broker in self.state.metadata.brokers and not self.state.metadata.brokers[broker].fenced
 
     def _judge(self, event: Event, driver: int, since_us: int) -> None:
         for (node, name), stray_us in list(self._strays.items()):
             calm_us = max(
                 since_us, stray_us, self._changed_us.get(node, 0),
-                *(self._disturbances.calmest_majority(members, driver, node)[0]
+                self.state.faults.directory_repaired_us.get(node, 0),
+                *(self.state.faults.calmest_majority(members, driver, node)[0]
                   for members in (self._controllers, self._ensemble)))
             if event.time_us > calm_us + self._within_us:
                 del self._held[node, name], self._strays[node, name]
-                self.violate(
+                self.report(
                     STRAY, f"broker {node} still has its replica of {name.partition('/')[0]} at "
                     f"{seconds(event.time_us)}, although it is no replica of it since {seconds(stray_us)}, and nothing "
                     f"has hindered controller {driver} from telling it since {seconds(calm_us)}", event, (), node,

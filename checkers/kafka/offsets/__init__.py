@@ -1,1 +1,6 @@
-"""Rules about committed offsets of consumers, and who may commit them."""
+"""Consumer offsets.
+
+An offset may disappear if it expires or its topic is deleted. A fetch without `requireStable` may be stale until the
+high watermark covers what the coordinator loaded. For offsets in ZooKeeper, the zxid takes the place of the coordinator
+epoch.
+"""

@@ -19,14 +19,23 @@ but not behind itself. Example: the commit of offset 7 is transaction 0x10000003
 from bisect import insort
 from typing import Any
 
-from fencepost.checkers.core.findings import seconds
-from fencepost.checkers.kafka.offsets.generations import Generations
+from fencepost.checkers.core.rule import (
+    INTACT_RECORDS,
+    Rule,
+)
+from fencepost.checkers.kafka.offsets.generations import IN_USE, OWNER, STALE, Generations
 from fencepost.checkers.state.partition_ledger import PartitionLedger
-from fencepost.checkers.state.records import Ledger
 from fencepost.checkers.state.replica_logs import Entry
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OBSERVE, OK, Event
 
-READABLE = "CommittedOffsetReadable"
+READABLE = Rule(
+    "CommittedOffsetReadable",
+    "After an offset commit is acknowledged, a coordinator of the same or a newer epoch returns that commit or a "
+    "later one.",
+    "manual", assumes=INTACT_RECORDS)
+
 
 #: What a fetch returns where no offset is committed.
 NONE_COMMITTED = -1
@@ -60,15 +69,15 @@ class _Commit:
 class CommittedOffsets(Generations):
     """Checks the rules above. A fetch costs the commits since the last acknowledged one."""
 
+    rules = (READABLE, STALE, OWNER, IN_USE)
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded"})
     consumes = frozenset({
         "offset-commit-accepted", "coordinator-loaded", "high-watermark", "group-generation", "group-assignment",
         "group-member-removed", "node-started", "commit-offsets", "fetch-offsets", "final-offsets", "offset-expired",
     })
 
-    def __init__(self, header: dict[str, Any], ledger: Ledger) -> None:
-        super().__init__(header)
-        self._ledger = ledger
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         #: (store, group, topic-partition) -> the accepted commits in the order of their records
         self._commits: dict[tuple[str, str, str], list[_Commit]] = {}
         #: (group, topic-partition, zxid) -> the commit in ZooKeeper
@@ -91,8 +100,6 @@ class CommittedOffsets(Generations):
         }
 
     def feed(self, event: Event) -> None:
-        """Take the next event of the history."""
-        self._ledger.take(event)
         if event.type == OBSERVE:
             handler = self._handlers.get(event.f)
             if handler is not None:
@@ -112,7 +119,7 @@ class CommittedOffsets(Generations):
             return
         epoch, key = epochs.get("coordinator_epoch", -1), value.get("partition", "")
         self._partition_of[group] = key
-        log = self._ledger.named.get(key)
+        log = self.state.ledger.named.get(key)
         together: list[_Commit] = []
         for partition, record_offset in (value.get("record_offsets") or {}).items():
             entry = _entry_at(log, event.node, record_offset)
@@ -155,7 +162,7 @@ class CommittedOffsets(Generations):
             commit.ok = event.index if commit.ok is None else commit.ok
         if meant and not any(first.was_replicated or first.is_held_by(first.accepted.node) for first, *_ in meant):
             accepted = meant[-1][0].accepted
-            self.violate(
+            self.report(
                 READABLE, f"{event.key}'s commit of {', '.join(offsets)} was answered ok at {seconds(event.time_us)}, "
                 f"but nobody can read it: coordinator {accepted.node} has cut its record at offset {record_offset} of "
                 f"{accepted.value['partition']} from the log, and it was never committed", event, (accepted.index,),
@@ -217,17 +224,17 @@ class CommittedOffsets(Generations):
         words = (f"group {group} asked for its offset of {partition} and was given {got} at "
                  f"{seconds(event.time_us)}{where}")
         if owed is None:
-            self.violate(
+            self.report(
                 READABLE, f"{words}, which no commit that {'it' if store == ZOOKEEPER else 'this coordinator'} could "
                 "know of had set", event, key=group)
             return
         later = [commit.offset for commit in possible if commit is not owed]
         others = f" (or one of the later {sorted(later)})" if later else ""
         loss = None if owed.log is None or owed.entry is None else owed.log.forgiveness(owed.entry)
-        why = f" (its record is lost: {loss.words})" if loss is not None and loss.words else ""
+        why = f". Its record is lost. {loss.words}" if loss is not None and loss.words else ""
         how = (f"with transaction {owed.position[0]:#x}" if store == ZOOKEEPER else
                f"in coordinator epoch {owed.position[0]}, with its record at offset {owed.position[1]},")
-        self.violate(
+        self.report(
             READABLE, f"{words}, although {owed.offset}{others} is owed: its commit was accepted at "
             f"{seconds(owed.accepted.time_us)} {how} and answered ok before the fetch was sent{why}", event,
             (owed.accepted.index, owed.ok if owed.ok is not None else owed.accepted.index), key=group)
@@ -239,10 +246,10 @@ class CommittedOffsets(Generations):
         loss = commit.log.forgiveness(commit.entry)
         if loss is not None:
             return not loss.excused
-        return not self._ledger.is_excused(commit.log, commit.entry, event)
+        return not self.state.ledger.is_excused(commit.log, commit.entry, event)
 
     def _was_deleted(self, partition: str) -> bool:
-        return bool(self._ledger.requests.deletions(partition.rpartition("-")[0]))
+        return bool(self.state.ledger.requests.deletions(partition.rpartition("-")[0]))
 
     # --- coordinators ---------------------------------------------------------------------------------------------
 
@@ -250,7 +257,7 @@ class CommittedOffsets(Generations):
         epoch = (event.epochs or {}).get("coordinator_epoch", -1)
         loaded_to = event.value.get("loaded_to", 0)
         self._loaded[(event.key or "", epoch)] = loaded_to
-        log = self._ledger.named.get(event.key or "")
+        log = self.state.ledger.named.get(event.key or "")
         leader = None if log is None else log.leaders.get(event.node or -1)
         # With ZooKeeper a coordinator that is back before anybody noticed loads again, and serves, in its old epoch.
         self._stable.pop((event.key or "", epoch), None)

@@ -15,12 +15,27 @@ orders-0, to which nobody writes; its last commit grows older than the retention
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, seconds
+from fencepost.checkers.core.rule import (
+    INTACT_RECORDS,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-STALE = "CommittedOffsetNeverOverwrittenByStaleGeneration"
-OWNER = "AtMostOnceOwner"
-IN_USE = "OffsetInUseNeverExpires"
+STALE = Rule(
+    "CommittedOffsetNeverOverwrittenByStaleGeneration",
+    "No offset commit is accepted from a member, generation or owner that has been replaced.",
+    "KIP-345", assumes=INTACT_RECORDS)
+OWNER = Rule(
+    "AtMostOnceOwner",
+    "In one generation, a partition is assigned to one member, and only that member commits its offset.",
+    "manual", assumes=INTACT_RECORDS)
+IN_USE = Rule(
+    "OffsetInUseNeverExpires", "An offset does not expire while its partition is assigned to a member.",
+    "KIP-211", assumes=INTACT_RECORDS)
+
 
 
 class _Coordination:
@@ -41,8 +56,8 @@ class Generations(BaseChecker):
 
     name = "committed-offsets"
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._groups: dict[tuple[str, int | None, int], _Coordination] = {}
 
     def _group(self, event: Event) -> _Coordination:
@@ -85,7 +100,7 @@ class Generations(BaseChecker):
             for partition in partitions:
                 other = owners.setdefault(partition, member)
                 if other != member:
-                    self.violate(
+                    self.report(
                         OWNER, f"generation {generation} of group {event.key} gives {partition} to both {other} and "
                         f"{member} at {seconds(event.time_us)}", event)
         group.assigned = {partition: (member, generation) for partition, member in owners.items()}
@@ -102,21 +117,21 @@ class Generations(BaseChecker):
         of_instance = value.get("current_member_of_instance")
         removed = group.removed.get(member or "")
         if removed is not None:
-            self.violate(STALE, f"{words}, but it had removed that member at {seconds(removed.time_us)}", event,
+            self.report(STALE, f"{words}, but it had removed that member at {seconds(removed.time_us)}", event,
                          (removed.index,))
         elif of_instance is not None and of_instance != member:
-            self.violate(STALE, f"{words}, but instance {value.get('instance')} is now member {of_instance}", event)
+            self.report(STALE, f"{words}, but instance {value.get('instance')} is now member {of_instance}", event)
         elif current is not None and generation != current:
-            self.violate(STALE, f"{words}, but the group's generation was {current}", event)
+            self.report(STALE, f"{words}, but the group's generation was {current}", event)
         for partition in value.get("offsets") or {}:
             owner = group.assigned.get(partition)
             if owner is not None and owner[1] == generation and owner[0] != member:
-                self.violate(OWNER, f"{words} for {partition}, which is assigned to member {owner[0]} in that "
+                self.report(OWNER, f"{words} for {partition}, which is assigned to member {owner[0]} in that "
                              "generation", event)
 
     def _check_unused(self, event: Event) -> None:
         group, partition = self._group(event), event.value["of"]
         owner = group.assigned.get(partition)
         if owner is not None and owner[0] not in group.removed:
-            self.violate(IN_USE, f"group {event.key}'s offset of {partition} expired at {seconds(event.time_us)}, "
+            self.report(IN_USE, f"group {event.key}'s offset of {partition} expired at {seconds(event.time_us)}, "
                          f"though the partition is assigned to member {owner[0]}", event)

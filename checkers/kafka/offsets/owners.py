@@ -18,13 +18,27 @@ such a setting costs.
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
+from fencepost.checkers.core.rule import (
+    INTACT_RECORDS,
+    ZK,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.committed_offsets import KAFKA, ZOOKEEPER
 from fencepost.checkers.kafka.offsets.generations import STALE
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OBSERVE, OK, Event
 
+MONOTONE = Rule(
+    "CommittedOffsetMonotonePerOwner",
+    "With offsets in ZooKeeper, only the owner of a partition moves its offset backwards.",
+    "not promised by Kafka", modes=(ZK,), assumes=INTACT_RECORDS)
+AGREE = Rule(
+    "OffsetStoresAgree", "With dual commit, Kafka and ZooKeeper have the same offsets while no commit is in progress.",
+    "not promised by Kafka", modes=(ZK,), assumes=INTACT_RECORDS)
+
 _READS = ("fetch-offsets", "final-offsets")
-MONOTONE, AGREE = "CommittedOffsetMonotonePerOwner", "OffsetStoresAgree"
 
 
 class _Place:
@@ -42,11 +56,12 @@ class OffsetOwners(BaseChecker):
     """Checks the rules above: constant time per event."""
 
     name = "offset-owners"
+    rules = (STALE, MONOTONE, AGREE)
     needs = frozenset({"partition-owned", "offset-commit-accepted"})
     consumes = frozenset({"partition-owned", "offset-commit-accepted", "commit-offsets", *_READS})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._clients: list[int] = list(header.get("clients") or ())
         dual = (header.get("consumer_config") or {}).get("dual.commit.enabled") == "true"
         self._setting = "dual.commit.enabled=true" if dual else "offsets.storage=zookeeper"
@@ -57,7 +72,6 @@ class OffsetOwners(BaseChecker):
         self._disturbed: dict[int, None] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event of the history."""
         if event.type != OBSERVE:
             self._operation(event)
         elif event.f == "partition-owned":
@@ -87,10 +101,10 @@ class OffsetOwners(BaseChecker):
         why = f"; {self._setting} looks at no owner"
         others = [owner.index, invocation.index]
         node = None if invocation.process is None else self._node_of(invocation.process)
-        self.violate(STALE, f"{words}{why}", event, others, node, partition)
+        self.report(STALE, f"{words}{why}", event, others, node, partition)
         last = None if before is None else before.value["offsets"][partition]
         if before is not None and last is not None and last > offset and before.index > owner.index:
-            self.violate(
+            self.report(
                 MONOTONE, f"{words} and {last} was committed at {seconds(before.time_us)}: the next one reads from "
                 f"{offset} on again{why}", event, [*others, before.index], node, partition)
 
@@ -136,13 +150,8 @@ class OffsetOwners(BaseChecker):
             found = stores[ZOOKEEPER][partition]
             if found == offset or (last is not None and last.value["zxid"] > zxids[partition]):
                 continue
-            self.violate(
+            self.report(
                 AGREE, f"at {seconds(event.time_us)}, while no commit is under way, Kafka has offset {offset} of "
                 f"{partition} committed for group {event.key}, and ZooKeeper {found}: dual.commit.enabled=true writes "
                 "one after the other, and one of the two was lost or came too late", event,
                 () if last is None else (last.index,), key=partition)
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker of owners and offsets in ZooKeeper."""
-    return [OffsetOwners(header)]

@@ -15,19 +15,33 @@ itself only if it is one of them; the time begins anew with each change.
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, Result, seconds
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import (
+    INTACT_CLOCKS,
+    WITH_QUORUM,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.fault_windows import FOREVER_US
+from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.voters import VOTERS, VoterSets
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, Event
+from fencepost.histories.fault_traits import Trait, kinds_with
 
-RULE = "StaleLeaderBoundedTime"
+RULE = Rule(
+    "StaleLeaderBoundedTime",
+    "A leader of the quorum resigns if no majority has fetched from it for 1.5 fetch timeouts (3 with four or more "
+    "voters).",
+    "KAFKA-15489", modes=WITH_QUORUM, assumes=INTACT_CLOCKS)
+
 
 #: Faults that hold up a node's fsyncs, on which its Raft thread waits, or its timers,
 #: and faults that move its wall clock.
-HOLD_UPS = frozenset({"stalled-disk", "slow-fsync", "late-timers"})
-CLOCK_FAULTS = frozenset({"clock-skew", "clock-jump", "clock-drift"})
+HOLD_UPS = frozenset(kinds_with(Trait.DELAYS_FSYNC | Trait.DELAYS_TIMERS))
+CLOCK_FAULTS = frozenset(kinds_with(Trait.MOVES_CLOCK))
 #: The fetch time-out where the header does not say: Kafka's default.
 DEFAULT_FETCH_TIMEOUT_US = 2_000_000
-FOREVER_US = 1 << 62
 
 
 class Leadership:
@@ -59,6 +73,8 @@ class StaleLeader(BaseChecker):
     """Checks the rule in constant time per event."""
 
     name = "raft-stale-leader"
+    rules = (RULE,)
+    views = (View.QUORUM,)
     needs = frozenset({"raft-state", "raft-fetch"})
     consumes = frozenset({
         "raft-fetch", "node-started", "node-stopped", "node-paused", "node-resumed", "heal", "quiet-end",
@@ -66,9 +82,8 @@ class StaleLeader(BaseChecker):
         *HOLD_UPS, *CLOCK_FAULTS,
     })
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
-        self._voters = VoterSets(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         timing = header.get("timing") or {}
         self._fetch_timeout_us = timing.get("controller_quorum_fetch_timeout_us", DEFAULT_FETCH_TIMEOUT_US)
         self._leaders: dict[int, Leadership] = {}
@@ -80,7 +95,6 @@ class StaleLeader(BaseChecker):
         self._last: Event | None = None
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         self._last = event
         if event.type == FAULT:
             self._on_fault(event)
@@ -91,11 +105,9 @@ class StaleLeader(BaseChecker):
         leader = self._leaders.get(node)
         if leader is not None:
             self._judge(event, node, leader)
-        if event.f in VoterSets.CONSUMES:
-            self._voters.take(event)
         if event.f == VOTERS:
             if leader is not None:
-                leader.count_by(node, self._voters.of(node))
+                leader.count_by(node, self.state.voters.of(node))
                 leader.since_us = event.time_us
         elif event.f == "raft-state":
             self._on_state(event, node)
@@ -120,7 +132,7 @@ class StaleLeader(BaseChecker):
         if event.value["state"] != "leader" or node in self._clock_moved:
             self._leaders.pop(node, None)
             return
-        self._leaders[node] = leader = Leadership(epoch, event, self._voters.of(node))
+        self._leaders[node] = leader = Leadership(epoch, event, self.state.voters.of(node))
         leader.exempt_until_us = self._stalled_until_us.get(node, 0)
 
     def _on_fault(self, event: Event) -> None:
@@ -170,7 +182,7 @@ class StaleLeader(BaseChecker):
         if leader.reported or event.time_us - contact_us <= limit_us:
             return
         leader.reported = True
-        self.violate(
+        self.report(
             RULE,
             f"Node {node} has led epoch {leader.epoch} of the metadata quorum without a majority since "
             f"{seconds(contact_us)}: until {seconds(event.time_us)} fewer than {leader.wanted} of the other "
@@ -181,14 +193,9 @@ class StaleLeader(BaseChecker):
 
     def finish(self) -> Result:
         """Judge those that lead to the end."""
-        if len(self._voters.known) <= 1 and not self.counts:
+        if len(self.state.voters.known) <= 1 and not self.counts:
             return self.not_applicable()
         if self._last is not None:
             for node, leader in self._leaders.items():
                 self._judge(self._last, node, leader)
         return super().finish()
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header."""
-    return [StaleLeader(header)]

@@ -19,29 +19,44 @@ for the first. Where voters can change, nothing of that is excused: with an empt
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
+from fencepost.checkers.core.rule import (
+    WITH_QUORUM,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, Target, View
+from fencepost.checkers.policy import causes
+from fencepost.checkers.policy.causes import NO_CAUSE, Cause, majority_can_forget
 from fencepost.checkers.state.quorum_log import QUORUM_STATE
-from fencepost.checkers.state.voters import VoterSets
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-ELECTION_SAFETY = "ElectionSafety"
-SINGLE_LEADER = "SingleLeader"
-VOTE_ONCE = "VoteOncePerEpoch"
-MONOTONIC_EPOCH = "MonotonicEpoch"
-
-WIPED = "wiped-disk"
+ELECTION_SAFETY = Rule(
+    "ElectionSafety", "At most one voter becomes the leader of an epoch.",
+    "Raft", modes=WITH_QUORUM, assumes=())
+SINGLE_LEADER = Rule(
+    "SingleLeader", "All nodes that know the leader of an epoch name the same node.",
+    "KIP-595", modes=WITH_QUORUM, assumes=())
+VOTE_ONCE = Rule(
+    "VoteOncePerEpoch", "A voter votes for at most one candidate in an epoch, even across restarts and power loss.",
+    "KIP-595", modes=WITH_QUORUM, assumes=())
+MONOTONIC_EPOCH = Rule(
+    "MonotonicEpoch", "The epoch of a node never decreases, even across restarts.",
+    "KIP-595", modes=WITH_QUORUM, assumes=())
 
 
 class RaftElections(BaseChecker):
     """Checks the rules above in constant time per event."""
 
     name = "raft-elections"
+    rules = (ELECTION_SAFETY, SINGLE_LEADER, VOTE_ONCE, MONOTONIC_EPOCH)
+    targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    views = (View.QUORUM,)
     needs = frozenset({"raft-state"})
-    consumes = frozenset({"raft-vote-granted", "disk-lost", *VoterSets.CONSUMES})
+    consumes = frozenset({"raft-state", "raft-vote-granted", "disk-lost"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
-        self._voters = VoterSets(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         #: epoch -> (leader, event) of the first that entered the state, and of the first that was named
         self._leaders: dict[int, tuple[int, int]] = {}
         self._named: dict[int, tuple[int, int]] = {}
@@ -54,11 +69,8 @@ class RaftElections(BaseChecker):
         self._wiped: dict[int, tuple[int, int]] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.node is None:
             return
-        if event.f in VoterSets.CONSUMES:
-            self._voters.take(event)
         if event.f == "raft-state":
             self._on_state(event, event.node)
         elif event.f == "raft-vote-granted":
@@ -72,7 +84,7 @@ class RaftElections(BaseChecker):
         epoch = (event.epochs or {})["leader_epoch"]
         known = self._epochs.get(node)
         if known is not None and epoch < known[0]:
-            self.violate(
+            self.report(
                 MONOTONIC_EPOCH,
                 f"At {seconds(event.time_us)} node {node} entered state {event.value['state']} in epoch {epoch}, after "
                 f"it had been in epoch {known[0]} (event {known[1]}). An epoch is durable before it is acted on.",
@@ -102,20 +114,18 @@ class RaftElections(BaseChecker):
             f"to be {first[0]} (event {first[1]}). All must agree on an epoch's leader.")
         self._judge_second_leader(SINGLE_LEADER, message, event, epoch, first)
 
-    def _judge_second_leader(self, rule: str, message: str, event: Event, epoch: int, first: tuple[int, int]) -> None:
+    def _judge_second_leader(self, rule: Rule, message: str, event: Event, epoch: int, first: tuple[int, int]) -> None:
         leader, index = first
-        voters = self._voters.known
+        voters = self.state.voters.known
         votes = [voter for voter in voters if self._votes.get((voter, epoch), (None, 0))[0] == leader]
         forgot = [voter for voter in votes if self._has_forgotten(voter, epoch, self._votes[voter, epoch][1])]
-        majority = len(voters) // 2 + 1
-        if forgot and len(votes) - len(forgot) < len(voters) - majority + 1:
-            wipes = [self._wiped[voter][1] for voter in forgot]
-            self.excuse(
-                rule, WIPED, f"{message} Excused: the disks of {forgot}, which had voted for {leader}, were wiped, and "
-                f"too few voters still knew of their vote.", event, (index, *wipes))
+        if forgot and majority_can_forget(len(votes) - len(forgot), len(voters)):
+            self.report(rule, message, event, (index,), cause=Cause(
+                causes.WIPED_DISK, f"The disks of {forgot}, which had voted for {leader}, were wiped, and too few "
+                "voters still knew their vote", tuple(self._wiped[voter][1] for voter in forgot)))
         else:
             granted = [self._votes[(voter, epoch)][1] for voter in voters if (voter, epoch) in self._votes]
-            self.violate(rule, message, event, (index, *granted))
+            self.report(rule, message, event, (index, *granted))
 
     # --- votes ------------------------------------------------------------------------------------------------------
 
@@ -131,15 +141,14 @@ class RaftElections(BaseChecker):
             f"At {seconds(event.time_us)} voter {node} granted candidate {candidate} its vote of epoch {epoch}, which "
             f"it had given to candidate {last[0]} (event {last[1]}). A vote is durable before it is given, and given "
             f"once an epoch.")
+        cause = NO_CAUSE
         if self._has_forgotten(node, epoch, last[1]):
-            self.excuse(VOTE_ONCE, WIPED, f"{message} Excused: its disk was wiped in between.", event,
-                        (last[1], self._wiped[node][1]))
-        else:
-            self.violate(VOTE_ONCE, message, event, (last[1],))
+            cause = Cause(causes.WIPED_DISK, "Its disk was wiped in between", (self._wiped[node][1],))
+        self.report(VOTE_ONCE, message, event, (last[1],), cause=cause)
 
     def _has_forgotten(self, voter: int, epoch: int, vote: int) -> bool:
         """Whether the voter's disk was wiped after that vote (an event's index), and it is a voter still."""
-        if self._voters.can_change or voter not in self._wiped:
+        if self.state.voters.can_change or voter not in self._wiped:
             return False
         highest, wiped = self._wiped[voter]
         return epoch <= highest and wiped > vote
@@ -147,8 +156,3 @@ class RaftElections(BaseChecker):
     def _on_wiped(self, event: Event, node: int) -> None:
         epoch, _ = self._epochs.pop(node, (-1, 0))
         self._wiped[node] = (max(epoch, self._wiped.get(node, (-1, 0))[0]), event.index)
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header."""
-    return [RaftElections(header)]

@@ -29,18 +29,43 @@ make of them is seen by `metadata.consistency`.
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
-from fencepost.checkers.state.quorum_log import METADATA_LOG, Batch, Commit, QuorumLedger
-from fencepost.checkers.state.voters import VOTERS, VoterSets
+from fencepost.checkers.core.observations import METADATA_LOG
+from fencepost.checkers.core.rule import (
+    WITH_QUORUM,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.policy import causes
+from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.state.quorum_log import Batch, Commit, QuorumLedger
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-LOG_MATCHING = "LogMatching"
-MAJORITY = "MajorityReachedHighWatermark"
-COMPLETENESS = "LeaderCompleteness"
-CONSISTENT = "ConsistentCommittedData"
-MONOTONIC = "MonotonicHighWatermark"
-NO_TRUNCATION = "NoTruncationBelowHighWatermark"
-NO_ILLEGAL_STATE = "NoIllegalState"
+LOG_MATCHING = Rule(
+    "LogMatching", "Metadata logs that have a batch with the same offset and epoch are equal up to that batch.",
+    "Raft", modes=WITH_QUORUM)
+MAJORITY = Rule(
+    "MajorityReachedHighWatermark",
+    "A majority of the voters has synced all metadata below the leader's high watermark.",
+    "KIP-595", modes=WITH_QUORUM)
+COMPLETENESS = Rule(
+    "LeaderCompleteness", "A new leader of the quorum has all metadata that was committed in earlier epochs.",
+    "Raft", modes=WITH_QUORUM)
+CONSISTENT = Rule(
+    "ConsistentCommittedData", "All voters have the same batches below their high watermarks.",
+    "Raft", modes=WITH_QUORUM)
+MONOTONIC = Rule(
+    "MonotonicHighWatermark",
+    "The high watermark of the metadata log never decreases within a process, or from one leader to the next.",
+    "KIP-595", modes=WITH_QUORUM)
+NO_TRUNCATION = Rule(
+    "NoTruncationBelowHighWatermark", "No node truncates its metadata log below its own high watermark.",
+    "KAFKA-12460", modes=WITH_QUORUM, assumes=())
+NO_ILLEGAL_STATE = Rule(
+    "NoIllegalState", "No Raft replica or controller exits because of an impossible state.",
+    "KIP-595", modes=WITH_QUORUM)
+
 
 _WHO = {"raft-fatal": "Raft replica", "controller-fatal": "controller"}
 
@@ -52,15 +77,17 @@ class RaftLogRules(BaseChecker):
     """Checks the rules above; work per event is that of the batches it names."""
 
     name = "raft-log"
+    rules = (LOG_MATCHING, MAJORITY, COMPLETENESS, CONSISTENT, MONOTONIC, NO_TRUNCATION, NO_ILLEGAL_STATE)
+    views = (View.QUORUM,)
     needs = frozenset({"raft-append", "raft-high-watermark"})
     consumes = frozenset({
         "raft-append", "raft-truncate", "raft-high-watermark", "raft-log-start", "raft-state", "disk-lost",
-        "node-started", "raft-snapshot-created", *VoterSets.CONSUMES, *_WHO,
+        "node-started", "raft-snapshot-created", *_WHO,
     })
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
-        self._ledger = QuorumLedger(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self._ledger = QuorumLedger(state.voters)
         #: identity -> (content, batch before it or None if not known)
         self._known: dict[Identity, tuple[Batch, Identity | None]] = {}
         #: base offset -> the committed batch there, and the voter that first called it committed
@@ -79,16 +106,12 @@ class RaftLogRules(BaseChecker):
         self._handlers = {
             "raft-append": self._on_append, "raft-truncate": self._on_truncate, "disk-lost": self._on_disk_lost,
             "raft-high-watermark": self._on_high_watermark, "raft-log-start": self._on_log_start,
-            "raft-state": self._on_state, "node-started": self._on_started, VOTERS: self._on_voters,
+            "raft-state": self._on_state, "node-started": self._on_started,
             "raft-snapshot-created": self._on_snapshot, **dict.fromkeys(_WHO, self._on_fatal),
         }
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         self._handlers[event.f](event)
-
-    def _on_voters(self, event: Event) -> None:
-        self._ledger.voters.take(event)
 
     def _on_started(self, event: Event) -> None:
         if event.node is not None:
@@ -100,7 +123,7 @@ class RaftLogRules(BaseChecker):
             f"{event.value['reason']}. A correct quorum never gets there.")
         last = None if self._furthest is None else self._furthest.last
         if last is None:
-            self.violate(NO_ILLEGAL_STATE, message, event)
+            self.report(NO_ILLEGAL_STATE, message, event)
         else:
             self._judge(NO_ILLEGAL_STATE, message, event, last, ())
 
@@ -142,7 +165,7 @@ class RaftLogRules(BaseChecker):
                 f"{other_before[1]}")
 
     def _log_violation(self, event: Event, batch: Batch, others: tuple[int, ...], what: str) -> None:
-        self.violate(
+        self.report(
             LOG_MATCHING,
             f"At {seconds(event.time_us)} voter {event.node} wrote a metadata batch at offset {batch.base} of epoch "
             f"{batch.epoch}, which {what}. Two logs with the same offset and epoch must agree up to there.",
@@ -172,7 +195,7 @@ class RaftLogRules(BaseChecker):
         end, high_watermark = event.value["end_offset"], event.value.get("high_watermark")
         if high_watermark is not None and end < high_watermark:
             told = self._high_watermarks.get(event.node or 0)
-            self.violate(
+            self.report(
                 NO_TRUNCATION,
                 f"At {seconds(event.time_us)} voter {event.node} cut its metadata log from offset "
                 f"{event.value['old_end_offset']} to {end}, although it knew everything below {high_watermark} to be "
@@ -224,7 +247,7 @@ class RaftLogRules(BaseChecker):
         node, end = event.node, event.value["high_watermark"]
         told = self._high_watermarks.get(node)
         if told is not None and end < told[0]:
-            self.violate(
+            self.report(
                 MONOTONIC,
                 f"At {seconds(event.time_us)} the high watermark of voter {node} fell from {told[0]} to {end}. What a "
                 f"process once knew to be committed cannot become uncommitted.",
@@ -238,7 +261,7 @@ class RaftLogRules(BaseChecker):
         epoch = _epoch(event)
         log = self._ledger.log(node)
         last = log.ending_at_or_after(end)
-        commit = Commit(end, epoch, last, event.index, node, self._ledger.voters.of(node))
+        commit = Commit(end, epoch, last, event.index, node, self.state.voters.of(node))
         reports = self._reports.get(epoch)
         if reports is None or epoch < self._newest_report:
             self._check_order_of_epochs(event, commit)
@@ -246,7 +269,7 @@ class RaftLogRules(BaseChecker):
         if last is not None:
             self._check_majority(event, commit, last)
         elif end > log.reach:
-            self.violate(
+            self.report(
                 MAJORITY,
                 f"At {seconds(event.time_us)} leader {node} of epoch {epoch} moved its high watermark to {end}, beyond "
                 f"the end of its own metadata log at {log.end}.", event)
@@ -263,7 +286,7 @@ class RaftLogRules(BaseChecker):
                 earlier, later = commit, first
             else:
                 continue
-            self.violate(
+            self.report(
                 MONOTONIC,
                 f"At {seconds(event.time_us)} leader {later.node} of epoch {later.epoch} has a high watermark of "
                 f"{later.end} (event {later.event}), below the {earlier.end} of leader {earlier.node} of the earlier "
@@ -315,7 +338,6 @@ class RaftLogRules(BaseChecker):
     # --- new leaders ------------------------------------------------------------------------------------------------
 
     def _on_state(self, event: Event) -> None:
-        self._ledger.voters.take(event)
         if event.value["state"] != "leader" or event.node is None:
             return
         epoch, log = _epoch(event), self._ledger.log(event.node)
@@ -351,23 +373,15 @@ class RaftLogRules(BaseChecker):
     # --- excuses ----------------------------------------------------------------------------------------------------
 
     def _judge(
-        self, rule: str, message: str, event: Event, batch: Batch, others: tuple[int, ...], node: int | None = None,
+        self, rule: Rule, message: str, event: Event, batch: Batch, others: tuple[int, ...], node: int | None = None,
     ) -> None:
-        """A violation, unless so many disks were wiped that no majority needs to know the batch."""
-        losses = self._ledger.excusing_losses(batch, rule != MAJORITY)
+        """Report the loss of a committed batch. Wiped disks are its cause if no majority needs to know the batch."""
+        losses, cause = self._ledger.excusing_losses(batch, rule != MAJORITY), NO_CAUSE
         if losses:
             wiped = _nodes(sorted({loss.node for loss in losses}))
-            self.excuse(
-                rule, "quorum-lost-its-disks",
-                f"{message} Excused: the disks of {wiped} were wiped, and too few voters still held it.",
-                event, (*others, *(loss.event for loss in losses)))
-        else:
-            self.violate(rule, message, event, others, node)
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header."""
-    return [RaftLogRules(header)]
+            cause = Cause(causes.QUORUM_WIPED, f"The disks of {wiped} were wiped, and too few voters still had it",
+                          tuple(loss.event for loss in losses))
+        self.report(rule, message, event, others, node, cause=cause)
 
 
 def _epoch(event: Event) -> int:

@@ -13,23 +13,34 @@ epochs that ran ahead is not an offence; nor is a candidate that a restart takes
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, Result, seconds
-from fencepost.checkers.state.voters import VOTERS, VoterSets
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import (
+    INTACT_CLOCKS,
+    WITH_QUORUM,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-RULE = "LeaderStability"
+RULE = Rule(
+    "LeaderStability", "With pre-vote, a voter does not start an election while a majority still follows the leader.",
+    "KIP-996", modes=WITH_QUORUM, assumes=INTACT_CLOCKS)
+
 
 
 class LeaderStability(BaseChecker):
     """Checks the rule; constant time per event, one look at each voter per candidacy."""
 
     name = "raft-stability"
+    rules = (RULE,)
+    views = (View.QUORUM,)
     needs = frozenset({"raft-state", "raft-append", "raft-high-watermark"})
-    consumes = frozenset({"raft-append", "raft-high-watermark", "node-started", *VoterSets.CONSUMES})
+    consumes = frozenset({"raft-append", "raft-high-watermark", "node-started", "raft-state"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
-        self._voters = VoterSets(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         properties = header.get("properties") or {}
         self._promised = str(properties.get("fencepost.raft.prevote", "true")).lower() != "false"
         #: voter -> its state's name, its epoch, and the event that told it
@@ -38,11 +49,8 @@ class LeaderStability(BaseChecker):
         self._content: dict[int, Event] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         node = event.node
-        if event.f in VoterSets.CONSUMES:
-            self._voters.take(event)
-        if node is None or node not in self._voters.known or event.f == VOTERS:
+        if node is None or node not in self.state.voters.known:
             return
         if event.f == "raft-state":
             self._on_state(event, node)
@@ -62,13 +70,13 @@ class LeaderStability(BaseChecker):
             self._check(event, node, epoch, before[2] if before[0] == "prospective" else event)
 
     def _check(self, event: Event, node: int, epoch: int, asked: Event) -> None:
-        voters = self._voters.of(node)
+        voters = self.state.voters.of(node)
         content = {voter: since for voter, since in self._content.items()
                    if voter in voters and since.index < asked.index}
         others = len(voters) - len(content)
         if others > len(voters) // 2:
             return
-        self.violate(
+        self.report(
             RULE,
             f"At {seconds(event.time_us)} voter {node} became a candidate in epoch {epoch}, although voters "
             f"{', '.join(map(str, sorted(content)))} had been content with their leader since before it could ask "
@@ -78,8 +86,3 @@ class LeaderStability(BaseChecker):
     def finish(self) -> Result:
         """What was found; nothing is promised without PreVote."""
         return super().finish() if self._promised else self.not_applicable()
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header."""
-    return [LeaderStability(header)]

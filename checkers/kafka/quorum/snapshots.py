@@ -25,15 +25,36 @@ between that nobody was seen to apply.
 from bisect import bisect_left, bisect_right
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, Result, seconds
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import METADATA_LOG
+from fencepost.checkers.core.rule import (
+    WITH_QUORUM,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.quorum_log import Batch, VoterLog
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-AT_LOG_START = "SnapshotAtLogStart"
-DURABLE = "SnapshotDurable"
-NEVER_LOAD = "LeaderNeverLoadSnapshot"
-EQUIVALENCE = "SnapshotEquivalence"
-NOT_STARTING = "NoSnapshotWhileStarting"
+AT_LOG_START = Rule(
+    "SnapshotAtLogStart",
+    "A snapshot covers everything before the start of the metadata log, and its name is a committed position in that "
+    "log.",
+    "KIP-630", modes=WITH_QUORUM)
+DURABLE = Rule(
+    "SnapshotDurable", "A snapshot is synced before it gets its final name.",
+    "KIP-630", modes=WITH_QUORUM, assumes=())
+NEVER_LOAD = Rule(
+    "LeaderNeverLoadSnapshot", "The active controller never loads a snapshot.",
+    "KIP-630", modes=WITH_QUORUM)
+EQUIVALENCE = Rule(
+    "SnapshotEquivalence", "A snapshot has the same metadata as a replay of the log up to its offset.",
+    "KIP-630", modes=WITH_QUORUM)
+NOT_STARTING = Rule(
+    "NoSnapshotWhileStarting", "A broker writes no snapshot before it has caught up with its own registration.",
+    "KAFKA-13968", modes=WITH_QUORUM)
+
 
 #: What the files of snapshots end with; one that is still being written has another name.
 SUFFIX = ".checkpoint"
@@ -43,6 +64,8 @@ class RaftSnapshots(BaseChecker):
     """Checks the rules above; work per event is constant but for a search in the sorted offsets."""
 
     name = "raft-snapshots"
+    rules = (AT_LOG_START, DURABLE, NEVER_LOAD, EQUIVALENCE, NOT_STARTING)
+    views = (View.QUORUM,)
     needs = frozenset({"raft-snapshot-created"})
     consumes = frozenset({
         "raft-snapshot-created", "raft-snapshot-loaded", "raft-log-start", "raft-append", "raft-truncate", "disk-lost",
@@ -50,8 +73,8 @@ class RaftSnapshots(BaseChecker):
         "node-started", "node-stopped", "broker-state",
     })
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._voters = frozenset(header.get("voters") or header.get("controllers") or ())
         self._controllers = frozenset(header.get("controllers") or ())
         #: brokers that have yet to catch up with their own registration -> event of their start
@@ -77,7 +100,6 @@ class RaftSnapshots(BaseChecker):
         }
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.node is not None:
             self._handlers[event.f](event, event.node)
 
@@ -103,10 +125,10 @@ class RaftSnapshots(BaseChecker):
         self._log(node).truncate(event.value["end_offset"])
 
     def _on_disk_lost(self, event: Event, node: int) -> None:
-        if event.key == "__cluster_metadata-0":
+        if event.key == METADATA_LOG:
             self._log(node).truncate(event.value["from_offset"])
         elif (event.key or "").endswith(SUFFIX) and not event.value.get("wiped"):
-            self.violate(
+            self.report(
                 DURABLE,
                 f"At {seconds(event.time_us)} node {node} lost its snapshot {event.key}, which was not synced. A "
                 f"snapshot is synced before it gets its name, for what it holds is deleted from the log.", event)
@@ -139,7 +161,7 @@ class RaftSnapshots(BaseChecker):
         self._log(node).delete_before(start)
         if start > 0 and (earliest is None or earliest < start):
             has = "has no snapshot" if earliest is None else f"has an earliest snapshot that ends at {earliest}"
-            self.violate(
+            self.report(
                 AT_LOG_START,
                 f"At {seconds(event.time_us)} the metadata log of node {node} begins at offset {start}, but the node "
                 f"{has}. What lies before the log must be in a snapshot.", event)
@@ -149,7 +171,7 @@ class RaftSnapshots(BaseChecker):
         if node in self._voters:
             self._check_name(event, node, end, epoch)
         if node in self._starting:
-            self.violate(
+            self.report(
                 NOT_STARTING,
                 f"At {seconds(event.time_us)} broker {node} wrote a snapshot that ends at offset {end}, while it was "
                 f"starting. Until it has caught up it applies what others have in their snapshots.", event,
@@ -160,13 +182,13 @@ class RaftSnapshots(BaseChecker):
         high_watermark = self._high_watermarks.get(node)
         if high_watermark is None or end > high_watermark:
             known = "unknown" if high_watermark is None else str(high_watermark)
-            self.violate(
+            self.report(
                 AT_LOG_START,
                 f"At {seconds(event.time_us)} node {node} wrote a snapshot that ends at offset {end}, while its high "
                 f"watermark was {known}. A snapshot holds only what is committed.", event)
         batch = self._log(node).ending_at_or_after(end)
         if batch is not None and batch.epoch != epoch:
-            self.violate(
+            self.report(
                 AT_LOG_START,
                 f"At {seconds(event.time_us)} node {node} wrote a snapshot named ({end}, epoch {epoch}), but the "
                 f"record before offset {end} is of epoch {batch.epoch}. A snapshot's name must be a place in the log.",
@@ -182,7 +204,7 @@ class RaftSnapshots(BaseChecker):
             before[end] = True
         elif event.value["state"] == "leader" and event.value.get("role") != "broker" and end not in before:
             # On a node with both roles the broker loads the same snapshot that the controller loaded at the start.
-            self.violate(
+            self.report(
                 NEVER_LOAD,
                 f"At {seconds(event.time_us)} node {node} loaded the snapshot that ends at offset {end} while its "
                 f"controller was active (claimed at event {claim}) and its replica led the quorum. The active "
@@ -194,7 +216,7 @@ class RaftSnapshots(BaseChecker):
     def _note_snapshot(self, event: Event, end: int, digest: str) -> None:
         first = self._snapshots.setdefault(end, (digest, event))
         if first[0] != digest:
-            self.violate(
+            self.report(
                 EQUIVALENCE,
                 f"At {seconds(event.time_us)} node {event.node} has a snapshot that ends at offset {end} with the "
                 f"image {digest}; node {first[1].node} had one of the same offset with the image {first[0]} (event "
@@ -218,14 +240,9 @@ class RaftSnapshots(BaseChecker):
                 continue  # records in between that nobody was seen to apply
             image, index = self._images[nearest]
             if image != digest:
-                self.violate(
+                self.report(
                     EQUIVALENCE,
                     f"At {seconds(event.time_us)} node {event.node} has a snapshot that ends at offset {end} with the "
                     f"image {digest}. The records below offset {end} give the image {image}, which was reached at "
                     f"offset {nearest} (event {index}). A snapshot and the log up to its offset must be the same.",
                     event, (index,))
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header."""
-    return [RaftSnapshots(header)]

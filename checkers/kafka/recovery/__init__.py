@@ -1,13 +1,9 @@
-"""Rules about recovery: in bounded time while faults go on, and of everything after the heal."""
+"""Recovery.
 
-from typing import Any
-
-from fencepost.checkers.core.findings import Checker
-from fencepost.checkers.kafka.recovery.during_faults import DuringFaults
-from fencepost.checkers.kafka.recovery.liveness import Liveness
-from fencepost.checkers.kafka.recovery.liveness_zookeeper import ZkLiveness
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checkers for a history with this header; liveness after the heal by what its mode has."""
-    return [DuringFaults(header), ZkLiveness(header) if header.get("mode") == "zk" else Liveness(header)]
+A node is healthy if it runs and no fault affects it or its links. The time limits follow from the configuration
+(`recovery_us` in the header), and start again after each fault that affects the nodes involved, and after a change of
+controller. "After the faults" means at the end of the recovery period, or as soon as all servers agree; a run that
+stops earlier is not checked. One successful request is enough. A permanent refusal, such as a denial, counts as a
+response, and a client's first error about a stale leader or generation is ignored. Topics that are being deleted are
+exempt.
+"""

@@ -32,52 +32,75 @@ from collections.abc import Callable
 from itertools import combinations
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Result, seconds
-from fencepost.checkers.kafka.recovery.remaining_faults import OFFSETS_TOPIC
-from fencepost.checkers.state.disturbances import FOREVER_US, FaultWindows
-from fencepost.checkers.state.ensemble import Ensemble
-from fencepost.checkers.state.metadata_view import MetadataView, identity
-from fencepost.checkers.state.offline_replicas import FAILURE, OfflineReplicas
-from fencepost.checkers.state.voters import VOTERS, VoterSets
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import (
+    INTACT_CLOCKS,
+    MIGRATION,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.state.fault_windows import FOREVER_US, FaultWindows
+from fencepost.checkers.state.metadata_view import identity
+from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.voters import VOTERS
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, FAULT, OK, Event
+from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
-CONTROLLER, UNFENCED, LEADER = "ControllerBoundedTime", "UnfencedBoundedTime", "LeaderBoundedTime"
-ISR, COORDINATOR, COMMIT = "IsrBoundedTime", "CoordinatorBoundedTime", "CommitBoundedTime"
+CONTROLLER = Rule(
+    "ControllerBoundedTime",
+    "While a majority of the quorum is healthy, a controller becomes active within a time limit.",
+    "KIP-631", assumes=INTACT_CLOCKS)
+UNFENCED = Rule(
+    "UnfencedBoundedTime", "A healthy broker is registered and unfenced within a time limit.",
+    "KIP-631", assumes=INTACT_CLOCKS)
+LEADER = Rule(
+    "LeaderBoundedTime",
+    "A partition whose leader or another ISR member is healthy has a working leader within a time limit.",
+    "manual", assumes=INTACT_CLOCKS)
+ISR = Rule(
+    "IsrBoundedTime", "A healthy replica of a healthy leader joins the ISR within a time limit.",
+    "manual", assumes=INTACT_CLOCKS)
+COORDINATOR = Rule(
+    "CoordinatorBoundedTime", "A healthy leader of an offsets partition loads its groups within a time limit.",
+    "manual", assumes=INTACT_CLOCKS)
+COMMIT = Rule(
+    "CommitBoundedTime",
+    "If the leader and enough ISR members are healthy, writes commit within a time limit, because lagging followers "
+    "leave the ISR.",
+    "manual", assumes=INTACT_CLOCKS)
+
 
 #: rule -> which of the header's bounds it has
 _WITHIN = {UNFENCED: "brokers", LEADER: "brokers", ISR: "replicas", COORDINATOR: "groups", COMMIT: "replicas"}
 
 #: What is missing: the rule, and the partition and the node that it is about.
-Gap = tuple[str, str, int]
+Gap = tuple[Rule, str, int]
 
 
 class DuringFaults(BaseChecker):
     """Checks the rules above. What is missing is kept with the time since when; each event first judges what is."""
 
     name = "recovery-during-faults"
+    rules = (CONTROLLER, UNFENCED, LEADER, ISR, COORDINATOR, COMMIT)
     needs = frozenset({"controller-claimed", "controller-renounced", "metadata-applied", "leader-start"})
-    #: All: faults are known by their type, not by their names.
-    consumes = None
+    consumes_faults = True
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._bounds: dict[str, int] = header.get("recovery_us") or {}
         self._zookeeper = header.get("mode") == "zk"
-        self._voter_sets = VoterSets(header)
-        quorum = header.get("zookeepers") if self._zookeeper else self._voter_sets.known
+        quorum = header.get("zookeepers") if self._zookeeper else self.state.voters.known
         self._quorum: tuple[int, ...] = tuple(quorum or ())
         #: Other voters by which some of the quorum still count; nobody, where voters cannot change.
         self._also_counted: tuple[tuple[int, ...], ...] = ()
         self._brokers: dict[int, None] = dict.fromkeys(header.get("brokers") or ())
-        self._view = MetadataView(header)
-        self._disturbances = FaultWindows()
-        self._offline = OfflineReplicas()
         #: node -> controller epoch, of those that have claimed and not renounced
         self._claims: dict[int, int] = {}
         self._controller: int | None = None
         self._controller_since_us = 0
         self._former_controllers: dict[int, None] = {}
-        self._ensemble = Ensemble()
         #: Until when the ensemble may look for a leader, and each broker for a server.
         self._ensemble_back_us = 0
         self._server_back_us: dict[int, int] = {}
@@ -111,18 +134,28 @@ class DuringFaults(BaseChecker):
             "leader-start": self._leader_start, "follower-start": self._leads_no_more,
             "replica-stopped": self._leads_no_more, "coordinator-loaded": self._coordinator,
             "delete-topic": self._deletion, "log-append": self._append, "high-watermark": self._high_watermark,
-            **dict.fromkeys(FaultWindows.CONSUMES, self._disturb),
-            **(dict.fromkeys(Ensemble.CONSUMES, self._ensemble.take) if self._zookeeper else {}),
+            **dict.fromkeys(FaultWindows.PROCESS_EVENTS, self._disturb),
         }
+        self.consumes = frozenset(self._handlers)
+
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        return header.get("mode") != MIGRATION
+
+    def before(self, event: Event) -> None:
+        if not self._bounds:
+            return
+        self._last = event
+        if event.time_us > self._due_us:
+            self._judge(event)
+        if event.f == "node-stopped":
+            for name, state in self.state.metadata.partitions.items():
+                if state.leader == event.node:
+                    self._forgive_leader(name, state.leader, event)
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
-        handler = self._disturb if event.type == FAULT else self._handlers.get(event.f)
-        if handler is not None and self._bounds:
-            self._last = event
-            if event.time_us > self._due_us:
-                self._judge(event)
-            handler(event)
+        if self._bounds:
+            (self._disturb if event.type == FAULT else self._handlers[event.f])(event)
 
     def finish(self) -> Result:
         """Judge what is still missing; without bounds nothing is demanded."""
@@ -140,15 +173,8 @@ class DuringFaults(BaseChecker):
     # --- what happens ---------------------------------------------------------------------------------------------
 
     def _disturb(self, event: Event) -> None:
-        if event.f == "node-stopped":
-            for name, state in self._view.partitions.items():
-                if state.leader == event.node:
-                    self._forgive_leader(name, state.leader, event)
-        self._offline.take(event)
-        if event.f != FAILURE:
-            self._disturbances.take(event)
         self._due_us = 0
-        if event.f == "slow-controller" and event.error is None:
+        if has_trait(event.f, Trait.HITS_CONTROLLER) and has_trait(event.f, Trait.SLOWS_PROCESS) and not event.error:
             self._slow_until_us.update(dict.fromkeys(event.value["nodes"], event.time_us + event.value["duration_us"]))
         if self._zookeeper:
             self._strike_servers(event)
@@ -170,25 +196,26 @@ class DuringFaults(BaseChecker):
             places = ((event.node,),) if event.f in ("node-stopped", "node-paused") else ()
         if not any(node in self._quorum for place in places for node in place):
             return
-        now_us, leader, disturbances = event.time_us, self._ensemble.leader, self._disturbances
+        now_us, leader, disturbances = event.time_us, self.state.ensemble.leader, self.state.faults
         back_us = now_us + self._bounds["quorum"]
         if leader is None or disturbances.calmest_majority(self._quorum, leader)[0] > now_us:
             self._ensemble_back_us = back_us
             return
         for broker in self._brokers:
-            server = self._ensemble.server_of(broker)
-            if server is None or disturbances.calm_since((broker, server, leader)) > now_us:
+            server = self.state.ensemble.server_of(broker)
+            if server is None or max(
+                    disturbances.calm_since((broker, server, leader)), self._managed_since_us(broker)) > now_us:
                 self._server_back_us[broker] = back_us
 
     def _on_voters(self, event: Event) -> None:
         """Other voters make another majority: from now on, those of them who still are who they were. Whoever is not
         stands in it as a node that nobody ever hears of."""
-        if self._voter_sets.take(event):
-            lost = self._voter_sets.lost
+        if self.state.voters.changed:
+            lost = self.state.voters.lost
             self._quorum, *others = (
-                tuple(-voter if voter in lost else voter for voter in voters) for voters in self._voter_sets.counted)
+                tuple(-voter if voter in lost else voter for voter in voters)
+                for voters in self.state.voters.counted)
             self._also_counted = tuple(others)
-            self._disturbances.give_up([-voter for voter in lost])
             self._contested_us = event.time_us
             self._due_us = 0
 
@@ -215,7 +242,7 @@ class DuringFaults(BaseChecker):
         self._look_for_controller(event)
 
     def _look_for_controller(self, event: Event) -> None:
-        up = [(epoch, node) for node, epoch in self._claims.items() if self._disturbances.is_up(node)]
+        up = [(epoch, node) for node, epoch in self._claims.items() if self._is_up(node)]
         controller = max(up)[1] if up else None
         if controller != self._controller:
             if self._controller is not None:
@@ -225,7 +252,7 @@ class DuringFaults(BaseChecker):
         self._note((CONTROLLER, "", -1), controller is None, event)
 
     def _metadata(self, event: Event) -> None:
-        changes = self._view.apply(event)
+        changes = self.state.metadata.changes
         if changes is None:
             return
         self._due_us = 0
@@ -282,7 +309,7 @@ class DuringFaults(BaseChecker):
         epoch = (event.epochs or {})["coordinator_epoch"]
         if epoch >= self._loaded.get(event.key or "", (-1, -1))[1]:
             self._loaded[event.key or ""] = (event.node, epoch)
-        for name in self._view.partitions:
+        for name in self.state.metadata.partitions:
             if name.partition("/")[0] == event.key:
                 self._look_at(name, event)
 
@@ -300,23 +327,23 @@ class DuringFaults(BaseChecker):
             self._due_us = min(self._due_us, event.time_us + self._shortest_us)
 
     def _is_unfenced(self, broker: int) -> bool:
-        registered = self._view.brokers.get(broker)
+        registered = self.state.metadata.brokers.get(broker)
         return registered is not None and not registered.fenced
 
     def _look_at_all(self, event: Event) -> None:
         for broker in self._brokers:
             missing = not self._is_unfenced(broker) and broker not in self._forgotten
             self._note((UNFENCED, "", broker), missing, event)
-        for name in self._view.partitions:
+        for name in self.state.metadata.partitions:
             self._look_at(name, event)
 
     def _look_at(self, name: str, event: Event) -> None:
-        state = self._view.partitions.get(name)
+        state = self.state.metadata.partitions.get(name)
         if state is None:
             self._gaps = {gap: since_us for gap, since_us in self._gaps.items() if gap[1] != name}
             return
         leader, epoch = self._leads.get(name, (-1, -1))
-        works = epoch >= state.leader_epoch and self._disturbances.is_up(leader)
+        works = epoch >= state.leader_epoch and self._is_up(leader)
         self._note_election(name, state.leader, event)
         self._note((LEADER, name, -1), not works, event)
         end_offset, high_watermark, _ = self._ends.get(name, (0, 0, 0))
@@ -362,7 +389,7 @@ class DuringFaults(BaseChecker):
         """Since when a majority of the quorum is calm, with others; on ZooKeeper, one broker at least."""
         if self._zookeeper and not others:
             return min((self._calmest(broker) for broker in self._brokers), default=FOREVER_US)
-        return max(self._disturbances.calmest_majority(voters, *others)[0]
+        return max(self.state.faults.calmest_majority(voters, *others)[0]
                    for voters in (self._quorum, *self._also_counted))
 
     def _due(self, gap: Gap, since_us: int) -> int:
@@ -396,33 +423,40 @@ class DuringFaults(BaseChecker):
         return any(former not in (leader, self._controller) and self._calmest(leader, former) > since_us
                    for former in self._former_controllers)
 
-    def _needed(self, rule: str, name: str, node: int) -> list[tuple[int, ...]]:
+    def _needed(self, rule: Rule, name: str, node: int) -> list[tuple[int, ...]]:
         """Which nodes have to be let alone, besides the controller and its quorum: one of these groups."""
         if rule == UNFENCED:
             return [(node,)]
-        state = self._view.partitions[name]
-        online = [member for member in state.isr if not self._offline.has(name, member)]
+        state = self.state.metadata.partitions[name]
+        online = [member for member in state.isr if not self.state.offline.has(name, member)]
         if rule == LEADER:
             leads = state.leader >= 0 and self._stays_leader(state.leader)
             members = [member for member in online if member not in self._forgotten]
-            if leads and self._offline.has(name, state.leader):
+            if leads and self.state.offline.has(name, state.leader):
                 return [(state.leader, member) for member in members]
             return [(state.leader,)] if leads else [(member,) for member in members]
         leader = self._leads[name][0]
-        if self._offline.has(name, leader) or self._offline.has(name, node):
+        if self.state.offline.has(name, leader) or self.state.offline.has(name, node):
             return []
         if rule == COMMIT:
             others = [member for member in online if member != leader]
             return [(leader, *each) for each in combinations(others, max(0, self._ends[name][2] - 1))]
         return [(leader,)] if rule == COORDINATOR else [(leader, node)]
 
+    def _is_up(self, node: int) -> bool:
+        return self.state.faults.is_up(node) and self._managed_since_us(node) < FOREVER_US
+
+    def _managed_since_us(self, node: int) -> int:
+        """Since when a controller can manage the node. Only a migration interrupts that."""
+        return 0
+
     def _stays_leader(self, broker: int) -> bool:
         """Whether the controller has no reason to replace it."""
-        return self._disturbances.is_up(broker)
+        return self._is_up(broker)
 
     def _is_unwanted(self, name: str) -> bool:
         key, _, topic_id = name.partition("/")
-        return self._view.created.get(topic_id, 0) < self._unwanted.get(key.rpartition("-")[0], -1)
+        return self.state.metadata.created.get(topic_id, 0) < self._unwanted.get(key.rpartition("-")[0], -1)
 
     def _report(self, gap: Gap, since_us: int, due_us: int, event: Event) -> None:
         rule, name, node = gap
@@ -436,10 +470,10 @@ class DuringFaults(BaseChecker):
             COMMIT: f"nothing has been committed of {key} though its leader has appended records",
         }[rule]
         whom = "A majority of the quorum" if rule == CONTROLLER else "The brokers concerned and the controller's quorum"
-        self.violate(
+        self.report(
             rule, f"Since {seconds(since_us)} {what}. {whom} were up, connected and not slowed down, and it was due at "
             f"{seconds(due_us)}. What was disturbed elsewhere at {seconds(event.time_us)}: "
-            f"{self._disturbances.words(event.time_us)}.", event, (), None if node < 0 else node, key or None)
+            f"{self.state.faults.words(event.time_us)}.", event, (), None if node < 0 else node, key or None)
 
 
 class Stopped:

@@ -36,44 +36,71 @@ Without a heal no liveness is demanded; a history that stops before `quiet-end` 
 from bisect import bisect_right
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Result, seconds
-from fencepost.checkers.kafka.recovery.remaining_faults import OFFSETS_TOPIC, OUTSIDE, RemainingFaults
-from fencepost.checkers.kafka.recovery.services import SERVICES, LateOperations
-from fencepost.checkers.state.metadata_view import Changes, MetadataView, PartitionState
-from fencepost.checkers.state.voters import VoterSets
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import (
+    INTACT_CLOCKS,
+    WITH_QUORUM,
+    ZK,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.kafka.recovery.remaining_faults import RemainingFaults
+from fencepost.checkers.kafka.recovery.services import CONSUMED, SERVICE_RULES, SERVICES, LateOperations
+from fencepost.checkers.policy import causes
+from fencepost.checkers.policy.causes import Cause
+from fencepost.checkers.state.metadata_view import Changes, PartitionState
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.group_partitions import group_partition
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 
-LEADER_ELECTED = "EventuallyLeaderElected"
-CONTROLLER = "ControllerAvailability"
-METADATA = "EventuallyMetadataConverges"
-UNFENCED = "EventuallyUnfenced"
-ISR = "IsrEventuallyConverges"
-REASSIGNED, STRAY = "ReassignmentEnds", "NoStrayReplica"
-CONSUMED = "EventuallyConsumed"
+LEADER_ELECTED = Rule(
+    "EventuallyLeaderElected", "After the faults, all voters or ZooKeeper servers follow one leader in one epoch.",
+    "KIP-595", assumes=INTACT_CLOCKS)
+CONTROLLER = Rule(
+    "ControllerAvailability", "After the faults, exactly one controller is active, in the latest epoch.",
+    "KIP-631", assumes=INTACT_CLOCKS)
+METADATA = Rule(
+    "EventuallyMetadataConverges", "After the faults, every broker and controller has the committed metadata.",
+    "KIP-631", assumes=INTACT_CLOCKS)
+UNFENCED = Rule(
+    "EventuallyUnfenced", "After the faults, every broker runs unfenced, under its registered broker epoch.",
+    "KIP-631", modes=WITH_QUORUM, assumes=INTACT_CLOCKS)
+ISR = Rule(
+    "IsrEventuallyConverges",
+    "After the faults, every partition has a leader, and all running replicas are in its ISR.",
+    "manual", assumes=INTACT_CLOCKS)
+REASSIGNED = Rule(
+    "ReassignmentEnds", "After the faults, a reassignment whose target replicas are all in sync has completed.",
+    "KIP-455", modes=WITH_QUORUM, assumes=INTACT_CLOCKS)
+STRAY = Rule(
+    "NoStrayReplica", "A broker deletes the log of a partition of which it is no longer a replica.",
+    "KAFKA-16120", modes=WITH_QUORUM, assumes=INTACT_CLOCKS)
 
-#: The reason of excuses about brokers that operators had unregistered.
-UNREGISTERED = "unregistered-on-request"
+
+#: The cause of what cannot recover without a node that a permanent fault affects.
+NODE_MISSING = Cause(causes.NODE_MISSING)
 
 #: What was applied this shortly before the end need not be everywhere yet.
 GRACE_US = 1_000_000
+
 
 class Liveness(BaseChecker):
     """Checks the rules above: constant time per event, and once through the final state."""
 
     name = "liveness"
+    rules = (LEADER_ELECTED, CONTROLLER, METADATA, UNFENCED, ISR, REASSIGNED, STRAY, *SERVICE_RULES, CONSUMED)
+    views = (View.QUORUM,)
     consumes = frozenset({
         "heal", "recovered", "quiet-end", "metadata-applied", "controller-claimed", "controller-renounced",
         "node-started", "node-stopped", "delete-topic", "unregister-broker", "authorised",
-        "group-generation", "coordinator-loaded", "poll", *VoterSets.CONSUMES, *SERVICES,
+        "group-generation", "coordinator-loaded", "poll", *SERVICES,
     })
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
-        self._voters = VoterSets(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._api_timeout_us = int(header.get("api_timeout_us", 0))
         self._brokers: tuple[int, ...] = tuple(header.get("brokers") or ())
-        self._view = MetadataView(header)
         self._images = AppliedImages()
         #: broker or partition -> event of its last committed change
         self._changed: dict[int | str, int] = {}
@@ -93,8 +120,11 @@ class Liveness(BaseChecker):
         self._operations = LateOperations(max(1, len(header.get("clients") or ())))
         self._ended = False
 
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        return header.get("mode") != ZK
+
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.process is not None:
             if event.f == "delete-topic":
                 self._outside.note_deletion(event)
@@ -121,8 +151,6 @@ class Liveness(BaseChecker):
             self._operations.note_decision(event)
         elif event.node is None:
             return
-        elif event.f in VoterSets.CONSUMES:
-            self._voters.take(event)
         elif event.f == "controller-claimed":
             claim = ((event.epochs or {})["controller_epoch"], event.index)
             self._claims[event.node] = self._active[event.node] = claim
@@ -133,7 +161,7 @@ class Liveness(BaseChecker):
 
     def _on_applied(self, event: Event) -> None:
         self._images.note(event)
-        changes = self._view.apply(event)
+        changes = self.state.metadata.changes
         if changes is not None:
             self.note_changes(event, changes)
 
@@ -162,7 +190,7 @@ class Liveness(BaseChecker):
     # --- operations -------------------------------------------------------------------------------------------------
 
     def _check_operations(self, event: Event) -> None:
-        existing = {identity.partition("/")[0]: identity for identity in self._view.partitions}
+        existing = {identity.partition("/")[0]: identity for identity in self.state.metadata.partitions}
         for operation, key, attempts in self._operations.unanswered():
             rule, about, words = SERVICES[operation]
             place = key if about == "partition" else self._home_of(key) if about == "group" else None
@@ -174,21 +202,22 @@ class Liveness(BaseChecker):
                 continue
             waits = self._outside.why_not_joined(place) if operation == "subscribe" else None
             if waits is not None:
-                self.excuse(rule, OUTSIDE, f"nobody joined {key} late: {waits}", event, (attempts.event,))
+                self.report(rule, f"nobody joined {key} late: {waits}", event, (attempts.event,),
+                            cause=NODE_MISSING)
                 continue
             last = "is still open" if hanging else f"ended with {attempts.error}"
             what = (f"The one late attempt at the {words} {key} did not succeed" if failed + hanging == 1 else
                     f"None of {failed + hanging} late attempts at the {words} {key} succeeded")
             why = self._why_no_groups() if about == "group" and place is None else None
             # With ZooKeeper, where there are no voters, brokers forward nothing.
-            if about == "cluster" and attempts.error == "TIMED_OUT" and self._voters.known:
+            if about == "cluster" and attempts.error == "TIMED_OUT" and self.state.voters.known:
                 why = self._outside.why_not_administered(failed + hanging, self._brokers, self._claims)
             if attempts.error == "INVALID_REPLICATION_FACTOR":
                 if not 0 < abs(attempts.replicas) <= len({*self._brokers, *self._outside.nodes}):
                     continue  # no cluster of this size could create it
                 why = self._outside.why_not_created(attempts.replicas, self._brokers)
             if why is not None:
-                self.excuse(rule, OUTSIDE, f"{what}: {why}", event, (attempts.event,))
+                self.report(rule, f"{what}: {why}", event, (attempts.event,), cause=NODE_MISSING)
             else:
                 self._missing(rule, what, f"; the last one {last}", identity, key, event, attempts.event)
         for key, written, polls in self._operations.unconsumed():
@@ -199,33 +228,33 @@ class Liveness(BaseChecker):
 
     def _home_of(self, group: str) -> str | None:
         """The partition that holds a group's offsets; None where there is none yet."""
-        count = sum(identity.startswith(OFFSETS_TOPIC) for identity in self._view.partitions)
+        count = sum(identity.startswith(OFFSETS_TOPIC) for identity in self.state.metadata.partitions)
         return f"{OFFSETS_TOPIC}-{group_partition(group, count)}" if count else None
 
     def _why_no_groups(self) -> str | None:
         """Why there can be no groups at all without the nodes outside of the core, or None."""
-        if any(identity.startswith(OFFSETS_TOPIC) for identity in self._view.partitions):
+        if any(identity.startswith(OFFSETS_TOPIC) for identity in self.state.metadata.partitions):
             return None
-        replicas = int(self._view.setting(OFFSETS_TOPIC, "offsets.topic.replication.factor", "3"))
+        replicas = int(self.state.metadata.setting(OFFSETS_TOPIC, "offsets.topic.replication.factor", "3"))
         why = self._outside.why_not_created(replicas, self._brokers)
         return why and f"{OFFSETS_TOPIC} cannot be created: {why}"
 
     def _missing(
-        self, rule: str, what: str, last: str, identity: str | None, key: str, event: Event, index: int
+        self, rule: Rule, what: str, last: str, identity: str | None, key: str, event: Event, index: int
     ) -> None:
         """A service is not there: excused where it takes the nodes outside of the core."""
         why = None if identity is None else self._why_not(identity)
         if why is not None:
-            self.excuse(rule, OUTSIDE, f"{what}: {why}", event, (index,))
+            self.report(rule, f"{what}: {why}", event, (index,), cause=NODE_MISSING)
         else:
-            self.violate(rule, f"{what}, although {self._healed}{last}.", event, (index,), key=key)
+            self.report(rule, f"{what}, although {self._healed}{last}.", event, (index,), key=key)
 
     def _why_not(self, identity: str) -> str | None:
         """Why an operation on a partition cannot succeed without the nodes outside of the core, or None."""
-        state = self._view.partitions[identity]
+        state = self.state.metadata.partitions[identity]
         why = self._why_without_leader(identity, state)
         # A new leader can name the log's end only once its high watermark moves, which takes as many as a write.
-        return why or self._outside.why_too_few(state, topic_of(identity), self._view)
+        return why or self._outside.why_too_few(state, topic_of(identity), self.state.metadata)
 
     def _why_without_leader(self, identity: str, state: PartitionState) -> str | None:
         """Why nobody can lead a partition without the nodes outside of the core, or None."""
@@ -243,13 +272,13 @@ class Liveness(BaseChecker):
 
     def _on_end(self, event: Event) -> None:
         heal = self._heal
-        if heal is None or event.time_us < self._due_us:
+        if heal is None or event.time_us < self._due_us or not self._ends_in_this_mode(event):
             return
         self._ended = True
         for broker in self._outside.leave_out(self._forgotten):
-            self.excuse(UNFENCED, UNREGISTERED, f"broker {broker} was unregistered at "
+            self.report(UNFENCED, f"broker {broker} was unregistered at "
                         f"{seconds(self._forgotten[broker].time_us)}, as somebody had asked for", event,
-                        (self._forgotten[broker].index,))
+                        (self._forgotten[broker].index,), cause=Cause(causes.UNREGISTERED))
         nodes = event.value["nodes"]
         states: dict[int, dict[str, Any]] = {node: nodes[str(node)] for node in self._outside.within(map(int, nodes))}
         if self._is_majority_lost(event):
@@ -266,17 +295,25 @@ class Liveness(BaseChecker):
         self._check_strays(event, states)
         self._check_operations(event)
 
+    def _ends_in_this_mode(self, end: Event) -> bool:
+        """In a migration, whether the operator has completed it (KRaft mode) or its rollback (ZooKeeper mode)."""
+        operator = end.value.get("operator")
+        return operator is None or (
+            operator.get("next") is None and bool(operator.get("rolls_back")) == (self.header.get("mode") == ZK))
+
     def _present_voters(self) -> list[int]:
         """Those of the core that are not lost to the others."""
-        return self._outside.within(voter for voter in self._voters.in_force if voter not in self._voters.lost)
+        voters = self.state.voters
+        return self._outside.within(voter for voter in voters.in_force if voter not in voters.lost)
 
     def _is_majority_lost(self, event: Event) -> bool:
         """Whether the quorum can never be led again, nor its voters changed."""
-        voters, left = list(self._voters.in_force), self._present_voters()
-        if not self._voters.can_change or 2 * len(left) > len(voters):
+        voters, left = list(self.state.voters.in_force), self._present_voters()
+        if not self.state.voters.can_change or 2 * len(left) > len(voters):
             return False
-        self.excuse(LEADER_ELECTED, "majority-lost", f"of the voters {voters} only {left} are left, which are no "
-                    "majority: nobody can lead the quorum any more, nor change its voters", event)
+        self.report(LEADER_ELECTED, f"only {left} of the voters {voters} are left. That is no majority, so "
+                    "the quorum can never elect a leader or change its voters",
+                    event, cause=Cause(causes.MAJORITY_LOST))
         return True
 
     def _check_quorum(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
@@ -284,7 +321,7 @@ class Liveness(BaseChecker):
         if not rafts:
             return
         epoch = max((raft.get("epoch", -1) for raft in rafts.values()), default=-1)
-        others = {node: states[node].get("raft") or {} for node in self._voters.known if node in states}
+        others = {node: states[node].get("raft") or {} for node in self.state.voters.known if node in states}
         may_lead = {**rafts, **others}
         leaders = [node for node, raft in may_lead.items() if raft.get("state") == "leader" and raft["epoch"] == epoch]
         leader = leaders[0] if len(leaders) == 1 else None
@@ -323,7 +360,7 @@ class Liveness(BaseChecker):
     def _check_brokers(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
         for broker in self._brokers:
             state = states.get(broker, {}).get("broker")
-            registered = self._view.brokers.get(broker)
+            registered = self.state.metadata.brokers.get(broker)
             index = self._changed.get(broker, event.index)
             if state is None:
                 self._late(UNFENCED, f"broker {broker} does not run", event, broker)
@@ -337,20 +374,20 @@ class Liveness(BaseChecker):
 
     def _check_isrs(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
         running = [broker for broker in self._brokers if states.get(broker, {}).get("broker") is not None]
-        for identity, partition in sorted(self._view.partitions.items()):
+        for identity, partition in sorted(self.state.metadata.partitions.items()):
             name, isr = identity.partition("/")[0], list(partition.isr)
             others = (self._changed.get(identity, event.index),)
             missing = [replica for replica in partition.replicas if replica in running and replica not in isr]
             lost = sorted(self._outside.nodes.intersection((*isr, partition.leader)))
             why = self._why_without_leader(identity, partition)
             if why is not None and (partition.leader < 0 or partition.leader in lost):
-                self.excuse(ISR, OUTSIDE, f"partition {name} has no leader: {why}", event, others)
+                self.report(ISR, f"partition {name} has no leader: {why}", event, others, cause=NODE_MISSING)
             elif partition.leader < 0:
                 self._late(ISR, f"partition {name} has no leader (ISR {isr})", event, None, others, name)
             elif lost:
                 self._late(ISR, f"partition {name} still has {lost} for its leader ({partition.leader}) or in its ISR "
                            f"{isr}", event, None, others, name)
-            elif self._voters.known and (partition.adding or partition.removing) and not (
+            elif self.state.voters.known and (partition.adding or partition.removing) and not (
                     set(partition.replicas).difference(partition.removing, isr)):
                 self._late(REASSIGNED, f"partition {name} is still on its way to replicas that are all in its ISR "
                            f"{isr} (adding {list(partition.adding)}, removing {list(partition.removing)})", event,
@@ -366,16 +403,16 @@ class Liveness(BaseChecker):
             if self._images.is_behind((broker.get("metadata") or {}).get("offset", -1)):
                 continue
             for name in broker.get("logs", ()):
-                partition = self._view.partitions.get(name)
+                partition = self.state.metadata.partitions.get(name)
                 if partition is None or node not in partition.replicas:
                     self._late(STRAY, f"broker {node} still has a log of {name.partition('/')[0]}, of which it is no "
                                "replica any more", event, node, (), name.partition("/")[0])
 
     def _late(
-        self, rule: str, what: str, event: Event, node: int | None = None, others: tuple[int, ...] = (),
+        self, rule: Rule, what: str, event: Event, node: int | None = None, others: tuple[int, ...] = (),
         key: str | None = None,
     ) -> None:
-        self.violate(
+        self.report(
             rule, f"At {seconds(event.time_us)}, at the end of the quiet phase, when {self._healed}, {what}.",
             event, others, node, key)
 

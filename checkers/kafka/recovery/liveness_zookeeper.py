@@ -9,29 +9,52 @@
 
 from typing import Any
 
+from fencepost.checkers.core.rule import (
+    INTACT_CLOCKS,
+    WITH_ZOOKEEPER,
+    ZK,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.recovery.liveness import (
     CONTROLLER,
     GRACE_US,
+    ISR,
     LEADER_ELECTED,
     METADATA,
+    NODE_MISSING,
+    REASSIGNED,
+    STRAY,
     Liveness,
     topic_of,
 )
-from fencepost.checkers.kafka.recovery.remaining_faults import OUTSIDE
+from fencepost.checkers.kafka.recovery.services import CONSUMED, SERVICE_RULES
 from fencepost.checkers.state.metadata_view import Changes, PartitionState
+from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
 
-REGISTERED = "LiveBrokerEventuallyRegistered"
+REGISTERED = Rule(
+    "LiveBrokerEventuallyRegistered",
+    "After the faults, every broker runs and is registered in ZooKeeper under its own broker epoch.",
+    "KAFKA-7165", modes=WITH_ZOOKEEPER, assumes=INTACT_CLOCKS)
+
 
 
 class ZkLiveness(Liveness):
     """Checks the rules: constant time per event, and once through the final state."""
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    rules = (LEADER_ELECTED, CONTROLLER, METADATA, REGISTERED, ISR, REASSIGNED, STRAY, *SERVICE_RULES, CONSUMED)
+    views = (View.ZOOKEEPER,)
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._servers: tuple[int, ...] = tuple(header.get("zookeepers") or ())
         #: partition -> when it changed last
         self._changed_us: dict[str, int] = {}
+
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        return header.get("mode") == ZK
 
     def note_changes(self, event: Event, changes: Changes) -> None:
         """Remember when, too."""
@@ -66,7 +89,7 @@ class ZkLiveness(Liveness):
             cache = (states.get(broker, {}).get("broker") or {}).get("cache")
             if cache is None:
                 continue
-            for identity, partition in sorted(self._view.partitions.items()):
+            for identity, partition in sorted(self.state.metadata.partitions.items()):
                 if self._changed_us.get(identity, 0) > event.time_us - GRACE_US:
                     continue
                 wanted = (partition.leader, partition.leader_epoch, partition.partition_epoch, list(partition.isr))
@@ -79,7 +102,7 @@ class ZkLiveness(Liveness):
                 if why is not None:
                     name = identity.partition("/")[0]
                     words = f"broker {broker} knows {known} of {name}, not {wanted}: {why}"
-                    self.excuse(METADATA, OUTSIDE, words, event)
+                    self.report(METADATA, words, event, cause=NODE_MISSING)
                 else:
                     self._late(METADATA, f"broker {broker} was told {known} of {identity.partition('/')[0]} (leader, "
                                f"leader epoch, partition epoch, ISR), which has been {wanted} for long", event, broker,
@@ -88,8 +111,8 @@ class ZkLiveness(Liveness):
     def _why_not_deleted(self, identity: str) -> str | None:
         """Why the partition's topic, which was to be deleted, is still there, or None."""
         topic_id = identity.partition("/")[2]
-        replicas = [replica for other, state in self._view.partitions.items() if other.partition("/")[2] == topic_id
-                    for replica in state.replicas]
+        replicas = [replica for other, state in self.state.metadata.partitions.items()
+                    if other.partition("/")[2] == topic_id for replica in state.replicas]
         return self._outside.why_not_deleted(replicas, topic_of(identity), self._created_us.get(identity, 0))
 
     def _why_without_leader(self, identity: str, state: PartitionState) -> str | None:
@@ -99,7 +122,7 @@ class ZkLiveness(Liveness):
     def _check_brokers(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
         for broker in self._brokers:
             state = states.get(broker, {}).get("broker")
-            registered = self._view.brokers.get(broker)
+            registered = self.state.metadata.brokers.get(broker)
             index = self._changed.get(broker, event.index)
             if state is None:
                 self._late(REGISTERED, f"broker {broker} does not run", event, broker)

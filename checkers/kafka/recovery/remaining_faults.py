@@ -7,10 +7,7 @@ from collections.abc import Iterable, Sequence
 
 from fencepost.checkers.state.metadata_view import MetadataView, PartitionState
 from fencepost.histories.event import FAIL, INFO, OK, Event
-
-#: The reason that excuses give.
-OUTSIDE = "outside-the-core"
-OFFSETS_TOPIC = "__consumer_offsets"
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
 
 class RemainingFaults:

@@ -7,7 +7,33 @@ refusal proves, and what it does not, is told in `liveness`.
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from fencepost.checkers.core.rule import (
+    INTACT_CLOCKS,
+    Rule,
+)
 from fencepost.histories.event import COMPLETIONS, INVOKE, OK, Event
+
+WRITTEN = Rule(
+    "EventuallyWriteAcked", "After the faults, each partition acknowledges a write with `acks=all`.",
+    "manual", assumes=INTACT_CLOCKS)
+READABLE = Rule(
+    "EventuallyReadable", "After the faults, each partition can be read.",
+    "manual", assumes=INTACT_CLOCKS)
+JOINED = Rule(
+    "GroupEventuallyJoined", "After the faults, each group can be joined.",
+    "manual", assumes=INTACT_CLOCKS)
+COMMITTED = Rule(
+    "CommitEventuallyAccepted", "After the faults, each group can commit offsets.",
+    "manual", assumes=INTACT_CLOCKS)
+FETCHED = Rule(
+    "CommitEventuallyReadable", "After the faults, each group can fetch its committed offsets.",
+    "manual", assumes=INTACT_CLOCKS)
+ADMINISTERED = Rule(
+    "EventuallyAdministered", "After the faults, clients can create topics and ACLs, and change settings.",
+    "manual", assumes=INTACT_CLOCKS)
+CONSUMED = Rule(
+    "EventuallyConsumed", "After the faults, consumers get records from every partition that was written.",
+    "manual", assumes=INTACT_CLOCKS)
 
 #: Refusals that have nothing to do with recovery.
 FINAL_ERRORS = (
@@ -28,22 +54,22 @@ LOADING = "COORDINATOR_LOAD_IN_PROGRESS"
 class Service(NamedTuple):
     """What a kind of operation shows. about: what its key is, `partition`, `group` or `cluster`."""
 
-    rule: str
+    rule: Rule
     about: str
     words: str
 
 
-ADMINISTERED = "EventuallyAdministered"
 SERVICES = {
-    "produce": Service("EventuallyWriteAcked", "partition", "acks=all produce to"),
-    "subscribe": Service("GroupEventuallyJoined", "group", "joining of"),
-    "commit-offsets": Service("CommitEventuallyAccepted", "group", "commit of offsets of"),
-    "final-offsets": Service("CommitEventuallyReadable", "group", "final read of the offsets of"),
-    "final-read": Service("EventuallyReadable", "partition", "final read of"),
+    "produce": Service(WRITTEN, "partition", "acks=all produce to"),
+    "subscribe": Service(JOINED, "group", "joining of"),
+    "commit-offsets": Service(COMMITTED, "group", "commit of offsets of"),
+    "final-offsets": Service(FETCHED, "group", "final read of the offsets of"),
+    "final-read": Service(READABLE, "partition", "final read of"),
     "create-topic": Service(ADMINISTERED, "cluster", "creation of the topic"),
     "alter-config": Service(ADMINISTERED, "cluster", "change of a setting of the topic"),
     "create-acl": Service(ADMINISTERED, "cluster", "creation of an ACL for"),
 }
+SERVICE_RULES = tuple(dict.fromkeys(service.rule for service in SERVICES.values()))
 
 
 class Attempts:

@@ -19,15 +19,31 @@ Each is judged at the moment at which it happens, whether or not a record is los
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
+from fencepost.checkers.core.observations import ACKS_ALL
+from fencepost.checkers.core.rule import (
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.committed_offsets import KAFKA
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 
-ANSWERED, READ, WITHIN = "AnsweredOnceCommitted", "OnlyCommittedRead", "HighWatermarkWithinLog"
-FETCHED = "OnlyCommittedOffsetsFetched"
+ANSWERED = Rule(
+    "AnsweredOnceCommitted",
+    "An `acks=all` write or an offset commit is acknowledged only after the high watermark has passed it.",
+    "manual", assumes=())
+READ = Rule(
+    "OnlyCommittedRead", "A consumer gets only records below a high watermark.",
+    "manual", assumes=())
+FETCHED = Rule(
+    "OnlyCommittedOffsetsFetched",
+    "A fetch of offsets with `requireStable` returns only commits below a high watermark.",
+    "KIP-447", assumes=())
+WITHIN = Rule(
+    "HighWatermarkWithinLog", "A replica's high watermark is never beyond the end of its log.",
+    "TLA+", assumes=())
 
-#: The acks of a produce that asks for every in-sync replica.
-ACKS_ALL = -1
 
 _FETCHES = ("fetch-offsets", "final-offsets")
 
@@ -36,12 +52,13 @@ class Commitment(BaseChecker):
     """Checks the rules above in constant time per event."""
 
     name = "commitment"
+    rules = (ANSWERED, READ, FETCHED, WITHIN)
     needs = frozenset({"log-opened", "leader-start", "high-watermark", "log-append", "log-truncate"})
     consumes = frozenset({
         *needs, "produce-answered", "poll", "final-read", "commit-offsets", "offset-commit-accepted", *_FETCHES})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         #: (broker, topic-partition, topic id) -> where its log ends, and its high watermark
         self._ends: dict[tuple[int | None, str, str], int] = {}
         self._high_watermarks: dict[tuple[int | None, str, str], int] = {}
@@ -53,7 +70,6 @@ class Commitment(BaseChecker):
         self._stable: dict[int, bool] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event of the history."""
         if event.process is not None:
             if event.f in _FETCHES:
                 self._offsets_fetched(event, event.process)
@@ -80,7 +96,7 @@ class Commitment(BaseChecker):
     def _check_within(self, event: Event, end_offset: int | None) -> None:
         high_watermark = event.value["high_watermark"]
         if end_offset is not None and high_watermark > end_offset:
-            self.violate(
+            self.report(
                 WITHIN, f"broker {event.node} had {high_watermark} for its high watermark of {event.key} at "
                 f"{seconds(event.time_us)} ({event.f}), and its log ended at {end_offset}", event)
 
@@ -89,7 +105,7 @@ class Commitment(BaseChecker):
         if event.error is not None or value.get("acks", ACKS_ALL) != ACKS_ALL or high_watermark is None:
             return
         if value["end_offset"] > high_watermark:
-            self.violate(
+            self.report(
                 ANSWERED, f"broker {event.node} answered the produce of {value['records'][0]} at offset "
                 f"{value['base_offset']} of {event.key} with ok at {seconds(event.time_us)}, while its high watermark "
                 f"was {high_watermark}", event)
@@ -99,7 +115,7 @@ class Commitment(BaseChecker):
         if event.f == "commit-offsets":
             key, offset = value.get("partition"), value.get("record_offset", -1)
             if key is not None and offset >= self._highest.get(key, 0):
-                self.violate(
+                self.report(
                     ANSWERED, f"a commit of offsets of group {event.key} was answered ok at {seconds(event.time_us)}, "
                     f"with its record at offset {offset} of {key}, where no high watermark was above "
                     f"{self._highest.get(key, 0)} yet", event, (), None, key)
@@ -108,7 +124,7 @@ class Commitment(BaseChecker):
         for key, records in shown.items():
             last = records[-1][0] if records else -1
             if last >= self._highest.get(key, 0):
-                self.violate(
+                self.report(
                     READ, f"a consumer was shown {records[-1][1]} at offset {last} of {key} at "
                     f"{seconds(event.time_us)}, where no high watermark was above {self._highest.get(key, 0)} yet",
                     event, (), None, key)
@@ -130,12 +146,7 @@ class Commitment(BaseChecker):
         for partition, offset in (value.get("stores") or {}).get(KAFKA, value["offsets"]).items():
             record_offset, key, accepted = self._commits.get((event.key or "", partition, offset), (-1, "", 0))
             if record_offset >= self._highest.get(key, 0):
-                self.violate(
+                self.report(
                     FETCHED, f"a fetch with requireStable was answered offset {offset} of {partition} for group "
                     f"{event.key} at {seconds(event.time_us)}. Its commit is at offset {record_offset} of {key}, where "
                     f"no high watermark was above {self._highest.get(key, 0)} yet", event, (accepted,), None, key)
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header."""
-    return [Commitment(header)]

@@ -21,41 +21,55 @@ while this topic id bore the name.
 from collections.abc import Iterable
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Result, seconds
-from fencepost.checkers.state.excuses import EXCUSED, SETTING
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import (
+    INTACT_RECORDS,
+    KRAFT,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.state.ledger import Ledger, Loss
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.partition_ledger import Acknowledgement, PartitionLedger
-from fencepost.checkers.state.records import Ledger, Loss
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
 
-COMPLETENESS = "LeaderCompleteness"
-NOWHERE = "NoCommittedRecordLostGlobally"
-ACKED = "NoAckedRecordLost"
-LASTS = "TopicLastsUntilDeleted"
+COMPLETENESS = Rule(
+    "LeaderCompleteness", "A new leader of a partition has every record that was committed in earlier epochs.",
+    "TLA+", assumes=INTACT_RECORDS)
+NOWHERE = Rule(
+    "NoCommittedRecordLostGlobally", "If a new leader lacks a committed record, at least one replica still has it.",
+    "TLA+", assumes=INTACT_RECORDS)
+ACKED = Rule(
+    "NoAckedRecordLost", "At the end of the run, every acknowledged record is still in its partition.",
+    "manual", assumes=INTACT_RECORDS)
+LASTS = Rule(
+    "TopicLastsUntilDeleted", "A topic is removed only if a client requested the deletion of that topic.",
+    "KIP-516", modes=(KRAFT,), assumes=INTACT_RECORDS)
+
 
 
 class CommittedRecords(BaseChecker):
     """Checks the rules above. It is the first to feed the ledger, and reports the losses that the ledger judged."""
 
     name = "committed-records"
+    rules = (COMPLETENESS, NOWHERE, ACKED, LASTS)
     needs = frozenset({"log-append", "log-truncate", "leader-start", "high-watermark", "metadata-applied"})
     consumes = Ledger.CONSUMES | {"final-read"}
 
-    def __init__(self, header: dict[str, Any], ledger: Ledger) -> None:
-        super().__init__(header)
-        self._ledger = ledger
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._last: Event | None = None
         self._reported: dict[tuple[str, int, str], None] = {}
         #: topics that were removed though nobody had asked for it, by their ids; not judged with ZooKeeper, where a new
         #: controller finishes a deletion by its name
-        self._unasked: dict[str, None] | None = {} if header.get("mode") == "kraft" else None
+        self._unasked: dict[str, None] | None = {} if header.get("mode") in LASTS.modes else None
 
     def feed(self, event: Event) -> None:
-        """Take the next event of the history."""
-        self._ledger.take(event)
         self._last = event
-        if self._ledger.losses:
-            for loss in self._ledger.drain():
+        if self.state.ledger.losses:
+            for loss in self.state.ledger.drain():
                 self._report(loss)
         if event.f == "final-read" and event.type == OK:
             self._final_read(event)
@@ -63,36 +77,31 @@ class CommittedRecords(BaseChecker):
     def finish(self) -> Result:
         """Judge what is left: acknowledged records that the newest leaders do not hold, and deleted topics."""
         if self._last is not None and self.is_applicable:
-            self._ledger.settle_all(self._last)
-            for loss in self._ledger.drain():
+            self.state.ledger.settle_all(self._last)
+            for loss in self.state.ledger.drain():
                 self._report(loss)
-            for partition in self._ledger.partitions.values():
+            for partition in self.state.ledger.partitions.values():
                 self._finish_partition(partition, self._last)
         return super().finish()
 
     # --- losses that the ledger judged ----------------------------------------------------------------------------
 
     def _report(self, loss: Loss) -> None:
-        start, partition, ruling = loss.start, loss.partition, loss.ruling
+        start, partition = loss.start, loss.partition
         words = (
             f"broker {start.node} began to lead {partition.key} in epoch {start.epoch} at "
-            f"{seconds(start.event.time_us)} without {_some(map(repr, loss.entries))}, "
-            f"committed under earlier epochs: {ruling.words}")
-        others = (start.event.index, *loss.committed_by, *ruling.events)
-        if ruling.kind == EXCUSED:
-            self.excuse(COMPLETENESS, ruling.reason, words, loss.event, others)
-            return
-        setting = f"The setting {ruling.reason} permits this loss. " if ruling.kind == SETTING else ""
-        self.violate(COMPLETENESS, setting + words, loss.event, others, start.node, partition.key)
-        if loss.nowhere:
-            self.violate(NOWHERE, f"{setting}{words}; no replica holds {_some(map(repr, loss.nowhere))} any more",
-                         loss.event, others, start.node, partition.key)
+            f"{seconds(start.event.time_us)} without {_some(map(repr, loss.entries))}, committed under earlier epochs")
+        others = (start.event.index, *loss.committed_by)
+        self.report(COMPLETENESS, words, loss.event, others, start.node, partition.key, cause=loss.cause)
+        if loss.nowhere and not self.state.policy.tolerates(loss.cause):
+            self.report(NOWHERE, f"{words}; no replica holds {_some(map(repr, loss.nowhere))} any more", loss.event,
+                        others, start.node, partition.key, cause=loss.cause)
 
     # --- the end --------------------------------------------------------------------------------------------------
 
     def _final_read(self, event: Event) -> None:
         value = event.value
-        partition = self._ledger.partitions.get(identity(event.key or "", value.get("topic_id") or ""))
+        partition = self.state.ledger.partitions.get(identity(event.key or "", value.get("topic_id") or ""))
         if partition is None or not value.get("records"):
             return
         shown = dict(value["records"])
@@ -105,18 +114,18 @@ class CommittedRecords(BaseChecker):
                            f"{seen}")
 
     def _finish_partition(self, partition: PartitionLedger, event: Event) -> None:
-        removal = self._ledger.view.removed.get(partition.topic_id)
+        removal = self.state.metadata.removed.get(partition.topic_id)
         if removal is not None:
-            created = self._ledger.view.created.get(partition.topic_id, 0)
-            asked = self._ledger.requests.deletion(partition.topic, partition.topic_id, created, removal)
+            created = self.state.metadata.created.get(partition.topic_id, 0)
+            asked = self.state.ledger.requests.deletion(partition.topic, partition.topic_id, created, removal)
             if asked is None and self._unasked is not None and partition.topic_id not in self._unasked:
                 self._unasked[partition.topic_id] = None
-                self.violate(LASTS, f"topic {partition.topic} ({partition.topic_id}) was removed at "
+                self.report(LASTS, f"topic {partition.topic} ({partition.topic_id}) was removed at "
                              f"{seconds(removal.time_us)}, although nobody had asked for the deletion of this topic",
                              event, (created, removal.event), None, partition.topic)
             if asked is None and partition.acknowledged:
                 first = next(iter(partition.acknowledged.values()))
-                self.violate(ACKED, f"topic {partition.topic} ({partition.topic_id}) was removed at "
+                self.report(ACKED, f"topic {partition.topic} ({partition.topic_id}) was removed at "
                              f"{seconds(removal.time_us)} with {len(partition.acknowledged)} acknowledged "
                              f"{'record' if len(partition.acknowledged) == 1 else 'records'} of "
                              f"{partition.key}, although nobody asked for its deletion", event,
@@ -146,9 +155,9 @@ class CommittedRecords(BaseChecker):
         loss = None if acknowledged.entry is None else partition.forgiveness(acknowledged.entry)
         if loss is not None and loss.excused:
             return
-        why = f" ({loss.words})" if loss is not None and loss.words else ""
+        why = f". {loss.words}" if loss is not None and loss.words else ""
         lost_by = () if loss is None else (loss.start.event.index,)
-        self.violate(
+        self.report(
             ACKED, f"{acknowledged.record}, acknowledged with acks=all at offset {acknowledged.offset} of "
             f"{partition.key} in epoch {acknowledged.epoch} at {seconds(acknowledged.event.time_us)}, is gone: "
             f"{words}{why}", event, (acknowledged.event.index, *lost_by, *others), None, partition.key)

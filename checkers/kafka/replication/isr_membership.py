@@ -36,52 +36,81 @@ epochs of members are dropped: *NoFencedBrokerInIsr* and *UncleanReplicaExcluded
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, seconds
+from fencepost.checkers.core.rule import (
+    INTACT_RECORDS,
+    WITH_QUORUM,
+    WITH_ZOOKEEPER,
+    ZK,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.metadata_view import Changes, PartitionChange
 from fencepost.checkers.state.partition_ledger import PartitionLedger
-from fencepost.checkers.state.records import Ledger
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-ONE_LEADER = "AtMostOneLeaderPerLeaderEpoch"
-LEADER_IN_ISR = "LeaderInIsr"
-IN_SYNC = "OnlyInSyncReplicasJoin"
-NEVER_EMPTY = "IsrNeverEmpty"
-FENCED = "NoFencedBrokerInIsr"
-UNCLEAN = "UncleanReplicaExcluded"
-SUPERSET = "ReplicationQuorumSuperset"
-COMPARED = "IsrComparedAndSet"
+ONE_LEADER = Rule(
+    "AtMostOneLeaderPerLeaderEpoch", "At most one broker leads a partition in a leader epoch.",
+    "KIP-101", assumes=INTACT_RECORDS)
+LEADER_IN_ISR = Rule(
+    "LeaderInIsr", "The leader of a partition is in the controller's committed ISR.",
+    "TLA+", assumes=INTACT_RECORDS)
+IN_SYNC = Rule(
+    "OnlyInSyncReplicasJoin",
+    "A leader proposes a replica for the ISR only if that replica has reached the high watermark and the start of the"
+    " leader's epoch.",
+    "KAFKA-7128", assumes=INTACT_RECORDS)
+NEVER_EMPTY = Rule(
+    "IsrNeverEmpty", "An ISR keeps its last member, unless eligible leader replicas are on.",
+    "KIP-966", assumes=INTACT_RECORDS)
+FENCED = Rule(
+    "NoFencedBrokerInIsr",
+    "A broker that is fenced, unregistered or shutting down is in no ISR, except as its last member.",
+    "KIP-841", modes=WITH_QUORUM, assumes=INTACT_RECORDS)
+UNCLEAN = Rule(
+    "UncleanReplicaExcluded",
+    "A replica that lost committed records rejoins the ISR only after it has fetched them again, under its new broker"
+    " epoch.",
+    "KIP-903", modes=WITH_QUORUM, assumes=INTACT_RECORDS)
+SUPERSET = Rule(
+    "ReplicationQuorumSuperset",
+    "The current leader waits for every member of the controller's committed ISR before it commits a record.",
+    "KIP-497", assumes=INTACT_RECORDS)
+COMPARED = Rule(
+    "IsrComparedAndSet", "A leader's ISR change takes effect only on the partition state that the leader based it on.",
+    "KIP-497", modes=WITH_ZOOKEEPER, assumes=INTACT_RECORDS)
+
 
 
 class IsrMembership(BaseChecker):
     """Checks the rules above, at each change of an ISR; a change of a broker costs the partitions that list it."""
 
     name = "isr-membership"
+    rules = (ONE_LEADER, LEADER_IN_ISR, IN_SYNC, NEVER_EMPTY, FENCED, UNCLEAN, SUPERSET, COMPARED)
     needs = frozenset({"metadata-applied"})
     consumes = frozenset({"metadata-applied", "leader-start", "isr-proposed", "isr-changed"})
 
-    def __init__(self, header: dict[str, Any], ledger: Ledger) -> None:
-        super().__init__(header)
-        self._ledger = ledger
-        if header.get("mode") == "zk":
-            self.notes.append(f"{FENCED} and {UNCLEAN} are rules of KRaft mode: not judged")
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        if header.get("mode") == ZK:
+            self.notes.append(f"{FENCED.name} and {UNCLEAN.name} are rules of KRaft mode: not checked")
         self._leaders: dict[tuple[str, int], Event] = {}
         #: (partition, leader epoch, partition epoch before) -> the proposals
         self._proposals: dict[tuple[str, int, int], list[Event]] = {}
-        self._reported: dict[tuple[str, str, int, int], None] = {}
+        self._reported: dict[tuple[Rule, str, int, int], None] = {}
 
     @property
     def _with_zookeeper(self) -> bool:
         """Whether brokers leave their ISRs when a controller of ZooKeeper mode gets to it."""
-        return self._ledger.bounced_brokers is not None
+        return self.state.ledger.bounced_brokers is not None
 
     def feed(self, event: Event) -> None:
-        """Take the next event of the history."""
-        self._ledger.take(event)
         if event.f == "metadata-applied":
-            if self._ledger.changes is not None:
-                self._metadata(self._ledger.changes, event)
+            if self.state.metadata.changes is not None:
+                self._metadata(self.state.metadata.changes, event)
             return
-        partition = self._ledger.of(event)
+        partition = self.state.ledger.of(event)
         if event.f == "leader-start":
             self._one_leader(partition, event)
         elif event.f == "isr-proposed":
@@ -97,13 +126,13 @@ class IsrMembership(BaseChecker):
         epoch = (event.epochs or {}).get("leader_epoch", -1)
         first = self._leaders.setdefault((partition.name, epoch), event)
         if first.node != event.node:
-            self.violate(
+            self.report(
                 ONE_LEADER, f"broker {event.node} began to lead {partition.key} in epoch {epoch} at "
                 f"{seconds(event.time_us)}, in which broker {first.node} has led since {seconds(first.time_us)}", event,
                 (first.index,))
 
     def _superset(self, partition: PartitionLedger, event: Event) -> None:
-        state = self._ledger.view.partitions.get(partition.name)
+        state = self.state.metadata.partitions.get(partition.name)
         if state is None:
             return
         for leader in partition.leaders.values():
@@ -113,7 +142,7 @@ class IsrMembership(BaseChecker):
                 continue
             uncounted = [node for node in state.isr if node not in leader.maximal]
             if uncounted and self._is_new(SUPERSET, partition.name, leader.node, state.partition_epoch):
-                self.violate(
+                self.report(
                     SUPERSET, f"the quorum's ISR of {partition.key} is {list(state.isr)} (partition epoch "
                     f"{state.partition_epoch}), but its leader, broker {leader.node} in epoch {leader.epoch}, counts "
                     f"only {list(leader.maximal)} at {seconds(event.time_us)}: it commits records without {uncounted}",
@@ -137,7 +166,7 @@ class IsrMembership(BaseChecker):
             if node in leader.isr or node == leader.node or reached >= least or log.deleted:
                 continue
             if self._is_new(IN_SYNC, partition.name, node, event.index):
-                self.violate(
+                self.report(
                     IN_SYNC, f"broker {leader.node}, leader of {partition.key} in epoch {epoch}, asked for replica "
                     f"{node} in the ISR at {seconds(event.time_us)}, whose log ends at {log.end}: its high watermark "
                     f"is {leader.high_watermark}, and its epoch began at {began}", event, (leader.event,), leader.node,
@@ -149,10 +178,10 @@ class IsrMembership(BaseChecker):
         names = dict.fromkeys(change.partition for change in changes.partitions)
         brokers = dict.fromkeys(change.broker for change in changes.brokers)
         for broker in brokers:
-            names.update(dict.fromkeys(self._ledger.view.in_isr_of(broker)))
+            names.update(dict.fromkeys(self.state.metadata.in_isr_of(broker)))
         for name in names:
             self._leader_in_isr(name, event)
-            partition = self._ledger.partitions.get(name)
+            partition = self.state.ledger.partitions.get(name)
             if not self._with_zookeeper:
                 self._fenced(name, event)
             if partition is not None:
@@ -174,18 +203,18 @@ class IsrMembership(BaseChecker):
         asked = self._proposals.get((change.partition, before.leader_epoch, before.partition_epoch), ())
         if not any(sorted(proposal.value["isr"]) == sorted(after.isr) for proposal in asked):
             key = change.partition.partition("/")[0]
-            self.violate(
+            self.report(
                 COMPARED, f"the ISR of {key} became {list(after.isr)} at {seconds(event.time_us)}, in leader epoch "
                 f"{after.leader_epoch}. It was {list(before.isr)} (partition epoch {before.partition_epoch}), and "
                 "nobody who knew that has asked for the change", event, (), None, key)
 
     def _leader_in_isr(self, name: str, event: Event) -> None:
-        state = self._ledger.view.partitions.get(name)
+        state = self.state.metadata.partitions.get(name)
         if state is None or state.leader < 0 or state.leader in state.isr:
             return
         if self._is_new(LEADER_IN_ISR, name, state.leader, state.partition_epoch):
             key = name.partition("/")[0]
-            self.violate(
+            self.report(
                 LEADER_IN_ISR, f"the quorum has broker {state.leader} lead {key} in epoch {state.leader_epoch}, but "
                 f"its ISR is {list(state.isr)} (partition epoch {state.partition_epoch}, at {seconds(event.time_us)})",
                 event, (), state.leader, key)
@@ -195,14 +224,14 @@ class IsrMembership(BaseChecker):
         key = change.partition.partition("/")[0]
         if after is None or after.isr or (before is not None and not before.isr):
             return
-        if not self._ledger.view.is_on(key.rpartition("-")[0], "eligible.leader.replicas.enable"):
+        if not self.state.metadata.is_on(key.rpartition("-")[0], "eligible.leader.replicas.enable"):
             was = "" if before is None else f"; it was {list(before.isr)}"
-            self.violate(
+            self.report(
                 NEVER_EMPTY, f"the quorum's ISR of {key} is empty since {seconds(event.time_us)} (leader epoch "
                 f"{after.leader_epoch}, partition epoch {after.partition_epoch}){was}", event, (), None, key)
 
     def _fenced(self, name: str, event: Event) -> None:
-        view = self._ledger.view
+        view = self.state.metadata
         state = view.partitions.get(name)
         topic = name.partition("/")[0].rpartition("-")[0]
         kept = 0 if view.is_on(topic, "eligible.leader.replicas.enable") else 1
@@ -216,15 +245,15 @@ class IsrMembership(BaseChecker):
             if self._is_new(FENCED, name, node, epoch):
                 why = "is not registered" if broker is None else "is fenced" if broker.fenced else "is shutting down"
                 key = name.partition("/")[0]
-                self.violate(
+                self.report(
                     FENCED, f"broker {node} {why} (broker epoch {epoch}), but the quorum's ISR of {key} is "
                     f"{list(state.isr)} (partition epoch {state.partition_epoch}, at {seconds(event.time_us)})",
                     event, (), node, key)
 
     def _unclean_members(self, partition: PartitionLedger, event: Event) -> None:
         """A member that lost committed records and whose new incarnation did not register as the last member."""
-        state = self._ledger.view.partitions.get(partition.name)
-        if state is None or self._ledger.is_unsettled(partition):
+        state = self.state.metadata.partitions.get(partition.name)
+        if state is None or self.state.ledger.is_unsettled(partition):
             return
         for node in state.isr:
             log = partition.replica(node)
@@ -234,7 +263,7 @@ class IsrMembership(BaseChecker):
                     continue
                 lost = [entry for entry in fault.still_lost if partition.is_committed(entry) and not log.holds(entry)]
                 if lost and self._is_new(UNCLEAN, partition.name, node, fault.event):
-                    self.violate(
+                    self.report(
                         UNCLEAN, f"broker {node} lost {lost[0]} of {partition.key} in the disk fault at "
                         f"{seconds(fault.time_us)} and has not refetched it, but the quorum's ISR is {list(state.isr)} "
                         f"at {seconds(event.time_us)}", event, (fault.event,), node, partition.key)
@@ -247,7 +276,7 @@ class IsrMembership(BaseChecker):
         added = [node for node in after.isr if node not in before.isr]
         proposals = self._proposals.get((change.partition, before.leader_epoch, before.partition_epoch), ())
         for node in added:
-            broker = self._ledger.view.brokers.get(node)
+            broker = self.state.metadata.brokers.get(node)
             meant = [(_proposed_epoch(proposal, node), proposal) for proposal in proposals]
             meant = [(epoch, proposal) for epoch, proposal in meant if epoch is not None and epoch >= 0]
             if broker is None or not meant or broker.offset > change.offset:
@@ -255,13 +284,13 @@ class IsrMembership(BaseChecker):
             if all(epoch is not None and epoch < broker.broker_epoch for epoch, proposal in meant):
                 epoch, proposal = meant[-1]
                 key = change.partition.partition("/")[0]
-                self.violate(
+                self.report(
                     UNCLEAN, f"the quorum's ISR of {key} became {list(after.isr)} at {seconds(event.time_us)}: broker "
                     f"{proposal.node} had proposed broker {node} of broker epoch {epoch} at "
                     f"{seconds(proposal.time_us)}, but {node} has registered again since, with broker epoch "
                     f"{broker.broker_epoch}", event, (proposal.index,), node, key)
 
-    def _is_new(self, rule: str, name: str, node: int, number: int) -> bool:
+    def _is_new(self, rule: Rule, name: str, node: int, number: int) -> bool:
         """Whether the finding has not been reported yet."""
         key = (rule, name, node, number)
         if key in self._reported:

@@ -26,17 +26,36 @@ than the quorum's reports have shown waits.
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, seconds
+from fencepost.checkers.core.rule import (
+    INTACT_RECORDS,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
-from fencepost.checkers.state.records import Ledger
 from fencepost.checkers.state.replica_logs import Entry, ReplicaLog, first_difference
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-WEAK = "WeakIsr"
-STRONG = "StrongIsr"
-CANDIDATES = "LeaderCandidateCompleteness"
-MATCHING = "LogMatching"
-MONOTONIC = "MonotonicHighWatermark"
+WEAK = Rule(
+    "WeakIsr", "Every replica that a leader counts as in sync has the leader's log up to the high watermark.",
+    "TLA+", assumes=INTACT_RECORDS)
+STRONG = Rule(
+    "StrongIsr",
+    "Every member of the controller's committed ISR has the current leader's log up to the high watermark.",
+    "TLA+", assumes=INTACT_RECORDS)
+CANDIDATES = Rule(
+    "LeaderCandidateCompleteness", "Every replica that can be elected cleanly has all committed records.",
+    "TLA+", assumes=INTACT_RECORDS)
+MATCHING = Rule(
+    "LogMatching", "Two replicas of a partition have the same records below both of their high watermarks.",
+    "KIP-101", assumes=INTACT_RECORDS)
+MONOTONIC = Rule(
+    "MonotonicHighWatermark",
+    "Within a leader epoch, a partition's high watermark never decreases on the leader, or on a follower after its "
+    "first fetch.",
+    "TLA+", assumes=INTACT_RECORDS)
+
 
 
 class _HighWatermark:
@@ -55,17 +74,17 @@ class Replication(BaseChecker):
     """Checks the rules above. Comparing two logs takes one step, so an event costs the number of replicas."""
 
     name = "replication"
+    rules = (WEAK, STRONG, CANDIDATES, MATCHING, MONOTONIC)
     needs = frozenset({"log-append", "log-truncate", "leader-start", "high-watermark", "metadata-applied"})
     consumes = frozenset({
         "high-watermark", "leader-start", "follower-start", "isr-changed", "log-append", "log-truncate", "log-opened",
         "disk-lost", "replica-stopped", "metadata-applied",
     })
 
-    def __init__(self, header: dict[str, Any], ledger: Ledger) -> None:
-        super().__init__(header)
-        self._ledger = ledger
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._high_watermarks: dict[tuple[str, int], _HighWatermark] = {}
-        self._reported: dict[tuple[str, str, int, int, int], None] = {}
+        self._reported: dict[tuple[Rule, str, int, int, int], None] = {}
         self._handlers = {
             "high-watermark": self._high_watermark, "leader-start": self._leader_start,
             "follower-start": self._follower_start, "isr-changed": self._isr_changed, "log-append": self._log_append,
@@ -74,8 +93,6 @@ class Replication(BaseChecker):
         }
 
     def feed(self, event: Event) -> None:
-        """Take the next event of the history."""
-        self._ledger.take(event)
         handler = self._handlers.get(event.f)
         if handler is not None and event.node is not None:
             handler(event, event.node)
@@ -83,7 +100,7 @@ class Replication(BaseChecker):
     # --- events ---------------------------------------------------------------------------------------------------
 
     def _high_watermark(self, event: Event, node: int) -> None:
-        partition = self._ledger.of(event)
+        partition = self.state.ledger.of(event)
         self._monotonic(partition, event, node)
         self._matching(partition, partition.replica(node), event)
         leader = partition.leaders.get(node)
@@ -95,7 +112,7 @@ class Replication(BaseChecker):
             self._check_candidates(partition, event)
 
     def _leader_start(self, event: Event, node: int) -> None:
-        partition = self._ledger.of(event)
+        partition = self.state.ledger.of(event)
         leader = partition.leaders[node]
         if partition.starts[-1].resumed:
             # Its high watermark is its checkpoint's, and its followers take that over in the same epoch.
@@ -107,22 +124,22 @@ class Replication(BaseChecker):
         self._check_candidates(partition, event)
 
     def _follower_start(self, event: Event, node: int) -> None:
-        self._high_watermarks.pop((self._ledger.of(event).name, node), None)
+        self._high_watermarks.pop((self.state.ledger.of(event).name, node), None)
 
     def _isr_changed(self, event: Event, node: int) -> None:
-        partition = self._ledger.of(event)
+        partition = self.state.ledger.of(event)
         leader = partition.leaders.get(node)
         if leader is not None:
             self._check_leader(partition, leader, event)
             self._check_candidates(partition, event)
 
     def _log_append(self, event: Event, node: int) -> None:
-        last = self._high_watermarks.get((self._ledger.of(event).name, node))
+        last = self._high_watermarks.get((self.state.ledger.of(event).name, node))
         if last is not None and last.fetched == 0:
             last.fetched = 1
 
     def _shrunk(self, event: Event, node: int) -> None:
-        partition = self._ledger.of(event)
+        partition = self.state.ledger.of(event)
         self._forget(event, node)
         for leader in partition.leaders.values():
             if leader.running and leader.node != node:
@@ -134,15 +151,15 @@ class Replication(BaseChecker):
         self._high_watermarks.pop((event.key or "", node), None)
 
     def _forget(self, event: Event, node: int) -> None:
-        self._high_watermarks.pop((self._ledger.of(event).name, node), None)
+        self._high_watermarks.pop((self.state.ledger.of(event).name, node), None)
 
     def _metadata_applied(self, event: Event, node: int) -> None:
-        changes = self._ledger.changes
+        changes = self.state.metadata.changes
         if changes is None:
             return
         names = dict.fromkeys(change.partition for change in changes.partitions)
         for name in names:
-            partition = self._ledger.partitions.get(name)
+            partition = self.state.ledger.partitions.get(name)
             if partition is not None:
                 self._check_strong(partition, event)
                 self._check_candidates(partition, event)
@@ -159,7 +176,7 @@ class Replication(BaseChecker):
             return
         if last.fetched == 2 and value < last.value and not partition.forked:
             role = "leader" if leads else "follower"
-            self.violate(
+            self.report(
                 MONOTONIC, f"the high watermark of broker {node}, {role} of {partition.key} in epoch {epoch}, fell "
                 f"from {last.value} to {value} at {seconds(event.time_us)}", event, (last.event,), node, partition.key)
         if last.fetched == 1:
@@ -178,7 +195,7 @@ class Replication(BaseChecker):
             if self._is_settled(partition, (mine, theirs), event):
                 continue
             if self._is_new(MATCHING, partition, log.node, other.node, mine.epoch):
-                self.violate(
+                self.report(
                     MATCHING, f"below the high watermarks of both ({log.high_watermark} and {other.high_watermark}), "
                     f"replica {log.node} of {partition.key} holds {mine}, and replica {other.node} holds {theirs}",
                     event, (), log.node, partition.key)
@@ -192,7 +209,7 @@ class Replication(BaseChecker):
 
     def _check_strong(self, partition: PartitionLedger, event: Event) -> None:
         """Against the quorum's ISR, each leader of the quorum's epoch."""
-        state = self._ledger.view.partitions.get(partition.name)
+        state = self.state.metadata.partitions.get(partition.name)
         if state is None:
             return
         for leader in partition.leaders.values():
@@ -204,13 +221,13 @@ class Replication(BaseChecker):
                 self._check_member(STRONG, partition, leader, member, event)
 
     def _check_member(
-        self, rule: str, partition: PartitionLedger, leader: LeaderView, member: int, event: Event,
+        self, rule: Rule, partition: PartitionLedger, leader: LeaderView, member: int, event: Event,
         pending: bool = False,
     ) -> None:
         """Whether a member's log is the leader's, below the leader's high watermark."""
         if member == leader.node or (rule == WEAK and not pending and member not in leader.isr):
             return
-        if self._ledger.is_exempt(partition, partition.replica(member)):
+        if self.state.ledger.is_exempt(partition, partition.replica(member)):
             return
         ours, theirs = partition.replica(leader.node), partition.replica(member)
         end = min(leader.high_watermark, ours.end)
@@ -229,17 +246,17 @@ class Replication(BaseChecker):
             return
         whose = "its own ISR" if rule == WEAK else "the quorum's ISR"
         what = f"whose log ends at {theirs.end}" if held is None else f"which holds {held} there"
-        self.violate(
+        self.report(
             rule, f"broker {leader.node} leads {partition.key} in epoch {leader.epoch}, and {entry} is below its high "
             f"watermark {leader.high_watermark}, but {whose} lists replica {member}, {what} (at "
             f"{seconds(event.time_us)})", event, (leader.event,), leader.node, partition.key)
 
     def _is_replaced(self, partition: PartitionLedger, leader: LeaderView) -> bool:
         """Whether the quorum knows a newer leader epoch."""
-        state = self._ledger.view.partitions.get(partition.name)
+        state = self.state.metadata.partitions.get(partition.name)
         return state is not None and leader.epoch < state.leader_epoch
 
-    def _is_exempt(self, rule: str, leader: LeaderView, member: ReplicaLog) -> bool:
+    def _is_exempt(self, rule: Rule, leader: LeaderView, member: ReplicaLog) -> bool:
         if not member.outstanding:
             return False
         if rule == WEAK:
@@ -248,24 +265,24 @@ class Replication(BaseChecker):
 
     def _check_candidates(self, partition: PartitionLedger, event: Event) -> None:
         """Whoever may be elected holds all that is committed."""
-        state = self._ledger.view.partitions.get(partition.name)
+        state = self.state.metadata.partitions.get(partition.name)
         if state is None or not (partition.committed or partition.loose):
             return
         members = (*state.isr, *state.eligible_leader_replicas)
         incomplete = [node for node in members if self._lacks(partition, node)]
-        if not incomplete or self._ledger.is_unsettled(partition):
+        if not incomplete or self.state.ledger.is_unsettled(partition):
             return
         for node in incomplete:
             missing = [
                 entry for entry in partition.missing(partition.replica(node))
-                if self._ledger.is_owed(partition, entry, event)]
+                if self.state.ledger.is_owed(partition, entry, event)]
             if missing and self._is_new(CANDIDATES, partition, node, -1, missing[0].offset):
                 self._report_candidate(partition, node, missing, event)
 
     def _report_candidate(self, partition: PartitionLedger, node: int, missing: list[Entry], event: Event) -> None:
         log, entry = partition.replica(node), missing[0]
         committed = partition.committed_by(entry)
-        self.violate(
+        self.report(
             CANDIDATES, f"{entry} of {partition.key} is committed, but replica {node}, which the quorum's ISR (or its "
             f"eligible leader replicas) lists and which may be elected, does not hold it: its log ends at {log.end} "
             f"({len(missing)} committed {'record is' if len(missing) == 1 else 'records are'} missing at "
@@ -275,15 +292,15 @@ class Replication(BaseChecker):
     def _lacks(self, partition: PartitionLedger, node: int) -> bool:
         log = partition.replica(node)
         return (log.hosted and bool(partition.missing(log)) and not log.is_shielded_in_quorum()
-                and not self._ledger.is_exempt(partition, log))
+                and not self.state.ledger.is_exempt(partition, log))
 
     # --- what is reported -----------------------------------------------------------------------------------------
 
     def _is_settled(self, partition: PartitionLedger, entries: tuple[Entry, ...], event: Event) -> bool:
         """Whether the loss of one of the differing entries has been judged, or is excused."""
-        return any(not self._ledger.is_owed(partition, entry, event) for entry in entries)
+        return any(not self.state.ledger.is_owed(partition, entry, event) for entry in entries)
 
-    def _is_new(self, rule: str, partition: PartitionLedger, node: int, other: int, epoch: int) -> bool:
+    def _is_new(self, rule: Rule, partition: PartitionLedger, node: int, other: int, epoch: int) -> bool:
         """Whether the finding has not been reported yet."""
         key = (rule, partition.name, node, other, epoch)
         if key in self._reported:

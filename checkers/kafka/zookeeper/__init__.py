@@ -1,1 +1,5 @@
-"""Rules about ZooKeeper itself, and about what Kafka's brokers and controllers do there."""
+"""ZooKeeper.
+
+Reads may be stale, even after a `sync`, so only updates must be linearizable. An indeterminate update may or may not
+have taken effect.
+"""

@@ -14,10 +14,26 @@ fails before the others know, the next one gives the session its whole time-out 
 from itertools import pairwise
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, Result, seconds
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import (
+    ENSEMBLE,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, OK, Event
 
-EXCLUSION, LASTS, ENDS = "LockExclusion", "EphemeralLasts", "EphemeralEnds"
+EXCLUSION = Rule(
+    "LockExclusion", "Two sessions never hold the same ephemeral znode at once.",
+    "guide", modes=(ENSEMBLE,))
+LASTS = Rule(
+    "EphemeralLasts", "An ephemeral znode exists until its session ends or its owner deletes it.",
+    "guide", modes=(ENSEMBLE,))
+ENDS = Rule(
+    "EphemeralEnds", "At the end of the run, no znode belongs to an expired session.",
+    "guide", modes=(ENSEMBLE,))
+
 
 
 class _Hold(NamedTuple):
@@ -31,10 +47,12 @@ class ClientLocks(BaseChecker):
     """Checks the rules above; holds every time that a lock was held, and the sessions that have ended."""
 
     name = "znode-locks"
+    rules = (EXCLUSION, LASTS, ENDS)
+    targets = (Target.REAL_ZOOKEEPER,)
     consumes = frozenset({"acquire", "renew", "release", "owner", "close"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._holds: dict[str, list[_Hold]] = {}
         self._open: dict[tuple[int | None, str], _Hold] = {}
         #: Session -> the event by which its end was told; znode -> the last answer to whose it is.
@@ -42,7 +60,6 @@ class ClientLocks(BaseChecker):
         self._owned: dict[str, Event] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         epochs = event.epochs or {}
         if event.f == "close":
             if event.type == OK:
@@ -65,7 +82,7 @@ class ClientLocks(BaseChecker):
             self._open[event.process, key] = _Hold(hold.taken, event)
             self._holds[key].append(self._open[event.process, key])
         elif event.f == "renew" and event.type == FAIL and hold is not None and "session" in epochs:
-            self.violate(
+            self.report(
                 LASTS, f"process {event.process} held {key} and changed it under the version that it knew, but was "
                 f"told {event.error}, though its session lives", event, (hold.taken.index, hold.shown.index), key=key)
 
@@ -74,7 +91,7 @@ class ClientLocks(BaseChecker):
         for key, event in self._owned.items():
             ended = self._over.get((event.epochs or {}).get("owner", 0))
             if ended is not None:
-                self.violate(
+                self.report(
                     ENDS, f"{key} still belongs at {seconds(event.time_us)} to a session of which process "
                     f"{ended.process} was told at {seconds(ended.time_us)} that it has expired", event,
                     (ended.index,), key=key)
@@ -82,7 +99,7 @@ class ClientLocks(BaseChecker):
             holds.sort(key=lambda hold: _zxid(hold.taken))
             for before, after in pairwise(holds):
                 if _zxid(after.taken) < _zxid(before.shown):
-                    self.violate(
+                    self.report(
                         EXCLUSION, f"process {after.taken.process} took {key} at zxid {_zxid(after.taken):#x}, but "
                         f"process {before.taken.process} held it from {_zxid(before.taken):#x} to "
                         f"{_zxid(before.shown):#x}",
@@ -92,8 +109,3 @@ class ClientLocks(BaseChecker):
 
 def _zxid(event: Event) -> int:
     return (event.epochs or {})["zxid"]
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker of this module, for histories of an ensemble's own clients."""
-    return [ClientLocks(header)]

@@ -8,20 +8,32 @@ The verdict is `unknown` if an updated znode has no such read.
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, Result, seconds
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import (
+    ENSEMBLE,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
 
-LOST = "NoAckedUpdateLost"
+LOST = Rule(
+    "NoAckedUpdateLost", "After the faults, each znode has its last acknowledged version or a later one.",
+    "guide", modes=(ENSEMBLE,))
+
 
 
 class ClientLosses(BaseChecker):
     """Checks the rule above; knows the last acknowledged update of each znode, and the newest that was found."""
 
     name = "znode-losses"
+    rules = (LOST,)
+    targets = (Target.REAL_ZOOKEEPER,)
     consumes = frozenset({"write", "cas", "read", "heal"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._is_healed = False
         self._told: dict[str, Event] = {}
         self._found: dict[str, Event] = {}
@@ -29,7 +41,6 @@ class ClientLosses(BaseChecker):
         self._fresh: dict[int | None, None] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.f == "heal":
             self._is_healed = True
         elif event.type == OK:
@@ -46,7 +57,7 @@ class ClientLosses(BaseChecker):
         for key, found in self._found.items():
             told = self._told.get(key)
             if told is not None and _version(found) < _version(told):
-                self.violate(
+                self.report(
                     LOST, f"version {_version(told)} of {key}, which process {told.process} was told at "
                     f"{seconds(told.time_us)} to have written, is gone: after the faults everybody finds version "
                     f"{_version(found)}", found, (told.index,), key=key)
@@ -67,8 +78,3 @@ def _keep_newest(events: dict[str, Event], event: Event) -> None:
 
 def _version(event: Event) -> int:
     return (event.epochs or {})["version"]
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker of this module, for histories of an ensemble's own clients."""
-    return [ClientLosses(header)]

@@ -14,20 +14,38 @@ versions. Example: a compare-and-set is refused with BadVersion, and a read retu
 from bisect import bisect_right
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, Result, seconds
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import (
+    ENSEMBLE,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 
-SESSION_ORDER, ONE_VALUE, WRITTEN = "SessionOrder", "OneValue", "OnlyWrittenValues"
+SESSION_ORDER = Rule(
+    "SessionOrder", "After a session has seen a zxid, it reads no older state of any znode.",
+    "guide", modes=(ENSEMBLE,))
+ONE_VALUE = Rule(
+    "OneValue", "All clients see the same value and zxid for one version of a znode.",
+    "guide", modes=(ENSEMBLE,))
+WRITTEN = Rule(
+    "OnlyWrittenValues", "Each version of a znode comes from a different update that was not refused.",
+    "guide", modes=(ENSEMBLE,))
+
 
 
 class ClientReads(BaseChecker):
     """Checks the rules above; holds what each session was told, and every version that anybody saw."""
 
     name = "session-order"
+    rules = (SESSION_ORDER, ONE_VALUE, WRITTEN)
+    targets = (Target.REAL_ZOOKEEPER,)
     consumes = frozenset({"read", "sync-read", "write", "cas"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._told: list[Event] = []
         #: znode -> version -> who told of it first
         self._versions: dict[str, dict[int, Event]] = {}
@@ -36,7 +54,6 @@ class ClientReads(BaseChecker):
         self._open: dict[int | None, tuple[str | None, Any]] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.f in ("write", "cas") and event.type == INVOKE:
             update = self._open[event.process] = event.key, event.value
             self._updates[update] = self._updates.get(update, 0) + 1
@@ -48,7 +65,7 @@ class ClientReads(BaseChecker):
         version = event.epochs["version"]
         first = self._versions.setdefault(event.key, {}).setdefault(version, event)
         if (first.value, _zxid(first)) != (event.value, _zxid(event)):
-            self.violate(
+            self.report(
                 ONE_VALUE, f"version {version} of {event.key} is {event.value} of zxid {_zxid(event):#x} to process "
                 f"{event.process}, but was {first.value} of zxid {_zxid(first):#x} to process {first.process}", event,
                 (first.index,), key=event.key)
@@ -80,7 +97,7 @@ class ClientReads(BaseChecker):
             return
         why = "each update that wrote it was refused or made another version" if update in self._updates else (
             "no client wrote it")
-        self.violate(WRITTEN, f"process {event.process} saw the value {event.value} in version {version} of "
+        self.report(WRITTEN, f"process {event.process} saw the value {event.value} in version {version} of "
                      f"{event.key}, but {why}", event, key=event.key)
 
     def _compare(self, event: Event, seen: Event, versions: list[int]) -> None:
@@ -91,7 +108,7 @@ class ClientReads(BaseChecker):
             return
         later = self._versions[str(event.key)][versions[place]]
         if _zxid(later) <= _zxid(seen):
-            self.violate(
+            self.report(
                 SESSION_ORDER, f"process {event.process} was told version {version} of {event.key}. Its session had "
                 f"seen the ensemble at zxid {_zxid(seen):#x} before ({seen.f} of {seen.key} at "
                 f"{seconds(seen.time_us)}), and version {versions[place]} was there since zxid {_zxid(later):#x}: "
@@ -101,8 +118,3 @@ class ClientReads(BaseChecker):
 
 def _zxid(event: Event) -> int:
     return (event.epochs or {})["zxid"]
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker of this module, for histories of an ensemble's own clients."""
-    return [ClientReads(header)]

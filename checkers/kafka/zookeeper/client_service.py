@@ -6,28 +6,38 @@ Example: the servers never agree on a leader again, or one of them does not star
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
-from fencepost.checkers.kafka.black_box.gaps import is_recovery_checked
+from fencepost.checkers.core.rule import (
+    ENSEMBLE,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.run.gaps import is_recovery_checked
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
 
-SERVES = "ServesAfterHeal"
+SERVES = Rule(
+    "ServesAfterHeal", "After the faults, ZooKeeper acknowledges an update of every client.",
+    "guide", modes=(ENSEMBLE,))
+
 
 
 class ClientService(BaseChecker):
     """Checks the rule above; knows who was served since the heal."""
 
     name = "service-after-heal"
+    rules = (SERVES,)
+    targets = (Target.REAL_ZOOKEEPER,)
     consumes = frozenset({"write", "heal", "quiet-end", "node-started", "node-stopped"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._heal: Event | None = None
         self._served: dict[int, None] = {}
         #: Servers that have ended since the heal, when nothing strikes any more, and when they did.
         self._down_us: dict[int, int] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         clients = len(self.header.get("clients") or ())
         if event.f == "heal":
             self._heal = event
@@ -44,11 +54,6 @@ class ClientService(BaseChecker):
                            for node, down_us in self._down_us.items())
             for client in range(clients):
                 if client not in self._served:
-                    self.violate(
+                    self.report(
                         SERVES, f"client {client} had no write answered from the end of the faults at "
                         f"{seconds(self._heal.time_us)} to the end of the run{down}", event, (self._heal.index,))
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker of this module, for histories of an ensemble's own clients."""
-    return [ClientService(header)]

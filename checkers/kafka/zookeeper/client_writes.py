@@ -13,14 +13,26 @@ before it notices. So reads are no part of this; [a session's own order](#client
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, Result
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import (
+    ENSEMBLE,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.linearizability import WorkBudget, linearizable
 from fencepost.checkers.linearizability.models import MODELS, make_model
+from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.pairing import pair
 
-LINEARIZABLE, ZXID_ORDER = "LinearizableWrites", "ZxidOrder"
+LINEARIZABLE = Rule(
+    "LinearizableWrites", "The updates of a znode are linearizable, and each creates the next version.",
+    "guide", modes=(ENSEMBLE,))
+ZXID_ORDER = Rule(
+    "ZxidOrder", "An update that begins after another has returned gets a higher zxid.",
+    "guide", modes=(ENSEMBLE,))
+
 _MODEL = "versioned-register"
 _REGISTER = ("write", "cas")
 #: For what the versions alone do not decide; about a minute.
@@ -31,17 +43,18 @@ class ClientWrites(BaseChecker):
     """Checks the rules above against what clients were answered; holds all updates of registers."""
 
     name = "znode-writes"
+    rules = (LINEARIZABLE, ZXID_ORDER)
+    targets = (Target.REAL_ZOOKEEPER,)
     consumes = frozenset({*_REGISTER, "acquire", "renew"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._events: list[Event] = []
         #: The highest zxid that anybody was told by then: now, and as each process called its open operation.
         self._highest: tuple[int, Event | None] = (0, None)
         self._before: dict[int | None, tuple[int, Event | None]] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.f in _REGISTER:
             self._events.append(event)
         if event.type == INVOKE:
@@ -50,7 +63,7 @@ class ClientWrites(BaseChecker):
             zxid = (event.epochs or {})["zxid"]
             before, by = self._before[event.process]
             if by is not None and zxid <= before:
-                self.violate(
+                self.report(
                     ZXID_ORDER, f"process {event.process} was told zxid {zxid:#x} of its {event.f} of {event.key}, "
                     f"though it had called it after process {by.process} was told zxid {before:#x} of its {by.f} of "
                     f"{by.key}",
@@ -69,12 +82,7 @@ class ClientWrites(BaseChecker):
         for part, death in analysis.deaths:
             shown = sorted({ends[operation.process, operation.call] for operation in (death.operation, *death.related)})
             last = events[max(shown, key=lambda index: events[index].time_us)]
-            self.violate(LINEARIZABLE, death.words(part), last, shown, key=str(part))
+            self.report(LINEARIZABLE, death.words(part), last, shown, key=str(part))
         for undecided in analysis.undecided:
             self.gap(f"{undecided.part}: undecided within {undecided.reason}")
         return super().finish()
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker of this module, for histories of an ensemble's own clients."""
-    return [ClientWrites(header)]

@@ -7,21 +7,33 @@ It still fetches, the leader asks to have it back, and the controller agrees: wr
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
+from fencepost.checkers.core.rule import (
+    WITH_ZOOKEEPER,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-REFUSED = "IneligibleReplicaRefused"
+REFUSED = Rule(
+    "IneligibleReplicaRefused",
+    "A controller accepts no ISR with a broker that it knows to be unregistered or shutting down.",
+    "KIP-841", modes=WITH_ZOOKEEPER)
+
 
 
 class EligibleMembers(BaseChecker):
     """Checks the rule above against what each controller itself has seen; memory is that of its list of brokers."""
 
     name = "eligible-members"
+    rules = (REFUSED,)
+    views = (View.ZOOKEEPER,)
     needs = frozenset({"broker-list"})
     consumes = frozenset({"broker-list", "controlled-shutdown", "alter-partition"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         #: (controller, its epoch) -> broker -> broker epoch, as it last read them
         self._registered: dict[tuple[int, int], dict[int, int]] = {}
         #: (controller, its epoch, broker, broker epoch) -> the request for a controlled shutdown
@@ -30,7 +42,6 @@ class EligibleMembers(BaseChecker):
         self._epochs: dict[int, int] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         node = event.node or 0
         if event.f == "alter-partition":
             if event.error is None and not event.value.get("unchanged") and node in self._epochs:
@@ -50,12 +61,7 @@ class EligibleMembers(BaseChecker):
             if member in registered and stopping is None:
                 continue
             why = "is not registered" if stopping is None else f"shuts down since {seconds(stopping.time_us)}"
-            self.violate(
+            self.report(
                 REFUSED, f"controller {node} accepted the ISR {event.value['isr']} of {event.key} at "
                 f"{seconds(event.time_us)}, although it knows that broker {member} {why}", event,
                 () if stopping is None else (stopping.index,), member, event.key)
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker of this module, in ZooKeeper mode."""
-    return [EligibleMembers(header)] if header.get("mode") == "zk" else []

@@ -24,19 +24,40 @@ majority needs to learn of it (n - majority + 1) still had it then: the end of t
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
+from fencepost.checkers.core.rule import (
+    WITH_ZOOKEEPER,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.policy import causes
+from fencepost.checkers.policy.causes import NO_CAUSE, Cause, majority_can_forget
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-ONE_LEADER = "ZkOneLeaderPerEpoch"
-MONOTONIC_EPOCH = "ZkMonotonicEpoch"
-LOG_MATCHING = "ZkLogMatching"
-TOTAL_ORDER = "ZkTotalOrder"
-DURABLE = "ZkCommittedTxnDurable"
-NO_ILLEGAL_STATE = "ZkNoIllegalState"
+ONE_LEADER = Rule(
+    "ZkOneLeaderPerEpoch", "At most one ZooKeeper server leads an epoch.",
+    "Zab", modes=WITH_ZOOKEEPER, assumes=())
+MONOTONIC_EPOCH = Rule(
+    "ZkMonotonicEpoch", "A server's accepted and current epochs never decrease, even across restarts and power loss.",
+    "Zab", modes=WITH_ZOOKEEPER, assumes=())
+LOG_MATCHING = Rule(
+    "ZkLogMatching", "In every log, a zxid names the same transaction with the same predecessor.",
+    "Zab", modes=WITH_ZOOKEEPER)
+TOTAL_ORDER = Rule(
+    "ZkTotalOrder", "Servers apply transactions in zxid order, and have equal trees at equal zxids.",
+    "Zab", modes=WITH_ZOOKEEPER)
+DURABLE = Rule(
+    "ZkCommittedTxnDurable",
+    "Every later leader has each transaction that a server has applied or that an established leader had.",
+    "Zab", modes=WITH_ZOOKEEPER)
+NO_ILLEGAL_STATE = Rule(
+    "ZkNoIllegalState", "No ZooKeeper server exits because of an impossible state.",
+    "Zab", modes=WITH_ZOOKEEPER)
+
 
 LOG_FILE = "zookeeper-log"
 _EPOCH_FILES = ("zookeeper-accepted-epoch", "zookeeper-current-epoch")
-WIPED = "wiped-disk"
 
 
 class _Log:
@@ -68,12 +89,14 @@ class ZooKeeperLog(BaseChecker):
     """Checks the rules above; memory grows with the transactions of the history."""
 
     name = "zookeeper-log"
+    rules = (ONE_LEADER, MONOTONIC_EPOCH, LOG_MATCHING, TOTAL_ORDER, DURABLE, NO_ILLEGAL_STATE)
+    views = (View.ZOOKEEPER,)
     needs = frozenset({"zk-state", "zk-append", "zk-apply"})
     consumes = frozenset({
         "zk-state", "zk-append", "zk-truncate", "zk-snapshot", "zk-apply", "zk-fatal", "node-started", "disk-lost"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._logs: dict[int, _Log] = {}
         #: epoch -> (leader, event)
         self._leaders: dict[int, tuple[int, int]] = {}
@@ -97,7 +120,6 @@ class ZooKeeperLog(BaseChecker):
         return bool(self.header.get("zookeepers")) and super().is_applicable
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.node is None:
             return
         if event.f == "zk-apply":
@@ -115,7 +137,7 @@ class ZooKeeperLog(BaseChecker):
         elif event.f == "disk-lost":
             self._on_disk_lost(event, event.node)
         else:
-            self.violate(
+            self.report(
                 NO_ILLEGAL_STATE, f"At {seconds(event.time_us)} server {event.node} ended: {event.value['reason']}.",
                 event)
 
@@ -129,7 +151,7 @@ class ZooKeeperLog(BaseChecker):
         now = (epochs["current_epoch"], epochs["accepted_epoch"])
         before = self._epochs.get(node)
         if before is not None and (now[0] < before[0][0] or now[1] < before[0][1]):
-            self.violate(
+            self.report(
                 MONOTONIC_EPOCH,
                 f"At {seconds(event.time_us)} server {node} is in epoch {now[0]} and has accepted {now[1]}, after it "
                 f"was in {before[0][0]} and had accepted {before[0][1]} (event {before[1]}). Both are durable before "
@@ -204,7 +226,7 @@ class ZooKeeperLog(BaseChecker):
         """The log may still prove the epoch, or not: nothing was logged in it yet."""
         epoch, index = self._established.get(node, (0, 0))
         if kept < epoch:
-            self.violate(
+            self.report(
                 MONOTONIC_EPOCH,
                 f"At {seconds(event.time_us)} server {node} lost what it had written to {event.key}, and {kept} is "
                 f"left. It was in epoch {epoch} already (event {index}): an epoch is synced before it is acted on.",
@@ -212,8 +234,7 @@ class ZooKeeperLog(BaseChecker):
 
     def _note_forgotten(self, event: Event, node: int, others: int) -> None:
         """So many others still know what this server's disk has lost."""
-        servers = len(self.header["zookeepers"])
-        if others < servers - servers // 2:
+        if majority_can_forget(others, len(self.header["zookeepers"])):
             self._wiped[node] = event.index
 
     def _others_with_end_of(self, node: int) -> int:
@@ -229,14 +250,14 @@ class ZooKeeperLog(BaseChecker):
         zxid, digest = event.value["zxid"], event.value["digest"]
         last = self._last_applied.get(node)
         if last is not None and zxid <= last[0]:
-            self.violate(
+            self.report(
                 TOTAL_ORDER,
                 f"At {seconds(event.time_us)} server {node} applied zxid {zxid:#x} after {last[0]:#x} (event "
                 f"{last[1]}). Transactions are applied in the order of their zxids.", event, (last[1],))
         self._last_applied[node] = (zxid, event.index)
         known = self._applied.setdefault(zxid, (digest, node, event.index))
         if known[0] != digest:
-            self.violate(
+            self.report(
                 TOTAL_ORDER,
                 f"At {seconds(event.time_us)} the tree of server {node} after zxid {zxid:#x} is not that of server "
                 f"{known[1]} (event {known[2]}). Equal transactions give equal trees.", event, (known[2],))
@@ -269,14 +290,7 @@ class ZooKeeperLog(BaseChecker):
                 self._committed[zxid] = (event.index, f"server {node} had it when a quorum made it leader of {epoch}")
         self._newest_epoch = max(self._newest_epoch, epoch)
 
-    def _judge(self, rule: str, message: str, event: Event, others: tuple[int, ...]) -> None:
-        """A violation, unless a wiped disk made too many forget: then nobody can be held to what it knew."""
-        if self._wiped:
-            self.excuse(rule, WIPED, message, event, (*others, *self._wiped.values()))
-        else:
-            self.violate(rule, message, event, others)
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header."""
-    return [ZooKeeperLog(header)]
+    def _judge(self, rule: Rule, message: str, event: Event, others: tuple[int, ...]) -> None:
+        """Report a finding. Wiped disks are its cause if they have made too many servers forget."""
+        cause = Cause(causes.WIPED_DISK, events=tuple(self._wiped.values())) if self._wiped else NO_CAUSE
+        self.report(rule, message, event, others, cause=cause)

@@ -8,26 +8,38 @@ KAFKA-992).
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
+from fencepost.checkers.core.rule import (
+    INTACT_CLOCKS,
+    WITH_ZOOKEEPER,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-RULE = "RegisteredImpliesOwnedByLiveSession"
+RULE = Rule(
+    "RegisteredImpliesOwnedByLiveSession",
+    "A broker considers itself registered only if its current session owns its znode.",
+    "KAFKA-7165", modes=WITH_ZOOKEEPER, assumes=INTACT_CLOCKS)
+
 
 
 class ZkRegistration(BaseChecker):
     """Checks the rule in constant time per event."""
 
     name = "zk-registration"
+    rules = (RULE,)
+    views = (View.ZOOKEEPER,)
     needs = frozenset({"broker-registered", "zk-session"})
     consumes = frozenset({"broker-registered", "zk-session"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         #: session -> event of its end
         self._closed: dict[int, int] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         value = event.value
         if event.f == "zk-session":
             if value["what"] == "closed":
@@ -38,13 +50,8 @@ class ZkRegistration(BaseChecker):
             ended = self._closed.get(owner)
             others = () if ended is None else (ended,)
             when = "ended" if ended is not None else "ends"
-            self.violate(
+            self.report(
                 RULE,
                 f"At {seconds(event.time_us)} broker {broker} took itself for registered under broker epoch "
                 f"{(event.epochs or {}).get('broker_epoch')}, but its znode is session {owner:#x}'s, and its own "
                 f"session is {own:#x}: when that one {when} the znode goes.", event, others)
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header."""
-    return [ZkRegistration(header)]

@@ -18,14 +18,31 @@ a session with a time-out of 4 s is expired 3 s after its last heartbeat.
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
+from fencepost.checkers.core.rule import (
+    WITH_ZOOKEEPER,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-SINGLE_IMAGE = "ZkSingleSystemImage"
-CLIENT_ORDER = "ZkClientOrder"
-EPHEMERALS_GONE = "ZkEphemeralsGone"
-SESSION_KEPT = "ZkSessionKept"
-WATCH_BEFORE_DATA = "ZkWatchBeforeData"
+SINGLE_IMAGE = Rule(
+    "ZkSingleSystemImage", "A client never sees an older state than it has seen, whichever server it connects to.",
+    "guide", modes=WITH_ZOOKEEPER)
+CLIENT_ORDER = Rule(
+    "ZkClientOrder", "The requests of a session take effect and are answered in the order in which they were sent.",
+    "guide", modes=WITH_ZOOKEEPER)
+EPHEMERALS_GONE = Rule(
+    "ZkEphemeralsGone", "After a session has ended, its ephemeral znodes are gone and its writes fail.",
+    "guide", modes=WITH_ZOOKEEPER)
+SESSION_KEPT = Rule(
+    "ZkSessionKept", "A session expires only if the leader has not heard from its client for the session timeout.",
+    "guide", modes=WITH_ZOOKEEPER)
+WATCH_BEFORE_DATA = Rule(
+    "ZkWatchBeforeData", "A client gets the watch event for a change before it can read that change.",
+    "guide", modes=WITH_ZOOKEEPER)
+
 
 _WRITES = frozenset({"Create", "Delete", "SetData", "SetAcl", "Multi"})
 
@@ -52,12 +69,14 @@ class ZooKeeperSessions(BaseChecker):
     """Checks the rules above; memory grows with the sessions and the watches that they hold."""
 
     name = "zookeeper-sessions"
+    rules = (SINGLE_IMAGE, CLIENT_ORDER, EPHEMERALS_GONE, SESSION_KEPT, WATCH_BEFORE_DATA)
+    views = (View.ZOOKEEPER,)
     needs = frozenset({"zk-session", "zk-answered", "zk-watch"})
     consumes = frozenset({
         "zk-append", "zk-session", "zk-session-expired", "zk-session-attached", "zk-answered", "zk-watch"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._sessions: dict[int, _Session] = {}
         #: session -> (zxid of its end, event)
         self._closed: dict[int, tuple[int, int]] = {}
@@ -68,7 +87,6 @@ class ZooKeeperSessions(BaseChecker):
         return bool(self.header.get("zookeepers")) and super().is_applicable
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.f == "zk-answered":
             self._on_answered(event)
         elif event.f == "zk-append":
@@ -96,7 +114,7 @@ class ZooKeeperSessions(BaseChecker):
     def _on_attached(self, event: Event) -> None:
         seen, has = event.value["last_zxid_seen"], event.value["zxid"]
         if seen > has:
-            self.violate(
+            self.report(
                 SINGLE_IMAGE,
                 f"At {seconds(event.time_us)} server {event.node}, whose last zxid is {has:#x}, let in session "
                 f"{event.value['session']}, whose client has seen {seen:#x}. A client never goes back in time.", event)
@@ -107,7 +125,7 @@ class ZooKeeperSessions(BaseChecker):
         session = event.value["session"]
         self._closed.setdefault(session, (event.value["zxid"], event.index))
         if event.value["left"]:
-            self.violate(
+            self.report(
                 EPHEMERALS_GONE,
                 f"At {seconds(event.time_us)} server {event.node} has closed session {session} and still has its "
                 f"ephemerals {', '.join(event.value['left'])}.", event)
@@ -115,7 +133,7 @@ class ZooKeeperSessions(BaseChecker):
     def _on_expired(self, event: Event) -> None:
         silent_us, timeout_us = event.value["silent_us"], event.value["timeout_us"]
         if silent_us < timeout_us:
-            self.violate(
+            self.report(
                 SESSION_KEPT,
                 f"At {seconds(event.time_us)} leader {event.node} expired session {event.value['session']} "
                 f"{seconds(silent_us)} after it last heard of its client; its time-out is {seconds(timeout_us)}.",
@@ -129,7 +147,7 @@ class ZooKeeperSessions(BaseChecker):
             if zxid <= last_zxid:
                 continue
             if request < last:
-                self.violate(
+                self.report(
                     CLIENT_ORDER,
                     f"At {seconds(event.time_us)} server {event.node} logged request {request} of session {session} as "
                     f"zxid {zxid:#x}, behind its later request {last} (zxid {last_zxid:#x}, event {index}).", event,
@@ -142,14 +160,14 @@ class ZooKeeperSessions(BaseChecker):
         session, value = self._session(event), event.value
         last, index = session.xid
         if value["xid"] <= last:
-            self.violate(
+            self.report(
                 CLIENT_ORDER,
                 f"At {seconds(event.time_us)} session {value['session']} got the answer to request {value['xid']} "
                 f"after that to request {last} (event {index}).", event, (index,))
         session.xid = (value["xid"], event.index)
         zxid, index = session.zxid
         if value["zxid"] < zxid:
-            self.violate(
+            self.report(
                 SINGLE_IMAGE,
                 f"At {seconds(event.time_us)} session {value['session']} got an answer as of zxid {value['zxid']:#x}, "
                 f"after one as of {zxid:#x} (event {index}). A client never goes back in time.", event, (index,))
@@ -163,14 +181,14 @@ class ZooKeeperSessions(BaseChecker):
         value = event.value
         closed = self._closed.get(value.get("owner", 0))
         if closed is not None and value["zxid"] >= closed[0]:
-            self.violate(
+            self.report(
                 EPHEMERALS_GONE,
                 f"At {seconds(event.time_us)} an answer as of zxid {value['zxid']:#x} shows {value['path']}, an "
                 f"ephemeral of session {value['owner']}, which was closed at {closed[0]:#x} (event {closed[1]}).",
                 event, (closed[1],))
         own = self._closed.get(value["session"])
         if own is not None and event.error is None and value["operation"] in _WRITES and value["zxid"] > own[0]:
-            self.violate(
+            self.report(
                 EPHEMERALS_GONE,
                 f"At {seconds(event.time_us)} session {value['session']} wrote {value['path']} at zxid "
                 f"{value['zxid']:#x}, after its end at {own[0]:#x} (event {own[1]}).", event, (own[1],))
@@ -216,13 +234,8 @@ class ZooKeeperSessions(BaseChecker):
 
     def _unseen(self, event: Event, armed: int, what: str) -> None:
         value = event.value
-        self.violate(
+        self.report(
             WATCH_BEFORE_DATA,
             f"At {seconds(event.time_us)} session {value['session']} got an answer to {value['operation']} that shows "
             f"a change of the {what} of {value['path']}, which it watches (event {armed}), and no event has told it.",
             event, (armed,))
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header."""
-    return [ZooKeeperSessions(header)]

@@ -13,28 +13,38 @@ after the writes that it should have fenced, so each is compared with the other.
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, seconds
+from fencepost.checkers.core.rule import (
+    WITH_ZOOKEEPER,
+    Rule,
+)
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-RULE = "ZkWriteFencing"
+RULE = Rule(
+    "ZkWriteFencing", "A controller's write to ZooKeeper fails once another controller has won a later epoch.",
+    "KAFKA-6082", modes=WITH_ZOOKEEPER)
+
 
 
 class ZkWriteFencing(BaseChecker):
     """Checks the rule; an event costs a look at the controller epochs so far."""
 
     name = "zk-write-fencing"
+    rules = (RULE,)
+    views = (View.ZOOKEEPER,)
     needs = frozenset({"controller-claimed", "metadata-write"})
     consumes = frozenset({"controller-claimed", "metadata-write"})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         #: controller epoch -> (offset of its election, event)
         self._elections: dict[int, tuple[int, Event]] = {}
         #: controller epoch -> (highest offset that was written under it, event)
         self._last_writes: dict[int, tuple[int, Event]] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         epoch = (event.epochs or {})["controller_epoch"]
         if event.f == "controller-claimed":
             offset = event.value["epoch_start_offset"]
@@ -56,13 +66,8 @@ class ZkWriteFencing(BaseChecker):
     def _report(self, epoch: int, later: int, write: Event, election: Event) -> None:
         shown = max(write, election, key=lambda event: event.index)
         other = min(write, election, key=lambda event: event.index)
-        self.violate(
+        self.report(
             RULE,
             f"A write of controller {write.node} under controller epoch {epoch}, known at {seconds(write.time_us)}, "
             f"was committed after controller {election.node} had won epoch {later}. It must fail by the version of "
             f"/controller_epoch.", shown, (other.index,), write.node)
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header; none in KRaft mode, where a deposed controller's appends vanish."""
-    return [] if header.get("mode") == "kraft" else [ZkWriteFencing(header)]

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from fencepost.checkers.suite.registry import run_checkers
+from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
 from fencepost.histories.recorder import Recorder
 
@@ -203,7 +203,7 @@ def test_acknowledged_settings_and_topics_are_there_in_the_end() -> None:
     assert "retention.ms of topic orders was set to 5" in story.broken()["AcknowledgedMetadataWrite"]
     story.ask("describe-topics", None, {}, {"topics": {}})
     assert story.results()["kept-writes"].counts == {"AcknowledgedMetadataWrite": 2}
-    assert "topic orders was created at 1.000000 s, answered ok, and nobody is known to have deleted it since" in (
+    assert "topic orders was created at 1.000 s, answered ok, and nobody is known to have deleted it since" in (
         str(story.results()["kept-writes"].violations))
 
 
@@ -218,7 +218,7 @@ def test_what_a_broker_tells_of_leaders_does_not_go_back_until_it_is_started_ane
     assert story.broken() == {}
     story.leads(1, 3, told_by=3)
     message = story.broken()["MetadataGoesForward"]
-    assert "broker 3 said that 1 leads orders-0 in epoch 3, though at 5.000000 s it had said that 2 does" in message
+    assert "broker 3 said that 1 leads orders-0 in epoch 3, though at 5.000 s it had said that 2 does" in message
 
 
 def test_an_epoch_has_one_leader_whoever_is_asked() -> None:

@@ -3,13 +3,13 @@
 from typing import Any
 
 import pytest
+from checked_history import broken_rules
 
 from fencepost.checkers.kafka.migration.dual_writes import DualWrites
 from fencepost.checkers.kafka.migration.handover import HandOver
-from fencepost.checkers.kafka.migration.line import MergedMetadataLog
+from fencepost.checkers.kafka.migration.merged_log import MergedMetadataLog
 from fencepost.checkers.kafka.migration.progress import MigrationProgress
 from fencepost.checkers.kafka.migration.strays import Strays
-from fencepost.checkers.suite.registry import CheckerSet
 from fencepost.histories.recorder import Recorder
 
 TOPIC = ("TopicRecord", {"name": "orders", "topic_id": "orders@1"})
@@ -77,10 +77,7 @@ class MigrationHistory:
         return self
 
     def rules(self) -> list[str]:
-        checkers = CheckerSet([each(self.header) for each in (HandOver, DualWrites, MigrationProgress, Strays)])
-        for event in self.recorder.events:
-            checkers.feed(event)
-        return [violation.rule for result in checkers.finish() for violation in result.violations]
+        return broken_rules(self.header, self.recorder.events, HandOver, DualWrites, MigrationProgress, Strays)
 
 
 @pytest.fixture
@@ -206,7 +203,7 @@ def test_the_operator_gets_to_the_end(history: MigrationHistory, next_step: str 
 
 
 def test_who_does_not_run_cannot_be_restarted(history: MigrationHistory) -> None:
-    history.observe("node-stopped", 1)
+    history.observe("node-stopped", 1, {"how": "kill"})
     history.end("hybrid")
     assert history.rules() == []
 
@@ -214,13 +211,13 @@ def test_who_does_not_run_cannot_be_restarted(history: MigrationHistory) -> None
 @pytest.mark.parametrize(("next_step", "rules"), [(None, []), ("zookeeper", ["RollBackEventuallyCompletes"])])
 def test_the_operator_gets_back(history: MigrationHistory, next_step: str | None, rules: list[str]) -> None:
     """The controllers are gone, which excuses nothing; a broker that does not run would."""
-    history.observe("node-stopped", 101)
+    history.observe("node-stopped", 101, {"how": "kill"})
     history.end(next_step, rolls_back=True)
     assert history.rules() == rules
 
 
 def test_a_broker_that_does_not_run_cannot_go_back(history: MigrationHistory) -> None:
-    history.observe("node-stopped", 1)
+    history.observe("node-stopped", 1, {"how": "kill"})
     history.end("zookeeper", rolls_back=True)
     assert history.rules() == []
 

@@ -11,7 +11,7 @@ def view_of(story: Story) -> MetadataView:
     view = MetadataView(story.header)
     for event in story.events:
         if event.f == "metadata-applied":
-            view.apply(event)
+            view.take(event)
     return view
 
 
@@ -58,7 +58,10 @@ def test_a_broker_change_tells_a_new_incarnation_from_the_same_one() -> None:
     story.commit(story.unfence(3))
     view, told = MetadataView(story.header), []
     for event in story.events:
-        changes = view.apply(event) if event.f == "metadata-applied" else None
+        if event.f != "metadata-applied":
+            continue
+        view.take(event)
+        changes = view.changes
         told += [change.is_new_incarnation for change in (changes.brokers if changes is not None else ())]
     assert told == [True, True, True, True, False]
 

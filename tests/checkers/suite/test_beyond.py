@@ -8,8 +8,8 @@ import pytest
 from replica_story import KEY, Story
 from written_history import WrittenHistory
 
-from fencepost.checkers.suite import beyond
-from fencepost.checkers.suite.registry import CheckerSet, build_checkers, run_checkers
+from fencepost.checkers.suite.checker_set import CheckerSet, run_checkers
+from fencepost.checkers.suite.registry import RULES
 from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import FAULT, OBSERVE, Event
@@ -113,7 +113,7 @@ STAYING = {
 
 
 def test_each_rule_that_stays_is_here() -> None:
-    assert set(STAYING) == {rule for rules in beyond.ALWAYS.values() for rule in rules}
+    assert set(STAYING) == {rule.name for rule in RULES if not rule.assumes}
 
 
 @pytest.mark.parametrize("rule", STAYING)
@@ -147,13 +147,13 @@ def test_acknowledged_records_are_owed_until_replicas_lose_them_and_the_report_s
     assert "LeaderCompleteness" in broken(header, events, destroyed("clock-jump"))
     before = destroyed("power-loss", RECORDS_LOST)
     assert "LeaderCompleteness" not in broken(header, events, before)
-    checkers = CheckerSet(build_checkers({**header, "beyond": ["power-loss"]}))
+    checkers = CheckerSet({**header, "beyond": ["power-loss"]})
     for event in (*before, *events):
         checkers.feed(event)
     assert not checkers.violated(("LeaderCompleteness",)), "a campaign does not stop for it"
     (note,) = next(result.notes for result in checkers.finish() if result.checker == "beyond-promises")
     assert "power-loss of node 3" in note
-    assert "committed-records" in note
+    assert "records and offsets" in note
 
 
 @pytest.mark.parametrize(("selection", "mode"), [("beyond", "kraft"), ("beyond", "zk"), ("all,beyond", "kraft")])

@@ -8,10 +8,12 @@ import pytest
 from command_line import Command, in_process
 
 from fencepost.checkers.core.decision import INVALID, NOTHING_CHECKED, UNKNOWN, VALID, Evidence, decide
-from fencepost.checkers.core.findings import BaseChecker, Result
-from fencepost.checkers.suite.beyond import BeyondPromises
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.replication.logs import MATCHING
+from fencepost.checkers.kafka.run.catastrophes import BeyondPromises
+from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED, conclude
-from fencepost.checkers.suite.registry import CheckerSet
 from fencepost.harness.analysis.coverage import Coverage
 from fencepost.harness.search.campaign import Campaign, CampaignConfig, SeedOutcome
 from fencepost.harness.simulation.spec import RunSpec
@@ -55,10 +57,10 @@ def test_the_results_of_checkers_make_one_verdict(results: list[Result], verdict
 @pytest.mark.parametrize(("crashes", "verdict"), [(True, UNKNOWN), (False, VALID)])
 def test_a_crash_stays_when_all_violations_of_the_checker_are_tolerated(crashes: bool, verdict: str) -> None:
     class Replication(BaseChecker):
-        name, consumes = "replication", frozenset({"seen"})
+        name, rules, consumes = "replication", (MATCHING,), frozenset({"seen"})
 
         def feed(self, event: Event) -> None:
-            self.violate("LogMatching", "the logs differ", event)
+            self.report(MATCHING, "the logs differ", event)
             if crashes:
                 raise KeyError("leader_epoch")
 
@@ -67,7 +69,7 @@ def test_a_crash_stays_when_all_violations_of_the_checker_are_tolerated(crashes:
         Event(0, 0, FAULT, "wiped-disk", value={"fault": 0, "nodes": [1], "beyond": True}),
         Event(1, 1, OBSERVE, "disk-lost", node=1, key="orders-0/log", value={"wiped": True}),
         Event(2, 2, OBSERVE, "seen", node=1)]
-    checkers = CheckerSet([Replication(header), BeyondPromises(header)])
+    checkers = CheckerSet(header, [Replication, BeyondPromises])
     for event in events:
         checkers.feed(event)
     results = checkers.finish()

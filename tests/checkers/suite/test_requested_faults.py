@@ -9,7 +9,7 @@ from command_line import Command, in_process
 from fake_cluster import FakeCluster
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.suite.registry import run_checkers
+from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.harness.schedules.schedule_file import asked
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.randomness import Stream
@@ -41,7 +41,7 @@ def test_every_disk_may_be_wiped_by_who_asks_for_it(fencepost: Command, tmp_path
     report = json.loads(told)
     assert (code, report["skipped"], report["excused"]) == (1, [], [])
     lost = [each for each in report["violations"] if each["rule"] == "LeaderCompleteness" and each["key"] == "orders-0"]
-    assert "the schedule asks for the fault that did it, wiped-disk at 2.000000 s" in lost[0]["message"]
+    assert "the schedule asks for the fault that did it, wiped-disk at 2.000 s" in lost[0]["message"]
     assert any("an empty disk" in line for line in lost[0]["because"])
 
     path.write_text(json.dumps([{**fault, "asked": False} for fault in _DISKS]))
@@ -89,5 +89,5 @@ def test_what_could_not_be_done_is_not_valid() -> None:
     assert result is not None
     assert result.verdict == "unknown"
     assert result.notes == [
-        "the schedule asks for what was not done (fault 1, kill at 2.000000 s), so this run does not answer it"]
+        "a fault of the schedule was not injected (fault 1, kill at 2.000 s), so the run did not test the schedule"]
     assert judged(recorder) is None, "nobody asked"

@@ -15,16 +15,13 @@ from command_line import Command, in_process
 from locations import FORMAT_1
 from zombie_controller import zombie_run
 
-from fencepost.checkers.suite.registry import build_checkers
 from fencepost.harness.analysis.causes import Causes
 from fencepost.harness.report import writing
 from fencepost.harness.report.picture import picture
-from fencepost.harness.report.rule_words import rule_words
 from fencepost.harness.report.steps import MAX_EVENTS, steps_to_violations
 from fencepost.harness.report.writing import CheckedRun, report_page, run_picture, stored_run, write_report
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, OK, Event
-from fencepost.model.bugs.catalogue import all_bugs
 
 HOSTILE = "</script><script>document.title='taken'</script><img src=x onerror=\"document.title='taken'\">"
 HEADER: dict[str, Any] = {
@@ -93,39 +90,6 @@ def test_the_past_of_a_violation_is_what_led_to_it_and_nothing_else() -> None:
     assert causes.messages == [(9, 10)]
 
 
-def test_every_rule_that_catches_a_bug_says_what_it_demands() -> None:
-    rules = {rule for bug in all_bugs().values() for rule in (*bug.rules, *bug.also)}
-    checkers = {checker.name for mode in ("kraft", "zk") for checker in build_checkers({**HEADER, "mode": mode})}
-    assert [rule for rule in sorted(rules) if not any(rule_words(rule, checker) for checker in checkers)] == []
-    assert rule_words("VoteOncePerEpoch") == (
-        "A voter votes for at most one candidate in an epoch, restarts and power cuts included.")
-    assert rule_words("NoSuch(Rule") is None
-
-
-@pytest.mark.parametrize(("rule", "checker", "mode", "words"), [
-    ("LogMatching", "replication", "kraft", "Below the lower of two replicas' high watermarks"),
-    ("LogMatching", "raft-log", "kraft", "A batch is known by its base offset and epoch: "),
-    ("LeaderCompleteness", "committed-records", "zk", "every committed record"),
-    ("MonotonicHighWatermark", "replication", "kraft", "a follower's"),
-    ("NoAckedRecordLost", "configured-acks", "kraft", "the configured acks"),
-    ("NoAckedRecordLost", "read-logs", "kraft", "the final read of its partition"),
-    ("EventuallyLeaderElected", "liveness", "kraft", "all voters"),
-    ("EventuallyLeaderElected", "liveness", "zk", "the ensemble"),
-    ("EventuallyLeaderElected", "liveness", "migration", "all voters"),
-    ("EventuallyLeaderElected", "liveness-in-zookeeper", "migration", "the ensemble"),
-    ("IsrEventuallyConverges", "liveness", "zk", "After the faults have ended, every partition"),
-    ("int-poll-skip", "client-logs", "kraft", "leaves out no record"),
-])
-def test_a_rule_is_stated_as_the_checker_that_reported_it_means_it(
-    rule: str, checker: str, mode: str, words: str
-) -> None:
-    assert words in (rule_words(rule, checker, mode) or "")
-
-
-def test_no_rule_is_stated_where_several_could_be_meant() -> None:
-    assert rule_words("LogMatching") is None
-
-
 def test_a_history_that_is_too_long_is_cut_to_what_matters(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     run = CheckedRun(tmp_path / "run", _results(), HEADER, _zombie())
     assert "left out here" not in report_page(run)
@@ -173,7 +137,7 @@ def test_a_browser_opens_it_at_the_violation_and_shows_hostile_names_as_text(tmp
     assert "<img" not in document
     assert "<title>EpochFencing in " in document
     assert f"node 1 obeyed node 2 {key}" in unescape(document)
-    assert "Whoever acts under an old epoch is refused." in document
+    assert "A node refuses a request with a stale epoch" in document
     link = re.search(r'href="#([^"]+)"', document)
     assert link is not None
     shown = {name: float(value) for name, (value,) in parse_qs(unescape(link[1])).items()}

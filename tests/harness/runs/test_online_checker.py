@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 from command_line import in_process
 
-from fencepost.checkers.suite.registry import CheckerSet
+from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.harness.runs.run import run, run_seeking
 from fencepost.harness.search.campaign import CampaignConfig, run_seed
 from fencepost.harness.simulation.spec import RunSpec

@@ -3,6 +3,7 @@
 from typing import Any
 
 import pytest
+from checked_history import broken_rules
 
 from fencepost.checkers.kafka.clients import validation
 from fencepost.harness.runs.run import run
@@ -24,10 +25,7 @@ def answered(f: str, key: str, value: dict[str, Any], answer: str = "ok") -> lis
     recorder = Recorder()
     recorder.client(1, "invoke", f, 0, key, value)
     recorder.client(2, answer, f, 0, key, {})
-    (checker,) = validation.build({"brokers": list(BROKERS)})
-    for event in recorder.events:
-        checker.feed(event)
-    return [violation.rule for violation in checker.finish().violations]
+    return broken_rules({"brokers": list(BROKERS)}, recorder.events, validation.InvalidRequestRefused)
 
 
 @pytest.mark.parametrize(("f", "key", "value"), [
@@ -60,10 +58,7 @@ def test_a_broker_that_was_added_can_be_a_replica() -> None:
     recorder.observe(1, "node-started", 4, None, None, None, {"incarnation": 1})
     recorder.client(2, "invoke", "reassign", 0, "t-0", {"replicas": [1, 4]})
     recorder.client(3, "ok", "reassign", 0, "t-0", {})
-    (checker,) = validation.build({"brokers": list(BROKERS)})
-    for event in recorder.events:
-        checker.feed(event)
-    assert checker.finish().violations == []
+    assert broken_rules({"brokers": list(BROKERS)}, recorder.events, validation.InvalidRequestRefused) == []
 
 
 def requests() -> list[dict[str, Any]]:

@@ -3,6 +3,7 @@
 from typing import Any
 
 import pytest
+from checked_history import broken_rules
 from raft_cluster import MS, SECOND, RaftCluster, RaftNode
 
 from fencepost.checkers.kafka.quorum import check_quorum, elections, pre_vote
@@ -55,14 +56,8 @@ def broken(cluster: RaftCluster) -> list[str]:
     """The rules that the quorum's checkers find broken."""
     header = {"voters": list(cluster.voters), "observations": sorted(OBSERVATIONS), "timing": {
         "controller_quorum_fetch_timeout_us": cluster.config.controller_quorum_fetch_timeout_us}}
-    found = []
-    for module in (elections, quorum_log, check_quorum, pre_vote):
-        for checker in module.build(header):
-            for event in cluster.recorder.events:
-                if event.f in checker.consumes:
-                    checker.feed(event)
-            found += [violation.rule for violation in checker.finish().violations]
-    return sorted(set(found))
+    checkers = (elections.RaftElections, quorum_log.RaftLogRules, check_quorum.StaleLeader, pre_vote.LeaderStability)
+    return sorted(set(broken_rules(header, cluster.recorder.events, *checkers)))
 
 
 def test_the_first_leader_writes_the_voters_to_the_log() -> None:

@@ -3,6 +3,7 @@
 from typing import Any
 
 import pytest
+from checked_history import broken_rules
 from zk_brokers import CONFIG, ZkBrokerNode
 from zookeeper_ensemble import MS, SECOND, Ensemble
 
@@ -103,13 +104,8 @@ class Cluster:
     def check(self) -> None:
         offered = [name for name in OBSERVATIONS if not name.startswith("raft-")]
         header = {"mode": "zk", "observations": offered}
-        for checker in (
-            SingleController(header), ZkWriteFencing(header), MetadataConsistency(header), EpochFencing(header),
-        ):
-            for event in self.ensemble.recorder.events:
-                if event.f in checker.consumes:
-                    checker.feed(event)
-            assert [violation.message for violation in checker.violations] == []
+        checkers = (SingleController, ZkWriteFencing, MetadataConsistency, EpochFencing)
+        assert broken_rules(header, self.ensemble.recorder.events, *checkers) == []
         assert self.ensemble.violations() == []
 
 

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 
 import pytest
+from checked_history import broken_rules
 from zk_brokers import CONFIG, CapturedReply, ZkWorld
 
 from fencepost.checkers.kafka.metadata.single_controller import SingleController
@@ -171,11 +172,7 @@ class Chaos:
                 assert state.leader in state.isr
                 assert world[state.leader].roles(topic, partition)[-1].leader_epoch == state.leader_epoch
         assert not context.being_reassigned
-        for checker in (SingleController({"mode": "zk"}), ZkWriteFencing({"mode": "zk"})):
-            for event in world.recorder.events:
-                if event.f in checker.consumes:
-                    checker.feed(event)
-            assert [violation.message for violation in checker.violations] == []
+        assert broken_rules({"mode": "zk"}, world.recorder.events, SingleController, ZkWriteFencing) == []
 
 
 @pytest.mark.parametrize("seed", range(25))

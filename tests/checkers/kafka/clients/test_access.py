@@ -3,6 +3,7 @@
 from typing import Any
 
 import pytest
+from checked_history import broken_rules, results_of
 from written_history import WrittenHistory
 
 from fencepost.checkers.kafka.clients import access
@@ -33,11 +34,7 @@ def served(
 
 
 def rules(history: WrittenHistory) -> list[str]:
-    (checker,) = access.build(history.header)
-    for event in history.recorder.events:
-        if event.f in (checker.consumes or ()):
-            checker.feed(event)
-    return [violation.rule for violation in checker.finish().violations]
+    return broken_rules(history.header, history.recorder.events, access.DenialEnforced)
 
 
 def test_a_denied_producer_is_served() -> None:
@@ -96,10 +93,10 @@ def test_which_rights_a_request_needs(
 
 
 def test_a_history_that_does_not_say_who_its_clients_are_is_not_judged() -> None:
-    assert access.build({"brokers": [11]}) == []
+    assert results_of({"brokers": [11]}, [], access.DenialEnforced) == []
 
 
 @pytest.mark.parametrize(("authorizer", "checkers"), [("", 0), ("StandardAuthorizer", 1)])
 def test_brokers_without_an_authorizer_are_asked_for_nothing(authorizer: str, checkers: int) -> None:
     header = {"principals": ["User:client0"], "properties": {"authorizer.class.name": authorizer}}
-    assert len(access.build(header)) == checkers
+    assert len(results_of(header, [], access.DenialEnforced)) == checkers

@@ -4,8 +4,8 @@ import pytest
 from written_history import WrittenHistory
 
 from fencepost.checkers.core.findings import NOT_APPLICABLE, UNKNOWN, VALID, Result
+from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
-from fencepost.checkers.suite.registry import run_checkers
 
 
 def judged(history: WrittenHistory) -> dict[str, Result]:
@@ -35,7 +35,7 @@ def test_a_rule_that_saw_nothing_to_judge_says_so() -> None:
     results = judged(history)
     assert results["raft-elections"].verdict == VALID
     assert results["raft-snapshots"].verdict == NOT_APPLICABLE
-    assert any("nothing to judge: the history has no " in note for note in results["raft-snapshots"].notes)
+    assert any("nothing to check: the history has no " in note for note in results["raft-snapshots"].notes)
 
 
 def test_a_history_in_which_nothing_happened_is_unknown() -> None:

@@ -3,11 +3,11 @@
 from typing import Any
 
 import pytest
+from checked_history import result_of
 from replica_story import FAIL, INFO, INVOKE, OK, Story
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.kafka.clients.metadata import build
-from fencepost.checkers.suite.registry import CheckerSet
+from fencepost.checkers.kafka.clients.metadata import ClientMetadata
 
 RULE = "MetadataWritesLinearizable"
 
@@ -44,10 +44,7 @@ class Writes(Story):
         self.completes(f, name, answer, {"topic_id": f"{name}@{number}"} if answer == OK else None, process)
 
     def result(self) -> Result:
-        checkers = CheckerSet(build(self.header))
-        for event in self.events:
-            checkers.feed(event)
-        (result,) = checkers.finish()
+        result = result_of(self.header, self.events, ClientMetadata)
         assert result.verdict in ("valid", "invalid"), result.notes
         return result
 

@@ -3,11 +3,11 @@
 from typing import Any
 
 import pytest
+from checked_history import result_of
 from replica_story import FAIL, INFO, INVOKE, KEY, OK, TOPIC, Story
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.kafka.clients.offsets import build
-from fencepost.checkers.suite.registry import CheckerSet
+from fencepost.checkers.kafka.clients.offsets import ClientOffsets
 
 GROUP, HOME = "g", "__consumer_offsets-1"
 OFFSETS, GENERATIONS = "CommittedOffsetLinearizable", "CommitGenerationLinearizable"
@@ -51,10 +51,7 @@ class Coordinated(Story):
         self.observe("coordinator-loaded", 1, HOME, {}, coordinator_epoch=epoch)
 
     def result(self) -> Result:
-        checkers = CheckerSet(build(self.header))
-        for event in self.events:
-            checkers.feed(event)
-        (result,) = checkers.finish()
+        result = result_of(self.header, self.events, ClientOffsets)
         assert result.verdict in ("valid", "invalid"), result.notes
         return result
 

@@ -68,4 +68,4 @@ def test_words() -> None:
     story.sends("a", "b")
     story.commits("b", "a")
     assert story.words(RULE) == (
-        "a lies at offset 1 of orders-0, behind b at offset 0, which its idempotent producer (process 1) sent later")
+        "a lies at offset 1 of orders-0, behind b at offset 0, which its idempotent producer (process 1) sent later.")

@@ -3,10 +3,10 @@
 from typing import Any
 
 import pytest
+from checked_history import result_of
 from replica_story import INFO, KEY, OK, Story
 
 from fencepost.checkers.kafka.offsets import owners
-from fencepost.checkers.suite import registry
 
 GROUP = "g"
 STALE, MONOTONE = "CommittedOffsetNeverOverwrittenByStaleGeneration", "CommittedOffsetMonotonePerOwner"
@@ -50,10 +50,7 @@ class Znodes(Story):
         self.asks(f, GROUP, {"partitions": [KEY], "require_stable": stable}, OK, value, 2, **epochs)
 
     def found(self) -> dict[str, int]:
-        checkers = registry.CheckerSet(owners.build(self.header))
-        for event in self.events:
-            checkers.feed(event)
-        (result,) = checkers.finish()
+        result = result_of(self.header, self.events, owners.OffsetOwners)
         self.violations = result.violations
         return result.counts
 

@@ -3,11 +3,13 @@
 from typing import Any
 
 import pytest
+from checked_history import result_of
 from written_history import WrittenHistory
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.recovery.during_faults import DuringFaults
-from fencepost.checkers.state.disturbances import FOREVER_US, FaultWindows
+from fencepost.checkers.state.fault_windows import FOREVER_US, FaultWindows
+from fencepost.checkers.state.voters import VoterSets
 
 SECOND = 1_000_000
 #: connections 1 s, everything else 2 s.
@@ -49,10 +51,7 @@ def fault(history: WrittenHistory, kind: str, at_us: int, duration_us: int, *nod
 
 
 def judged(history: WrittenHistory) -> Result:
-    checker = DuringFaults(history.header)
-    for event in history.recorder.events:
-        checker.feed(event)
-    return checker.finish()
+    return result_of(history.header, history.recorder.events, DuringFaults)
 
 
 def found(history: WrittenHistory, until_us: int) -> list[str]:
@@ -77,7 +76,7 @@ def test_a_calm_majority_has_a_controller_in_time(until_us: int, broken: bool) -
     assert found(history, until_us) == (["ControllerBoundedTime"] if broken else [])
     if broken:
         (violation,) = judged(history).violations
-        assert "Since 10.000000 s there has been no active controller" in violation.message
+        assert "Since 10.000 s there has been no active controller" in violation.message
         assert "1 is down; kill at [1]" in violation.message
 
 
@@ -261,7 +260,7 @@ def test_nodes_are_calm_together_since_the_last_fault_between_them_ended() -> No
     fault(history, "link", SECOND, SECOND, 1, links=[[1, 2], [2, 1]])
     fault(history, "slow-fsync", 3 * SECOND, SECOND, 3, delay_us=500_000)
     history.observe("node-stopped", 4, {"how": "kill"}, at_us=5 * SECOND)
-    disturbances = FaultWindows()
+    disturbances = FaultWindows(VoterSets({}))
     for event in history.recorder.events:
         disturbances.take(event)
     assert disturbances.calm_since([1]) == disturbances.calm_since([2]) == 0

@@ -5,9 +5,10 @@ from collections.abc import Sequence
 from typing import Any
 
 import pytest
+from checked_history import broken_rules, result_of
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.kafka.recovery import build
+from fencepost.checkers.kafka.recovery.liveness_zookeeper import ZkLiveness
 from fencepost.checkers.kafka.zookeeper.registration import ZkRegistration
 from fencepost.histories.event import FAULT, OBSERVE, OK, Event
 
@@ -51,10 +52,9 @@ def judge(
         Event(1, 2_000_000, OBSERVE, "metadata-applied", node=201, value=applied, epochs={"leader_epoch": 4}),
         Event(2, 30_000_000, FAULT, "heal", value={"quiet_us": 20_000_000, "outside": list(outside)}),
         Event(3, END_US, FAULT, "quiet-end", value={"nodes": {str(node): state for node, state in states.items()}})]
-    *_, checker = build(HEADER)
-    for event in sorted([*events, *([asked] if asked is not None else [])], key=lambda event: event.time_us):
-        checker.feed(event)
-    return checker.finish()
+    events.append(Event(4, 1, "invoke", "poll", process=0))
+    events += [asked] if asked is not None else []
+    return result_of(HEADER, sorted(events, key=lambda event: event.time_us), ZkLiveness)
 
 
 def test_a_recovered_cluster_is_valid() -> None:
@@ -137,23 +137,20 @@ def test_what_has_not_recovered_is_named(change: Any, rule: str) -> None:
 
 
 def test_a_broker_that_is_not_registered_is_named() -> None:
-    *_, checker = build(HEADER)
     states = {str(node): state for node, state in final_state().items()}
-    for event in (
+    events = (
         Event(0, 1_000_000, OBSERVE, "controller-claimed", node=1, value={}, epochs={"controller_epoch": 5}),
         Event(1, 30_000_000, FAULT, "heal", value={"quiet_us": 20_000_000}),
         Event(2, END_US, FAULT, "quiet-end", value={"nodes": states}),
-    ):
-        checker.feed(event)
-    assert [violation.rule for violation in checker.finish().violations] == ["LiveBrokerEventuallyRegistered"] * 2
+    )
+    assert broken_rules(HEADER, events, ZkLiveness) == ["LiveBrokerEventuallyRegistered"] * 2
 
 
 @pytest.mark.parametrize(("owner", "violations"), [(11, 0), (10, 1)])
 def test_a_registration_belongs_to_the_own_session(owner: int, violations: int) -> None:
-    checker = ZkRegistration(HEADER)
     value = {"incarnation_id": "1-a", "session": 11, "owner": owner}
-    checker.feed(Event(0, 1, OBSERVE, "broker-registered", node=1, value=value, epochs={"broker_epoch": 4}))
-    assert len(checker.finish().violations) == violations
+    event = (Event(0, 1, OBSERVE, "broker-registered", node=1, value=value, epochs={"broker_epoch": 4}))
+    assert len(broken_rules(HEADER, [event], ZkRegistration)) == violations
 
 
 @pytest.mark.parametrize(("roles", "broken"), [(["broker"], False), ([], True)])

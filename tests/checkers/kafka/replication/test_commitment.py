@@ -1,6 +1,7 @@
 """Nothing is answered or shown before it is committed, and a high watermark lies within its log."""
 
 import pytest
+from checked_history import broken_rules
 from replica_story import KEY, Story
 
 from fencepost.checkers.kafka.replication import commitment
@@ -18,11 +19,7 @@ def told(high_watermark: int = 1) -> Story:
 
 
 def rules(story: Story) -> list[str]:
-    (checker,) = commitment.build(story.header)
-    for event in story.events:
-        if event.f in (checker.consumes or ()):
-            checker.feed(event)
-    return [violation.rule for violation in checker.finish().violations]
+    return broken_rules(story.header, story.events, commitment.Commitment)
 
 
 @pytest.mark.parametrize(("high_watermark", "broken"), [(1, ["AnsweredOnceCommitted"]), (2, [])])

@@ -218,7 +218,7 @@ def test_an_unclean_election_excuses_what_a_zombie_acknowledges_afterwards() -> 
 def test_an_unclean_election_that_nobody_asked_for_is_a_violation(answer: str | None, first: bool) -> None:
     story = unclean(answer, asked_first=first)
     assert story.rules()["LeaderCompleteness"] == 1
-    assert "nobody asked" in story.words("LeaderCompleteness")
+    assert "no request and no setting" in story.words("LeaderCompleteness")
     assert story.reasons() == []
 
 

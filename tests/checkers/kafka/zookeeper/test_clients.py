@@ -3,8 +3,9 @@
 import pytest
 
 from fencepost.checkers.core.findings import INVALID, UNKNOWN
+from fencepost.checkers.core.rule import ENSEMBLE
+from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
-from fencepost.checkers.suite.registry import ENSEMBLE, run_checkers
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
 from fencepost.histories.recorder import Recorder
 
@@ -168,7 +169,7 @@ def test_a_server_that_does_not_come_back_is_named():
     messages = [violation.message for result in run_checkers(HEADER, told.recorder.events)
                 for violation in result.violations]
     assert messages
-    assert all(message.endswith("ZooKeeper server 203 has ended by itself at 0.001500 s") for message in messages)
+    assert all(message.endswith("ZooKeeper server 203 has ended by itself at 0.002 s.") for message in messages)
 
 
 def test_a_run_in_which_nothing_was_answered_proves_nothing():

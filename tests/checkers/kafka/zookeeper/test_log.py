@@ -3,10 +3,10 @@
 from typing import Any
 
 import pytest
+from checked_history import results_of
 
 from fencepost.checkers.core.findings import NOT_APPLICABLE, Result
 from fencepost.checkers.kafka.zookeeper import log, sessions
-from fencepost.checkers.suite.registry import CheckerSet
 from fencepost.histories.recorder import Recorder
 
 E1, E2, E3 = 1 << 32, 2 << 32, 3 << 32
@@ -56,11 +56,7 @@ class ZooKeeperHistory:
         self.observe("zk-session", 1, value)
 
     def results(self) -> list[Result]:
-        modules = (log, sessions)
-        checkers = CheckerSet([each for module in modules for each in module.build(self.header)])
-        for event in self.recorder.events:
-            checkers.feed(event)
-        results = checkers.finish()
+        results = results_of(self.header, self.recorder.events, log.ZooKeeperLog, sessions.ZooKeeperSessions)
         assert not [result.notes for result in results if result.verdict == "unknown"]
         return results
 

@@ -1,6 +1,7 @@
 """Rules of ZooKeeper mode: each fires on a guilty history, and on no innocent one; the model's own histories too."""
 
 import pytest
+from checked_history import broken_rules
 from written_history import WrittenHistory
 from zk_brokers import ZkWorld
 
@@ -54,12 +55,9 @@ def test_requests_to_brokers_are_deeds_of_the_epochs_controller(sender):
     assert len(violations) == (1 if sender == 2 else 0)
 
 
-def judged(world: ZkWorld, checker: SingleController | ZkWriteFencing) -> int:
+def judged(world: ZkWorld, checker: type[SingleController | ZkWriteFencing]) -> int:
     """How often the checker objects to the world's history."""
-    for event in world.recorder.events:
-        if event.f in checker.consumes:
-            checker.feed(event)
-    return len(checker.violations)
+    return len(broken_rules({"mode": "zk"}, world.recorder.events, checker))
 
 
 @pytest.mark.parametrize("on", [False, True])
@@ -71,7 +69,7 @@ def test_a_controller_that_adopts_its_successors_epoch_is_found(on):
     world.tree.operate(zk.SetDataOp(path, world.tree.data(path)))
     world.tree.operate(zk.DeleteOp(znodes.CONTROLLER))
     world.settle(5_000_000)
-    assert (judged(world, SingleController({"mode": "zk"})) > 0) == on
+    assert (judged(world, SingleController) > 0) == on
 
 
 @pytest.mark.parametrize("on", [False, True])
@@ -89,7 +87,7 @@ def test_a_controller_that_writes_without_a_check_is_found(on):
     world.settle(5_000_000)
     assert world.active != [1]
     assert (world.state().leader == 2) == on
-    assert (judged(world, ZkWriteFencing({"mode": "zk"})) > 0) == on
+    assert (judged(world, ZkWriteFencing) > 0) == on
 
 
 @pytest.mark.parametrize(("mode", "rules"), [("zk", []), ("kraft", ["BrokerEpochOnlyOnRestart"])])

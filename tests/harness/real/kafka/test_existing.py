@@ -90,7 +90,7 @@ def test_a_fault_whose_command_fails_or_whose_node_is_missing_is_not_reached(com
     assert told["coverage"]["faults"] == {}
     assert [skip["why"] for skip in told["skipped"]] == [
         "the cluster has no node 7", "--kill for broker 1 ended with 3"]
-    assert "the schedule asks for what was not done" in gaps
+    assert "a fault of the schedule was not injected" in gaps
     assert "ended with 3: bad --token [hidden] 1" in err
     assert _TOKEN not in _stored()
 

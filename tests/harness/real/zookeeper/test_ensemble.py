@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from real_site import why_not
 
-from fencepost.checkers.suite.registry import run_checkers
+from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.harness.real.distributions import java_command, zookeeper_class_path
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import OK

@@ -8,10 +8,11 @@ Two sides keep the metadata, each with offsets and epochs of its own: ZooKeeper 
 what clients saw.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Any
 
-from fencepost.checkers.core.findings import Checker, Result, Violation
+from fencepost.checkers.core.rule import MIGRATION
+from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.histories.event import OBSERVE, Event
 
 #: Every zxid is at least this.
@@ -26,48 +27,21 @@ _BY_CONTROLLERS = ("controller-claimed", "controller-renounced", "metadata-write
 _BY_ZOOKEEPER = ("control-request", "broker-list", "controlled-shutdown", "controller-ready", "broker-registered")
 #: What the quorum's controller does in ZooKeeper -> what a controller there would have done.
 IN_ZOOKEEPER = {"migration-claimed": "controller-claimed", "migration-written": "metadata-write"}
-#: What comes to a checker under another name, or not at all.
-_RENAMED = IN_ZOOKEEPER.keys() | {"migration-step"}
 
 
-class OnSide:
-    """A checker that sees one side."""
+class MigrationChecker(BaseChecker):
+    """The base of the checkers that only a migration has, whichever view of it they get."""
 
-    def __init__(self, checker: Checker, sight: Sight, side: str = "") -> None:
-        self._checker = checker
-        self._sight = sight
-        self.name = f"{checker.name}{side}"
-        self.consumes = None if checker.consumes is None else checker.consumes | _RENAMED
-        self.needs = checker.needs
-
-    @property
-    def violations(self) -> list[Violation]:
-        """See `Checker`."""
-        return self._checker.violations
-
-    def feed(self, event: Event) -> None:
-        """See `Checker`."""
-        seen = self._sight(event)
-        if seen is not None and (self._checker.consumes is None or seen.f in self._checker.consumes):
-            self._checker.feed(seen)
-
-    def finish(self) -> Result:
-        """See `Checker`."""
-        result = self._checker.finish()
-        result.checker = self.name
-        return result
-
-
-def on_side(checkers: Iterable[Checker], sight: Sight, side: str = "") -> list[Checker]:
-    """These checkers, which see one side."""
-    return [OnSide(checker, sight, side) for checker in checkers]
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        return header.get("mode") == MIGRATION or "is_migration" in header
 
 
 def of_mode(header: dict[str, Any], mode: str, absent: str) -> dict[str, Any]:
     """The header as of a run in that mode, which has no observations that begin so."""
     offered = header.get("observations")
     kept = None if offered is None else [name for name in offered if not name.startswith(absent)]
-    return {**header, "mode": mode, "observations": kept}
+    return {**header, "mode": mode, "is_migration": True, "observations": kept}
 
 
 def _is_by_zookeeper(decision: Event) -> bool:
@@ -87,27 +61,6 @@ def on_quorum(header: dict[str, Any]) -> Sight:
         if event.f == "metadata-applied":
             return None if event.node in ensemble else event
         return event if event.node in controllers and event.f in _BY_CONTROLLERS else None
-
-    return sight
-
-
-def once_migrated(quorum: Sight) -> Sight:
-    """The same, without an end where the operator has not come to one, or has gone back: the brokers are then on
-    ZooKeeper."""
-
-    def sight(event: Event) -> Event | None:
-        operator = event.value.get("operator", {}) if event.f == "quiet-end" else {}
-        return quorum(event) if operator.get("next") is None and not operator.get("rolls_back") else None
-
-    return sight
-
-
-def once_rolled_back(ensemble: Sight) -> Sight:
-    """The same, with an end only where the operator has gone back to ZooKeeper."""
-
-    def sight(event: Event) -> Event | None:
-        operator = event.value.get("operator", {}) if event.f == "quiet-end" else {"next": None, "rolls_back": True}
-        return ensemble(event) if operator.get("rolls_back") and operator["next"] is None else None
 
     return sight
 

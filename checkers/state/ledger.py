@@ -10,16 +10,15 @@ leader.
 *A loss* is established when a leader begins a new epoch without a committed record of an earlier one, or when an older
 leader still acknowledges a record that a newer leader began without. Each is judged once, by `excuses`, and written
 off. A judgement waits until the quorum's own report of the election has been seen.
-
-Several checkers share one ledger: each hands it every event that it is fed, and the ledger takes each event once.
 """
 
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from fencepost.checkers.state.excuses import BROKEN, EXCUSED, LAST_REPLICA, REPLACED_LEADER, Ruling
-from fencepost.checkers.state.holdings import ContradictoryHistoryError, ReplicaState, epoch_of
-from fencepost.checkers.state.metadata_view import Changes
+from fencepost.checkers.core.observations import ACKS_ALL
+from fencepost.checkers.policy.causes import LAST_REPLICA, REPLACED_LEADER, Cause
+from fencepost.checkers.policy.policy import Finding, Policy
+from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.checkers.state.partition_ledger import (
     Acknowledgement,
     CommitMark,
@@ -29,10 +28,8 @@ from fencepost.checkers.state.partition_ledger import (
     PartitionLedger,
 )
 from fencepost.checkers.state.replica_logs import Entry, ReplicaLog
+from fencepost.checkers.state.replica_state import ReplicaState, epoch_of
 from fencepost.histories.event import INVOKE, OBSERVE, OK, Event
-
-#: The acks of a produce that asks for every in-sync replica.
-ACKS_ALL = -1
 
 
 class Loss(NamedTuple):
@@ -42,24 +39,20 @@ class Loss(NamedTuple):
     start: LeaderStart
     entries: tuple[Entry, ...]
     nowhere: tuple[Entry, ...]
-    ruling: Ruling
+    cause: Cause
     committed_by: tuple[int, ...]
     event: Event
 
 
 class Ledger(ReplicaState):
-    """Takes events in their order. `changes` is what the last event changed in the metadata, or None.
+    """Takes the events of `CONSUMES`, after the metadata view has. losses: those found since the last `drain`."""
 
-    losses: judged since the last `drain`.
-    """
-
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
-        self.changes: Changes | None = None
+    def __init__(self, header: dict[str, Any], view: MetadataView, policy: Policy, voters_can_change: bool) -> None:
+        super().__init__(header, view, voters_can_change)
+        self._policy = policy
         self.losses: list[Loss] = []
         self._produces: dict[int, Event] = {}
-        self._taken = -1
-        self._broken = False
+        self._was_migrated = False
         self._handlers: dict[str, Callable[[Event], None]] = {
             "node-stopped": self._node_stopped, "disk-lost": self._disk_lost, "broker-state": self._broker_state,
             "log-opened": self._log_opened, "log-append": self._log_append, "log-truncate": self._log_truncate,
@@ -71,7 +64,6 @@ class Ledger(ReplicaState):
         if self.bounced_brokers is not None:
             self._handlers["broker-list"] = self.bounced_brokers.take_list
 
-    #: Every event that the ledger learns from; the first of those who share it must consume them all.
     CONSUMES = frozenset({
         "node-stopped", "disk-lost", "broker-state", "log-opened", "log-append", "log-truncate", "replica-stopped",
         "leader-start", "follower-start", "high-watermark", "isr-proposed", "isr-changed", "produce-answered",
@@ -79,19 +71,11 @@ class Ledger(ReplicaState):
     })
 
     def take(self, event: Event) -> None:
-        """Learn from an event, unless it was taken before."""
-        if self._broken:
-            raise ContradictoryHistoryError("the ledger of replicas failed at an earlier event")
-        if event.index <= self._taken:
-            return
-        self._taken = event.index
-        self.changes = None
+        """Learn from an event. Raises ContradictoryHistoryError."""
         if event.type == OBSERVE:
             handler = self._handlers.get(event.f)
             if handler is not None:
-                self._broken = True
                 handler(event)
-                self._broken = False
         elif event.f == "produce":
             self._produce(event)
         elif event.f in ("elect-leader", "delete-topic"):
@@ -114,7 +98,7 @@ class Ledger(ReplicaState):
         if state is None:
             return True
         begun = -1 if partition.newest is None else partition.newest.epoch
-        if self.excuses.unclean_election(partition, begun, state.leader_epoch) is not None:
+        if self.causes.unclean_election(partition, begun, state.leader_epoch) is not None:
             return True
         return any(
             leader.running and leader.epoch >= state.leader_epoch
@@ -135,7 +119,8 @@ class Ledger(ReplicaState):
                 continue
             if state is not None and start.epoch > state.leader_epoch:
                 return False
-            if self.excuses.judge(partition, start, entry).kind != BROKEN:
+            cause = self.causes.find(partition, start, entry)
+            if cause.setting is not None or self._policy.tolerates(cause):
                 self._judge(partition, start, [entry], event)
                 return False
         return True
@@ -297,8 +282,8 @@ class Ledger(ReplicaState):
     # --- metadata -------------------------------------------------------------------------------------------------
 
     def _metadata_applied(self, event: Event) -> None:
-        was_migrated = self.view.is_migrated
-        self.changes = changes = self.view.apply(event)
+        was_migrated, self._was_migrated = self._was_migrated, self.view.is_migrated
+        changes = self.view.changes
         handed_over = self.bounced_brokers if self.view.is_migrated else None
         if handed_over is not None:
             self.bounced_brokers = None
@@ -371,15 +356,15 @@ class Ledger(ReplicaState):
                 self._judge(partition, start, missing, event)
 
     def _judge(self, partition: PartitionLedger, start: LeaderStart, missing: list[Entry], event: Event) -> None:
-        groups: dict[Ruling, list[Entry]] = {}
+        groups: dict[Cause, list[Entry]] = {}
         for entry in missing:
-            groups.setdefault(self.excuses.judge(partition, start, entry), []).append(entry)
-        for ruling, entries in groups.items():
+            groups.setdefault(self.causes.find(partition, start, entry), []).append(entry)
+        for cause, entries in groups.items():
             self.losses.append(Loss(
                 partition, start, tuple(entries),
-                tuple(entry for entry in entries if not partition.holders(entry)), ruling,
+                tuple(entry for entry in entries if not partition.holders(entry)), cause,
                 tuple(index for index in map(partition.committed_by, entries[:1]) if index is not None), event))
-        _forgive(partition, start, groups)
+        _remember_losses(partition, start, groups, self._policy)
         if start.epoch >= _newest_epoch(partition):
             partition.write_off(missing)
 
@@ -391,21 +376,25 @@ def _left(partition: PartitionLedger, log: ReplicaLog, epoch: int) -> frozenset[
     return frozenset(entry for entry in (*held, *lost) if entry.epoch == epoch and not log.holds(entry))
 
 
-def _forgive(partition: PartitionLedger, start: LeaderStart, groups: dict[Ruling, list[Entry]]) -> None:
-    """Remember judged losses. An excuse never covers what the same start lost without one."""
-    unexcused = {entry for ruling, entries in groups.items() if ruling.kind != EXCUSED for entry in entries}
-    for ruling, entries in groups.items():
-        if ruling.reason == REPLACED_LEADER:
-            continue  # it led nobody: the next leader must have them
+def _remember_losses(
+    partition: PartitionLedger, start: LeaderStart, groups: dict[Cause, list[Entry]], policy: Policy
+) -> None:
+    """Remember losses, so that each is reported once. An expected loss never covers an unexpected one."""
+    unexpected = {entry for cause, entries in groups.items() if not policy.tolerates(cause) for entry in entries}
+    for cause, entries in groups.items():
+        if cause.reason == REPLACED_LEADER:
+            continue  # No replica followed it, so the next leader must have the records.
+        decision = policy.decide(Finding(cause))
         only: frozenset[Entry] | None = None
-        if ruling.reason == LAST_REPLICA and ruling.kind == EXCUSED:
+        if decision.reason == LAST_REPLICA:
             faults = partition.replica(start.node).faults
             only = frozenset(
                 entry for fault in faults if fault.was_last_replica for entry in fault.still_lost
-                if entry not in unexcused)
+                if entry not in unexpected)
         elif len(groups) > 1:
             only = frozenset(entries)
-        partition.forgiven.append(ExcusedLoss(start, only, ruling.kind == EXCUSED, ruling.words))
+        explanation = f"{decision.before} {cause.explanation}. {decision.after}".strip()
+        partition.forgiven.append(ExcusedLoss(start, only, decision.reason is not None, explanation))
 
 
 def _unshield(partition: PartitionLedger, node: int) -> None:

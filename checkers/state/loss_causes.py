@@ -33,27 +33,15 @@ same time is judged by the quorum's own rules.)
 A deletion is judged at the end of a history: see `committed_records`.
 """
 
-from typing import NamedTuple
 
-from fencepost.checkers.core.findings import seconds
+from fencepost.checkers.policy import causes
+from fencepost.checkers.policy.causes import Cause, majority_can_forget
 from fencepost.checkers.state.metadata_view import NO_LEADER, Election, MetadataView, Removal
 from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
 from fencepost.checkers.state.replica_logs import DiskFault, Entry
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
-
-EXCUSED, SETTING, BROKEN = "excused", "setting", "broken"
-LAST_REPLICA, LAST_KNOWN_LEADER = "last-replica-standing", "last-known-leader"
-UNSEEN_BOUNCE, REPLACED_LEADER = "unseen-bounce", "replaced-leader"
-OFFSETS_TOPIC = "__consumer_offsets"
-
-
-class Ruling(NamedTuple):
-    """kind: EXCUSED, SETTING (a setting permits the loss, which is the finding) or BROKEN. words: why."""
-
-    kind: str
-    reason: str
-    words: str
-    events: tuple[int, ...] = ()
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
 
 class Request:
@@ -135,14 +123,13 @@ class Requests:
         return [request for request in self._deletions.get(topic, ()) if request.outcome != FAIL]
 
 
-class Excuses:
-    """Judges losses by the rules above."""
+class LossCauses:
+    """Finds out why a new leader lacks a committed record."""
 
-    def __init__(self, view: MetadataView, requests: Requests, voters: int, honoured: bool) -> None:
+    def __init__(self, view: MetadataView, requests: Requests, voters: int) -> None:
         self._view = view
         self._requests = requests
         self._voters = voters
-        self._honoured = honoured
         #: voter -> the event of its first loss of synced metadata
         self._wiped: dict[int, int] = {}
 
@@ -152,8 +139,8 @@ class Excuses:
 
     def has_quorum_forgotten(self, before: int) -> bool:
         """Whether the quorum could forget committed metadata before that event, and has done so."""
-        majority = self._voters // 2 + 1
-        return self._view.contradicted is not None and sum(index < before for index in self._wiped.values()) >= majority
+        remembering = self._voters - sum(index < before for index in self._wiped.values())
+        return self._view.contradicted is not None and majority_can_forget(remembering, self._voters)
 
     def unclean_election(self, partition: PartitionLedger, after: int, epoch: int) -> Election | None:
         """The last election from outside the ISR of an epoch above `after`, up to `epoch`.
@@ -166,19 +153,18 @@ class Excuses:
                 return election
         return None
 
-    def judge(self, partition: PartitionLedger, start: LeaderStart, entry: Entry) -> Ruling:
-        """Why the leader of `start` may have begun without the committed entry."""
+    def find(self, partition: PartitionLedger, start: LeaderStart, entry: Entry) -> Cause:
+        """Return why the leader of `start` began without the committed entry."""
         isr = partition.below_minimum.get(entry)
         if isr is not None:
-            return Ruling(BROKEN, "", f"it was acknowledged while the leader's ISR was {list(isr)}, fewer than "
-                          "min.insync.replicas, which nothing excuses")
+            return Cause(None, f"The record was acknowledged while the leader's ISR was {list(isr)}, which is below "
+                         "min.insync.replicas")
         if self.has_quorum_forgotten(start.event.index):
-            return Ruling(EXCUSED, "quorum-lost-its-disks", "too few voters still held the metadata durably",
-                          tuple(self._wiped[node] for node in sorted(self._wiped)))
+            return Cause(causes.QUORUM_WIPED, "Too few voters still had the metadata on their disks",
+                         tuple(self._wiped[node] for node in sorted(self._wiped)))
         if partition.forked and partition.min_isr >= 2:
-            return self._unless_switched_off(
-                UNSEEN_BOUNCE, "a leader had lost its tail in a fault of its disk and led on in its epoch, for no "
-                "controller could know: the replicas' logs have differed since, and nobody finds out", ())
+            return Cause(causes.UNSEEN_BOUNCE, "A leader lost records in a disk fault and resumed its epoch, which no "
+                         "controller could notice. The logs of the replicas have differed since")
         held = (known.epoch for known in partition.starts if known.epoch < start.epoch and known.holds(entry))
         election = self.unclean_election(partition, max(entry.epoch, max(held, default=-1)), start.epoch)
         if election is not None:
@@ -186,32 +172,29 @@ class Excuses:
         fault = _fault(partition, start.node, entry)
         if fault is not None:
             return self._lost_by_disk(partition, start, fault)
-        return Ruling(BROKEN, "", "no unclean election was held and the leader lost it in no fault of its disk")
+        return Cause(None, "There was no unclean election, and no disk fault took the record from this broker")
 
-    def _unclean(self, partition: PartitionLedger, start: LeaderStart, entry: Entry, election: Election) -> Ruling:
+    def _unclean(self, partition: PartitionLedger, start: LeaderStart, entry: Entry, election: Election) -> Cause:
         surely, possibly = self._requests.unclean_election(partition.key, election)
         held = start.entries[entry.offset] if entry.offset < len(start.entries) else None
-        before = election.before
+        before, events = election.before, (election.event,)
         assert before is not None
         if held is not None and held.epoch >= entry.epoch:
-            return Ruling(BROKEN, "", f"the election was unclean, but the leader holds {held} in its place",
-                          (election.event,))
+            return Cause(None, f"The election was unclean, but the leader has {held} in its place", events)
         if surely is not None:
-            return Ruling(EXCUSED, "unclean-election-asked-for",
-                          f"an administrator asked for an unclean election at {seconds(surely.asked_us)}",
-                          (surely.asked, election.event))
+            return Cause(causes.UNCLEAN_ELECTION, "An administrator requested an unclean election at "
+                         f"{seconds(surely.asked_us)}", (surely.asked, *events))
         if self._is_last_known_leader(partition, start, entry, election):
-            words = ("the ISR and the eligible leader replicas were empty, and the last-known leader lost it in a "
-                     "fault of its disk")
-            return self._unless_switched_off(LAST_KNOWN_LEADER, words, (election.event,))
+            return Cause(causes.LAST_KNOWN_LEADER, "The ISR and the eligible leader replicas were empty, and the last "
+                         "known leader had lost the record in a disk fault", events)
         if self._view.is_on(partition.topic, "unclean.leader.election.enable"):
-            return Ruling(SETTING, "unclean.leader.election.enable=true", "unclean.leader.election.enable=true let a "
-                          f"replica outside the ISR {list(before.isr)} win the election", (election.event,))
+            return Cause(None, f"A replica outside the ISR {list(before.isr)} won the election", events,
+                         "unclean.leader.election.enable=true")
         if possibly is not None:
-            return Ruling(EXCUSED, "unclean-election-asked-for", "an administrator asked for an unclean election at "
-                          f"{seconds(possibly.asked_us)} and never learnt the answer", (possibly.asked, election.event))
-        return Ruling(BROKEN, "", f"the leader was elected from outside the ISR {list(before.isr)}, although nobody "
-                      "asked for an unclean election and no setting allowed one", (election.event,))
+            return Cause(causes.UNCLEAN_ELECTION, "An administrator requested an unclean election at "
+                         f"{seconds(possibly.asked_us)} and got no response", (possibly.asked, *events))
+        return Cause(None, f"The leader was elected from outside the ISR {list(before.isr)}, although no request and "
+                     "no setting allowed an unclean election", events)
 
     def _is_last_known_leader(
         self, partition: PartitionLedger, start: LeaderStart, entry: Entry, election: Election
@@ -223,45 +206,39 @@ class Excuses:
         return (all(node in returning for node in before.eligible_leader_replicas) and self._elr(partition)
                 and _fault(partition, start.node, entry) is not None)
 
-    def _lost_by_disk(self, partition: PartitionLedger, start: LeaderStart, fault: DiskFault) -> Ruling:
-        lost = f"broker {fault.node} lost it in the disk fault at {seconds(fault.time_us)}"
+    def _lost_by_disk(self, partition: PartitionLedger, start: LeaderStart, fault: DiskFault) -> Cause:
+        lost = f"Broker {fault.node} lost the record in the disk fault at {seconds(fault.time_us)}"
         events = (fault.event,)
         state = self._view.partitions.get(partition.name)
         if state is not None and state.leader_epoch > start.epoch and not state.may_elect(start.node):
-            return self._unless_switched_off(REPLACED_LEADER, f"{lost}, and somebody told it late to lead in epoch "
-                                             f"{start.epoch}, which was over: it can commit nothing", events)
+            return Cause(causes.REPLACED_LEADER, f"{lost}. A late request made it the leader of the past epoch "
+                         f"{start.epoch}, in which it can commit nothing", events)
         if fault.unseen is not None and partition.min_isr < 2:
-            return Ruling(SETTING, *self._weak_minimum(partition, lost), events)
+            return self._weak_minimum(partition, lost, events)
         if fault.unseen is not None:
-            return self._unless_switched_off(UNSEEN_BOUNCE, f"{lost}, and {fault.unseen}", events)
+            return Cause(causes.UNSEEN_BOUNCE, f"{lost}, and {fault.unseen}", events)
         if not fault.legitimate:
-            return Ruling(BROKEN, "", f"{lost} while it was outside the ISR, and was let in without it", events)
+            return Cause(None, f"{lost}, while it was outside the ISR. It rejoined the ISR without the record", events)
         if not fault.was_last_replica:
             isr = "unknown" if fault.isr_at_registration is None else str(list(fault.isr_at_registration))
-            return Ruling(BROKEN, "", f"{lost}, and when its next incarnation registered the ISR was {isr}: it was not "
-                          "the only member, so others had to lead", events)
+            return Cause(None, f"{lost}. When it registered again the ISR was {isr}, so another replica should have "
+                         "become the leader", events)
         if self._elr(partition):
-            return Ruling(BROKEN, "", f"{lost}, and with eligible leader replicas on a broker that came back uncleanly "
-                          "is no candidate", events)
+            return Cause(None, f"{lost}. With eligible leader replicas, a broker is no candidate after an unclean "
+                         "shutdown", events)
         if partition.min_isr < 2:
-            return Ruling(SETTING, *self._weak_minimum(partition, lost), events)
-        words = f"{lost}, as the last member of the ISR (eligible leader replicas are off)"
-        return self._unless_switched_off(LAST_REPLICA, words, events)
+            return self._weak_minimum(partition, lost, events)
+        return Cause(causes.LAST_REPLICA, f"{lost}, as the last member of the ISR (eligible leader replicas are off)",
+                     events)
 
-    def _unless_switched_off(self, reason: str, words: str, events: tuple[int, ...]) -> Ruling:
-        """What Kafka as configured can lose is an excuse, or a violation where excuses are switched off."""
-        if not self._honoured:
-            return Ruling(BROKEN, reason, f"{words}; excuses are switched off", events)
-        return Ruling(EXCUSED, reason, words, events)
-
-    def _weak_minimum(self, partition: PartitionLedger, lost: str) -> tuple[str, str]:
-        """The setting that let one replica suffice. Where there is only one, no min.insync.replicas would help."""
+    def _weak_minimum(self, partition: PartitionLedger, lost: str, events: tuple[int, ...]) -> Cause:
+        """Name the setting that let one replica suffice. With only one replica, min.insync.replicas cannot help."""
         name, state = "min.insync.replicas=1", self._view.partitions.get(partition.name)
         if state is not None and len(state.replicas) == 1:
             factor = f"{'offsets.topic' if partition.topic == OFFSETS_TOPIC else 'default'}.replication.factor"
             is_set = self._view.setting(partition.topic, factor, "") == "1"
             name = f"{factor}=1" if is_set else "a replication factor of 1"
-        return name, f"{lost}, and {name} let the record count as committed on that replica alone"
+        return Cause(None, f"{lost}, and {name} let the record count as committed on that replica alone", events, name)
 
     def _elr(self, partition: PartitionLedger) -> bool:
         return self._view.is_on(partition.topic, "eligible.leader.replicas.enable")

@@ -7,15 +7,13 @@ what it took, for it may excuse a loss and exempts the replica for a while.
 
 from typing import Any
 
+from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.state.bounced_brokers import BouncedBrokers
-from fencepost.checkers.state.excuses import Excuses, Requests
+from fencepost.checkers.state.loss_causes import LossCauses, Requests
 from fencepost.checkers.state.metadata_view import MetadataView, identity
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
 from fencepost.checkers.state.replica_logs import DiskFault, Entry, ReplicaLog
-from fencepost.checkers.state.voters import VoterSets
 from fencepost.histories.event import Event
-
-METADATA_LOG = "__cluster_metadata-0"
 
 
 class ContradictoryHistoryError(ValueError):
@@ -30,13 +28,13 @@ class ReplicaState:
         has handed the metadata over.
     """
 
-    def __init__(self, header: dict[str, Any]) -> None:
+    def __init__(self, header: dict[str, Any], view: MetadataView, voters_can_change: bool) -> None:
         voters = len(header.get("voters") or header.get("controllers") or ())
         #: Then a voter whose disk was replaced does not vote any more.
-        self._voters_can_change = VoterSets(header).can_change
-        self.view = MetadataView(header)
+        self._voters_can_change = voters_can_change
+        self.view = view
         self.requests = Requests()
-        self.excuses = Excuses(self.view, self.requests, voters, header.get("excuses", True))
+        self.causes = LossCauses(self.view, self.requests, voters)
         self.partitions: dict[str, PartitionLedger] = {}
         self.named: dict[str, PartitionLedger] = {}
         self._hosted: dict[int, dict[str, PartitionLedger]] = {}
@@ -71,7 +69,7 @@ class ReplicaState:
         node = node_of(event)
         value = event.value
         if event.key == METADATA_LOG and value.get("wiped") and (value.get("damaged") or not self._voters_can_change):
-            self.excuses.note_wiped_voter(node, event)
+            self.causes.note_wiped_voter(node, event)
         partition = self.partitions.get(event.key or "")
         if partition is None:
             return

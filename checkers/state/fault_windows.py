@@ -13,7 +13,9 @@ from collections.abc import Iterable, Sequence
 from itertools import combinations
 from typing import Any
 
+from fencepost.checkers.state.voters import VoterSets
 from fencepost.histories.event import FAULT, Event
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.vocabulary import MARKS
 
 FOREVER_US = 1 << 62
@@ -22,15 +24,19 @@ Place = int | tuple[int, int]
 
 
 class FaultWindows:
-    """Takes faults and what processes say of themselves. version: counts what has changed.
+    """Takes every fault, and the events of `CONSUMES`.
 
-    Events that it needs: every `fault`, and `CONSUMES`.
+    A voter that has lost its disk or has moved counts as down for ever, under its negated id, because another voter may
+    run on the same node. A failed log directory is not counted: see `directory_repaired_us`.
     """
 
-    CONSUMES = frozenset({"node-started", "node-stopped", "node-paused", "node-resumed"})
+    PROCESS_EVENTS = frozenset({"node-started", "node-stopped", "node-paused", "node-resumed"})
+    CONSUMES = PROCESS_EVENTS | VoterSets.CONSUMES
 
-    def __init__(self) -> None:
-        self.version = 0
+    def __init__(self, voters: VoterSets) -> None:
+        self._voters = voters
+        #: broker -> when its last failed log directory is repaired
+        self.directory_repaired_us: dict[int, int] = {}
         #: node or directed link -> (until when, what strikes it)
         self._struck: dict[Place, tuple[int, str]] = {}
         self._down: dict[int, str] = {}
@@ -46,20 +52,16 @@ class FaultWindows:
                 self._heal(event)
             elif event.f not in MARKS and event.error is None and isinstance(event.value, dict):
                 self._fault(event, event.value)
-        elif event.node is not None and event.f in self.CONSUMES:
+        elif event.f in VoterSets.CONSUMES:
+            if not self._voters.changed:
+                return
+            self._down.update((-voter, "is lost to the quorum") for voter in self._voters.lost)
+        elif event.node is not None:
             if event.f in ("node-stopped", "node-paused"):
                 self._down[event.node] = "is down" if event.f == "node-stopped" else "is paused"
             else:
                 self._down.pop(event.node, None)
                 self._back_us[event.node] = event.time_us
-        self.version += 1
-        self._calmest.clear()
-
-    def give_up(self, nodes: Iterable[int]) -> None:
-        """Nobody will hear of these nodes any more: voters that have lost their disks, or have moved, by their ids with
-        a minus, for others may run there."""
-        self._down.update(dict.fromkeys(nodes, "is lost to the quorum"))
-        self.version += 1
         self._calmest.clear()
 
     def _fault(self, event: Event, value: dict[str, Any]) -> None:
@@ -67,6 +69,10 @@ class FaultWindows:
         after_us = sum(value.get(name) or 0 for name in ("latency_us", "delay_us"))
         after_us += abs(value.get("offset_us") or 0) + duration_us * abs(value.get("rate_ppm") or 0) // 1_000_000
         until_us = FOREVER_US if value.get("remains") else event.time_us + duration_us + after_us
+        if has_trait(event.f, Trait.FAILS_LOG_DIRECTORY):
+            for node in value.get("nodes", ()):
+                self.directory_repaired_us[node] = max(self.directory_repaired_us.get(node, 0), until_us)
+            return
         links = value.get("links")
         places: Iterable[Place] = value.get("nodes", ()) if links is None else [(one, two) for one, two in links]
         for place in places:
@@ -78,6 +84,8 @@ class FaultWindows:
             ends = place if isinstance(place, tuple) else (place,)
             if not any(node in outside for node in ends):
                 self._struck[place] = (min(until_us, event.time_us), kind)
+        for node, until_us in self.directory_repaired_us.items():
+            self.directory_repaired_us[node] = min(until_us, event.time_us)
         for node in outside:
             self._struck[node] = (FOREVER_US, "a fault that remains")
 

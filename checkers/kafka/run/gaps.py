@@ -7,18 +7,20 @@ may have gone unserved for such a reason, so the rules about recovery report no 
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, Result
-from fencepost.histories.event import Event
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.checker import BaseChecker, Target
 
 
 class RunGaps(BaseChecker):
     """Reports the header's gaps, also when a stored run is checked again."""
 
     name = "run"
+    targets = (Target.REAL_KAFKA, Target.REAL_ZOOKEEPER)
     consumes: frozenset[str] = frozenset()
 
-    def feed(self, event: Event) -> None:
-        """It takes no events."""
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        return bool(header.get("gaps"))
 
     def finish(self) -> Result:
         """One gap for each of the header's."""
@@ -30,8 +32,3 @@ class RunGaps(BaseChecker):
 def is_recovery_checked(header: dict[str, Any]) -> bool:
     """Whether the servers alone are to blame if clients were not served after the faults."""
     return bool(header.get("recovery_checked", True))
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header; none for a run that went as planned."""
-    return [RunGaps(header)] if header.get("gaps") else []

@@ -9,7 +9,9 @@ TOPIC_AUTHORIZATION_FAILED. Operations of a kind of which none succeeded are tol
 
 from typing import Any
 
-from fencepost.checkers.core.findings import BaseChecker, Checker, Result
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.checker import BaseChecker, Target, View
+from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, OPERATIONS
 
@@ -18,17 +20,18 @@ class ServedClients(BaseChecker):
     """Counts what clients tried and what succeeded."""
 
     name = "evidence"
+    targets = (Target.SIMULATION, Target.REAL_KAFKA, Target.REAL_ZOOKEEPER)
+    views = (View.WHOLE,)
     consumes = frozenset({**OPERATIONS, **ENSEMBLE_OPERATIONS})
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        super().__init__(header)
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
         self._tried: dict[str, int] = {}
         self._done: dict[str, int] = {}
         #: kind -> error -> how often
         self._errors: dict[str, dict[str, int]] = {}
 
     def feed(self, event: Event) -> None:
-        """Take the next event."""
         if event.process is None:
             return
         if event.type == INVOKE:
@@ -53,8 +56,3 @@ class ServedClients(BaseChecker):
         if not self._done:
             self.gaps += self.notes
         return super().finish()
-
-
-def build(header: dict[str, Any]) -> list[Checker]:
-    """The checker for a history with this header."""
-    return [ServedClients(header)]

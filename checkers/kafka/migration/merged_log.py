@@ -8,8 +8,8 @@ over changes only what differs. After a way back from there it is ZooKeeper's ag
 
 from typing import Any
 
-from fencepost.checkers.kafka.migration.sides import IN_ZOOKEEPER
 from fencepost.checkers.kafka.migration.tables import MetadataTables, said_by, takes_over
+from fencepost.checkers.kafka.migration.views import IN_ZOOKEEPER
 from fencepost.checkers.state.metadata_view import PRE_MIGRATION
 from fencepost.histories.event import OK, Event
 

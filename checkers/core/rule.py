@@ -1,0 +1,45 @@
+"""The record that defines a rule. `suite.registry` collects all of them."""
+
+from dataclasses import dataclass
+from enum import Enum
+
+#: The modes of a history's header. In ENSEMBLE mode there is only ZooKeeper, with clients of its own.
+KRAFT, ZK, MIGRATION, ENSEMBLE = "kraft", "zk", "migration", "zookeeper"
+KAFKA_MODES = (KRAFT, ZK, MIGRATION)
+WITH_QUORUM = (KRAFT, MIGRATION)
+WITH_ZOOKEEPER = (ZK, MIGRATION)
+
+
+class Assumption(Enum):
+    """Something that must be intact for a rule to hold. Only a catastrophic fault destroys it."""
+
+    #: The metadata that the quorum or the ensemble has synced.
+    METADATA = "metadata"
+    #: At least one copy of each committed record.
+    RECORDS = "records"
+    #: Clocks that are roughly right.
+    TIME = "time"
+
+
+INTACT_METADATA = (Assumption.METADATA,)
+INTACT_RECORDS = (Assumption.METADATA, Assumption.RECORDS)
+INTACT_CLOCKS = (Assumption.METADATA, Assumption.TIME)
+
+
+@dataclass(frozen=True, slots=True)
+class Rule:
+    """A property that a correct cluster has.
+
+    name: what violations are reported under. Two rules have the same name only where a published specification uses
+        it for both the metadata log and partitions.
+    statement: one sentence for users. The report and the reference show it.
+    source: where the promise is made: a KIP, a ticket, a paper, a manual.
+    modes: the modes in which the rule is checked.
+    assumes: what the rule rests on. Empty if each node can keep the rule with its own knowledge.
+    """
+
+    name: str
+    statement: str
+    source: str
+    modes: tuple[str, ...] = KAFKA_MODES
+    assumes: tuple[Assumption, ...] = INTACT_METADATA

@@ -1,0 +1,124 @@
+"""The base class of all checkers.
+
+A checker gets the events of a history in order, and knows nothing else but the header and the shared state. It reports
+findings; the policy decides which of them are violations.
+"""
+
+from collections.abc import Iterable
+from enum import Enum
+from typing import Any, ClassVar
+
+from fencepost.checkers.core.findings import KEPT_PER_RULE, Excuse, Result, Violation
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.policy.policy import Finding
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.event import Event
+
+
+class Target(Enum):
+    """The kind of system that a history comes from. Only the simulation reports what its nodes decide."""
+
+    SIMULATION = "simulation"
+    REAL_KAFKA = "real Kafka"
+    REAL_ZOOKEEPER = "real ZooKeeper"
+
+
+class View(Enum):
+    """What a checker sees of a migration, which has two metadata logs. `migration.views` implements them."""
+
+    #: The KRaft side only, as if the mode were `kraft`.
+    QUORUM = "quorum"
+    #: The ZooKeeper side only, as if the mode were `zk`.
+    ZOOKEEPER = "zookeeper"
+    #: One metadata log: that of whichever side decides at the moment.
+    MERGED = "merged"
+    #: The history as it was recorded.
+    WHOLE = "whole"
+
+
+class BaseChecker:
+    """Set `name`, `rules` and `consumes`, implement `feed`, and add the class to `suite.registry.CHECKERS`."""
+
+    #: The name of its result.
+    name: ClassVar[str] = ""
+    #: The rules that it may report. Their modes decide in which runs it is used.
+    rules: ClassVar[tuple[Rule, ...]] = ()
+    targets: ClassVar[tuple[Target, ...]] = (Target.SIMULATION,)
+    #: In a migration it runs once for each of these.
+    views: ClassVar[tuple[View, ...]] = (View.MERGED,)
+    #: The names (`f`) of the events that it gets; None for all events.
+    consumes: frozenset[str] | None = None
+    #: Whether it also gets every event of the nemesis, whatever the name.
+    consumes_faults: ClassVar[bool] = False
+    #: The observations without which it can check nothing.
+    needs: frozenset[str] = frozenset()
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        self.header = header
+        self.state = state
+        self.violations: list[Violation] = []
+        self.excused: list[Excuse] = []
+        self.notes: list[str] = []
+        self.counts: dict[str, int] = {}
+        self.gaps: list[str] = []
+        self._expected_counts: dict[str, int] = {}
+
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        """Whether the run's settings call for this checker. Modes are declared by the rules, not here."""
+        return True
+
+    def before(self, event: Event) -> None:
+        """Override this to check deadlines: it is called while the shared state is still as it was before the event."""
+
+    def feed(self, event: Event) -> None:
+        """Check the next event. The shared state already includes it."""
+
+    def finish(self) -> Result:
+        """Return the result. Called once, after the last event; override it for checks of the final state."""
+        return Result(self.name, self.violations, self.excused, self.notes, self.counts, self.gaps, self.is_applicable)
+
+    def report(
+        self, rule: Rule, message: str, event: Event, others: Iterable[int] = (), node: int | None = None,
+        key: str | None = None, *, cause: Cause = NO_CAUSE,
+    ) -> None:
+        """Report that `event` shows a breach of `rule`. The policy makes it a violation or an expected loss.
+
+        others: the indexes of earlier events that show it. node, key: what it is about; by default the event's.
+        Raises ValueError if the rule is not in `rules`.
+        """
+        if rule not in self.rules:
+            raise ValueError(f"{rule.name} is not in {type(self).__name__}.rules; add it there")
+        events = (*sorted({*others, *cause.events} - {event.index}), event.index)
+        decision = self.state.policy.decide(Finding(cause, rule.assumes, event.time_us, events))
+        counts = self.counts if decision.reason is None else self._expected_counts
+        counts[rule.name] = counts.get(rule.name, 0) + 1
+        if counts[rule.name] > KEPT_PER_RULE:
+            return
+        message = _sentences(decision.before, message, cause.explanation, decision.after)
+        place = event.time_us, event.node if node is None else node, event.key if key is None else key
+        if decision.reason is None:
+            self.violations.append(Violation(rule.name, message, events, *place))
+        else:
+            self.excused.append(Excuse(rule.name, decision.reason.name, message, events, *place))
+
+    def gap(self, reason: str) -> None:
+        """Record why something could not be checked. The verdict then cannot be VALID."""
+        self.gaps.append(reason)
+        self.notes.append(reason)
+
+    @property
+    def is_applicable(self) -> bool:
+        """Whether the header offers the observations in `needs`. A header without a list offers all."""
+        offered = self.header.get("observations")
+        return offered is None or self.needs.issubset(offered)
+
+    def not_applicable(self) -> Result:
+        """The result of a checker whose rules do not concern this run."""
+        return Result(self.name, self.violations, self.excused, self.notes, self.counts, self.gaps, is_applicable=False)
+
+
+def _sentences(*parts: str) -> str:
+    """Join the parts that are not empty, each with a full stop."""
+    return " ".join(part if part.endswith(".") else f"{part}." for part in parts if part)

@@ -1,0 +1,1 @@
+"""Whether the run itself can support a verdict."""

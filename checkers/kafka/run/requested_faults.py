@@ -1,0 +1,59 @@
+"""Whether the faults that the user wrote were injected. If one was not, the verdict is UNKNOWN.
+
+Examples: node 1 is to be killed at 5 s, but is already down; a fault waits for a failpoint that is never hit; a pause
+begins at the moment when all faults end.
+
+In the header, `asked` lists the kinds of these faults, and `requested_faults` their indexes in the schedule.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import Injected
+from fencepost.checkers.kafka.checker import BaseChecker, Target, View
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import FAULT, Event
+
+
+class RequestedFaults(BaseChecker):
+    """Reports a gap if a requested fault was skipped."""
+
+    name = "asked-faults"
+    targets = tuple(Target)
+    views = (View.WHOLE,)
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self.consumes = frozenset({*header.get("asked", ()), *header.get("beyond", ()), "heal"})
+        self._requested = frozenset(header.get("requested_faults", ()))
+        #: The indexes of the faults whose time or failpoint has not come yet.
+        self._waiting = dict.fromkeys(header.get("requested_faults", ()))
+        self._skipped: list[str] = []
+        #: start time -> the injected faults that have a duration
+        self._lasting: dict[int, list[str]] = {}
+
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        return bool(header.get("asked") or header.get("requested_faults"))
+
+    def feed(self, event: Event) -> None:
+        if event.f == "heal":
+            self._skipped += [f"fault {index}, which was never triggered" for index in self._waiting]
+            self._skipped += [f"{fault}, when all faults end" for fault in self._lasting.get(event.time_us, ())]
+            self._waiting.clear()
+        elif event.type == FAULT:
+            fault = Injected(event)
+            description = f"fault {fault.fault}, {event.f} at {seconds(event.time_us)}"
+            self._waiting.pop(fault.fault, None)
+            if event.error is not None and (fault.asked or fault.fault in self._requested):
+                self._skipped.append(description)
+            elif event.error is None and fault.fault in self._requested and fault.duration_us:
+                self._lasting.setdefault(event.time_us, []).append(description)
+
+    def finish(self) -> Result:
+        if self._skipped:
+            first, others = self._skipped[0], len(self._skipped) - 1
+            more = f" and {others} more" if others else ""
+            self.gap(f"a fault of the schedule was not injected ({first}{more}), so the run did not test the schedule")
+        return super().finish()

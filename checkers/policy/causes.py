@@ -1,0 +1,63 @@
+"""The causes that a checker can give for a finding, and the reasons for which Kafka does not promise more."""
+
+from dataclasses import dataclass
+from typing import NamedTuple
+
+
+@dataclass(frozen=True, slots=True)
+class Reason:
+    """A known limit of what Kafka promises.
+
+    name: as results show it. description: one sentence for users.
+    is_by_design: Kafka, as it was configured, accepts this loss. `--no-excuses` makes it a violation.
+    """
+
+    name: str
+    description: str
+    is_by_design: bool = False
+
+
+LAST_REPLICA = Reason(
+    "last-replica-standing", "The only member of the ISR lost unsynced records and was elected again (KIP-966).", True)
+LAST_KNOWN_LEADER = Reason(
+    "last-known-leader",
+    "The ISR and the eligible leader replicas were empty, and the last known leader had lost records.", True)
+UNSEEN_BOUNCE = Reason(
+    "unseen-bounce", "ZooKeeper mode: a broker lost records and restarted, and no controller could notice.", True)
+REPLACED_LEADER = Reason(
+    "replaced-leader", "ZooKeeper mode: a restarted broker obeyed a deposed controller and led a past epoch.", True)
+RETRY_DUPLICATE = Reason(
+    "duplicate-without-idempotence", "A producer without idempotence sent a batch again.", True)
+UNCLEAN_ELECTION = Reason("unclean-election-asked-for", "An administrator requested an unclean election.")
+QUORUM_WIPED = Reason("quorum-lost-its-disks", "So many voters lost their disks that a majority lacks the metadata.")
+WIPED_DISK = Reason("wiped-disk", "A voter or ZooKeeper server lost a vote, an epoch or its log with its disk.")
+MAJORITY_LOST = Reason("majority-lost", "A majority of the voters is gone permanently.")
+NODE_MISSING = Reason("outside-the-core", "Recovery needs a node that a permanent fault still affects.")
+UNREGISTERED = Reason("unregistered-on-request", "An administrator unregistered the broker.")
+CATASTROPHE = Reason("beyond-what-is-promised", "A catastrophic fault had destroyed what the rule rests on.")
+
+REASONS = (
+    LAST_REPLICA, LAST_KNOWN_LEADER, UNSEEN_BOUNCE, REPLACED_LEADER, RETRY_DUPLICATE, UNCLEAN_ELECTION, QUORUM_WIPED,
+    WIPED_DISK, MAJORITY_LOST, NODE_MISSING, UNREGISTERED, CATASTROPHE)
+
+
+class Cause(NamedTuple):
+    """What the history shows about why a finding occurred.
+
+    reason: the limit of Kafka's promises that explains it, if any.
+    explanation: for the message. events: the indexes of the events that show the cause.
+    setting: the setting that permits it, as `name=value`, if any.
+    """
+
+    reason: Reason | None = None
+    explanation: str = ""
+    events: tuple[int, ...] = ()
+    setting: str | None = None
+
+
+NO_CAUSE = Cause()
+
+
+def majority_can_forget(remembering: int, voters: int) -> bool:
+    """Whether the voters that do not remember a fact are a majority, and can therefore elect a leader without it."""
+    return voters - remembering > voters // 2

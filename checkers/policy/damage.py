@@ -1,0 +1,85 @@
+"""What forced and catastrophic faults have destroyed, as far as the history shows it."""
+
+from typing import Any, NamedTuple
+
+from fencepost.checkers.core.observations import METADATA_LOG, DiskLost, Injected
+from fencepost.checkers.core.rule import Assumption
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import FAULT, Event
+from fencepost.histories.fault_traits import Trait, has_trait
+
+_METADATA_FILES = (METADATA_LOG, "zookeeper-log", "zookeeper-snapshot")
+_EPOCH_FILES = ("quorum-state", "zookeeper-accepted-epoch", "zookeeper-current-epoch")
+
+
+class ForcedLosses:
+    """The disk losses that forced faults caused. A fault is forced if the user wrote it (`asked` in its event)."""
+
+    def __init__(self, header: dict[str, Any]) -> None:
+        self.consumes = frozenset({*header.get("asked", ()), *header.get("beyond", ()), "disk-lost"})
+        #: index of a `disk-lost` -> the forced fault that caused it and also destroyed synced data
+        self.faults: dict[int, str] = {}
+        #: node -> the last fault that hit it, if that was forced, and the indexes of its losses since
+        self._hit: dict[int, tuple[str, list[int]]] = {}
+
+    def take(self, event: Event) -> None:
+        """Learn from an event of `consumes`."""
+        if event.type == FAULT and event.error is None:
+            fault = Injected(event)
+            for node in fault.nodes:
+                self._hit.pop(node, None)
+                if fault.asked:
+                    self._hit[node] = (f"{event.f} at {seconds(event.time_us)}", [])
+        elif event.f == "disk-lost" and event.node in self._hit:
+            description, losses = self._hit[event.node]
+            losses.append(event.index)
+            if DiskLost(event).wiped:
+                # A host that is replaced first loses power, and with it the unsynced data.
+                self.faults.update(dict.fromkeys(losses, description))
+
+
+class Destruction(NamedTuple):
+    """When an assumption first stopped holding, and the fault that did it."""
+
+    time_us: int
+    fault: str
+
+
+class Catastrophes:
+    """The assumptions that catastrophic faults (`beyond` in their events) have destroyed.
+
+    A fault that destroys nothing durable changes nothing: a quorum that loses power keeps what it has committed.
+    """
+
+    def __init__(self, header: dict[str, Any]) -> None:
+        self.consumes = frozenset({*header.get("beyond", ()), "disk-lost"})
+        self.destroyed: dict[Assumption, Destruction] = {}
+        #: node -> the last catastrophic fault that hit it
+        self._hit: dict[int, str] = {}
+        #: The nodes whose latest fault was catastrophic.
+        self._just_hit: dict[int, None] = {}
+
+    def take(self, event: Event) -> None:
+        """Learn from an event of `consumes`."""
+        if event.type == FAULT and event.error is None:
+            self._take_fault(event)
+        elif event.f == "disk-lost" and event.node in self._hit:
+            self._take_loss(event, Destruction(event.time_us, self._hit[event.node]))
+
+    def _take_fault(self, event: Event) -> None:
+        fault = Injected(event)
+        for node in fault.nodes:
+            self._just_hit.pop(node, None)
+            if fault.beyond:
+                self._hit[node], self._just_hit[node] = f"{event.f} of node {node}", None
+                if has_trait(event.f, Trait.MOVES_CLOCK):
+                    self.destroyed.setdefault(Assumption.TIME, Destruction(event.time_us, self._hit[node]))
+
+    def _take_loss(self, event: Event, destruction: Destruction) -> None:
+        file, loss = (event.key or "").partition("/")[0], DiskLost(event)
+        was_synced = loss.wiped or loss.damaged
+        if file in _METADATA_FILES:
+            if was_synced:
+                self.destroyed.setdefault(Assumption.METADATA, destruction)
+        elif file not in _EPOCH_FILES and (was_synced or event.node in self._just_hit):
+            self.destroyed.setdefault(Assumption.RECORDS, destruction)

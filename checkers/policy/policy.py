@@ -1,0 +1,95 @@
+"""The policy: one ordered list of steps that decides whether a finding is a violation or an expected loss.
+
+A finding is a violation unless a step says otherwise. Each step may overrule the steps before it.
+"""
+
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from fencepost.checkers.core.rule import Assumption
+from fencepost.checkers.policy.causes import CATASTROPHE, Cause, Reason
+from fencepost.checkers.policy.damage import Catastrophes, ForcedLosses
+from fencepost.histories.event import Event
+
+
+class Finding(NamedTuple):
+    """What the policy needs to know of a finding. events: the indexes of all events that show it."""
+
+    cause: Cause
+    assumes: tuple[Assumption, ...] = ()
+    time_us: int = 0
+    events: tuple[int, ...] = ()
+
+
+class Decision(NamedTuple):
+    """reason: why the finding is an expected loss; None for a violation. before, after: sentences for its message."""
+
+    reason: Reason | None = None
+    before: str = ""
+    after: str = ""
+
+
+class Policy:
+    """Decides about the findings of one history. It must get the events of `consumes` before the checkers do."""
+
+    def __init__(self, header: dict[str, Any]) -> None:
+        self.accepts_losses_by_design: bool = header.get("excuses", True)
+        self.forced = ForcedLosses(header)
+        self.catastrophes = Catastrophes(header)
+        self.consumes = self.forced.consumes | self.catastrophes.consumes
+
+    def take(self, event: Event) -> None:
+        """Learn what faults have destroyed."""
+        for damage in (self.forced, self.catastrophes):
+            if event.f in damage.consumes:
+                damage.take(event)
+
+    def decide(self, finding: Finding) -> Decision:
+        """Apply `STEPS` in their order."""
+        decision = Decision()
+        for step in STEPS:
+            decision = step(self, finding, decision) or decision
+        return decision
+
+    def tolerates(self, cause: Cause) -> bool:
+        """Whether the cause alone makes a loss expected, whichever fault led to it."""
+        return self.decide(Finding(cause)).reason is not None
+
+
+def _known_reason(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
+    """A finding whose cause is one of the known reasons is an expected loss."""
+    return Decision(finding.cause.reason)
+
+
+def _no_excuses(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
+    """With `--no-excuses`, a loss that Kafka accepts by design is a violation."""
+    if decision.reason is None or not decision.reason.is_by_design or policy.accepts_losses_by_design:
+        return None
+    return Decision(after="This is a violation because of --no-excuses.")
+
+
+def _permitting_setting(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
+    """A loss that a setting permits is a violation, and the message names the setting."""
+    setting = finding.cause.setting
+    return None if setting is None else Decision(before=f"The setting {setting} permits this loss.")
+
+
+def _forced_fault(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
+    """If a fault that you wrote destroyed synced data, the resulting loss is a violation, and names that fault."""
+    faults = policy.forced.faults
+    fault = next((faults[index] for index in finding.events if index in faults), None)
+    if decision.reason is None or fault is None:
+        return None
+    return Decision(after=f"This is a violation because the schedule asks for the fault that did it, {fault}.")
+
+
+def _catastrophic_fault(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:
+    """After a catastrophic fault has destroyed what a rule assumes, its violations are expected losses."""
+    destroyed = policy.catastrophes.destroyed
+    is_void = any(each in destroyed and destroyed[each].time_us <= finding.time_us for each in finding.assumes)
+    return decision._replace(reason=CATASTROPHE) if is_void and decision.reason is None else None
+
+
+#: A step returns None to keep the decision. The reference shows these docstrings.
+STEPS: tuple[Callable[[Policy, Finding, Decision], Decision | None], ...] = (
+    _known_reason, _no_excuses, _permitting_setting, _forced_fault, _catastrophic_fault)

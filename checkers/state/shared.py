@@ -1,0 +1,57 @@
+"""The state that all checkers share. The suite updates it once for each event, before any checker gets that event."""
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from fencepost.checkers.policy.policy import Policy
+from fencepost.checkers.state.ensemble import Ensemble
+from fencepost.checkers.state.fault_windows import FaultWindows
+from fencepost.checkers.state.ledger import Ledger
+from fencepost.checkers.state.metadata_view import MetadataView
+from fencepost.checkers.state.offline_replicas import OfflineReplicas
+from fencepost.checkers.state.voters import VoterSets
+from fencepost.histories.event import Event
+
+
+class SharedState:
+    """What the history has shown so far. Read the parts through this object each time, and do not change them.
+
+    metadata: the committed brokers, topics and partitions. voters: the voters of the metadata quorum.
+    ledger: the replicas' logs, and the committed and lost records. faults: since when no fault affects a node.
+    offline: the replicas in failed log directories. ensemble: ZooKeeper's leader and sessions.
+
+    A part that fails on an event is removed. Each checker that reads it afterwards fails too, and so ends as UNKNOWN.
+    """
+
+    def __init__(self, header: dict[str, Any], policy: Policy) -> None:
+        self.policy = policy
+        self.metadata = MetadataView(header)
+        self.voters = VoterSets(header)
+        self.ledger = Ledger(header, self.metadata, policy, self.voters.can_change)
+        self.faults = FaultWindows(self.voters)
+        self.offline = OfflineReplicas()
+        self.ensemble = Ensemble()
+        self._failures: dict[str, str] = {}
+
+    def updates(self, name: str, is_fault: bool) -> list[tuple[str, Callable[[Event], object]]]:
+        """The parts that learn from events of this name, in order, each with the method to call."""
+        parts = [(part, getattr(self, part)) for part in _PARTS if part not in self._failures]
+        return [(part, each.take) for part, each in parts
+                if (part in _TAKE_FAULTS if is_fault else name in each.CONSUMES)]
+
+    def remove(self, part: str, failure: str) -> None:
+        """Remove a part that has failed, and the parts that are built on it."""
+        for each in (part, *_BUILT_ON.get(part, ())):
+            self._failures.setdefault(each, failure)
+            vars(self).pop(each, None)
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name):
+            failure = vars(self).get("_failures", {}).get(name)
+            raise AttributeError(name) if failure is None else LookupError(f"the shared state ({name}) {failure}")
+
+
+_PARTS = ("metadata", "voters", "ledger", "faults", "offline", "ensemble")
+_TAKE_FAULTS = ("faults", "offline")
+_BUILT_ON = {"metadata": ("ledger",), "voters": ("faults",)}

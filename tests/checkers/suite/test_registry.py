@@ -1,0 +1,77 @@
+"""The registry has every checker and every rule, and each rule has a text of its own."""
+
+import pkgutil
+from collections import Counter
+from importlib import import_module
+
+import pytest
+
+from fencepost.checkers import kafka
+from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, Rule
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.suite.checker_set import CheckerSet
+from fencepost.checkers.suite.registry import CHECKERS, RULES, find_rule
+from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, FAULT_EVENTS, OBSERVATIONS, OPERATIONS
+from fencepost.model.bugs.catalogue import all_bugs
+from fencepost.nemesis.kinds import KINDS
+
+DEFINED = [
+    value for module in pkgutil.walk_packages(kafka.__path__, f"{kafka.__name__}.")
+    for value in vars(import_module(module.name)).values()]
+NODES = {"voters": [101], "controllers": [101], "zookeepers": [201], "brokers": [1], "principals": ["User:a"]}
+
+
+def test_every_checker_is_registered():
+    named = {value for value in DEFINED if isinstance(value, type) and issubclass(value, BaseChecker) and value.name}
+    missing = [each.__name__ for each in named if each not in CHECKERS and (each.rules or not each.__subclasses__())]
+    assert not missing, "add them to CHECKERS in checkers/suite/registry.py"
+
+
+def test_every_rule_belongs_to_a_checker():
+    missing = {value.name for value in DEFINED if isinstance(value, Rule) and value not in RULES}
+    assert not missing, "add them to the `rules` of their checker"
+
+
+def test_each_rule_has_one_sentence_of_its_own():
+    assert len({rule.statement for rule in RULES}) == len(RULES)
+    assert [rule.name for rule in RULES if not rule.statement.endswith(".") or ". " in rule.statement] == []
+
+
+def test_only_the_rules_of_both_kinds_of_log_share_a_name():
+    shared = {name for name, count in Counter(rule.name for rule in RULES).items() if count > 1}
+    assert shared == {"LeaderCompleteness", "LogMatching", "MonotonicHighWatermark"}
+
+
+@pytest.mark.parametrize("mode", [*KAFKA_MODES, ENSEMBLE])
+def test_each_rule_of_a_mode_has_a_checker_in_that_mode(mode):
+    suites = [CheckerSet({**NODES, "mode": mode, **target}) for target in ({}, {"target": "kafka"})]
+    checked = {rule for suite in suites for checker in suite.checkers for rule in checker.rules}
+    assert [rule.name for rule in RULES if mode in rule.modes and rule not in checked] == []
+
+
+@pytest.mark.parametrize("mode", [*KAFKA_MODES, ENSEMBLE])
+def test_results_have_unique_names_and_checkers_consume_known_events(mode):
+    suite = CheckerSet({**NODES, "mode": mode})
+    known = {*OBSERVATIONS, *OPERATIONS, *ENSEMBLE_OPERATIONS, *FAULT_EVENTS, *KINDS}
+    assert [checker.name for checker in suite.checkers if not (checker.consumes or set()) <= known] == []
+    names = [result.checker for result in suite.finish()]
+    assert len(names) == len(set(names))
+
+
+def test_the_rules_that_catch_a_known_bug_are_rules_of_its_mode():
+    unknown = [
+        (bug.bug_id, name) for bug in all_bugs().values() for name in (*bug.rules, *bug.also)
+        if not any(rule.name == name and (bug.mode in rule.modes or bug.mode not in KAFKA_MODES) for rule in RULES)]
+    assert unknown == []
+
+
+@pytest.mark.parametrize(("name", "checker", "words"), [
+    ("LogMatching", "replication", "replicas of a partition"), ("LogMatching", "raft-log", "Metadata logs"),
+    ("NoAckedRecordLost", "read-logs", "acknowledged record"), ("VoteOncePerEpoch", None, "at most one candidate"),
+    ("EventuallyLeaderElected", "liveness-in-zookeeper", "ZooKeeper servers")])
+def test_a_rule_is_found_by_its_name_and_its_checker(name, checker, words):
+    assert words in find_rule(name, checker).statement
+
+
+def test_no_rule_is_found_if_there_is_none_or_two_could_be_meant():
+    assert (find_rule("NoSuchRule"), find_rule("LogMatching")) == (None, None)

@@ -1,0 +1,27 @@
+"""Runs chosen checkers on a history that a test has written."""
+
+from collections.abc import Iterable
+from typing import Any
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.suite.checker_set import run_checkers
+from fencepost.histories.event import Event
+
+
+def results_of(header: dict[str, Any], events: Iterable[Event], *checkers: type[BaseChecker]) -> list[Result]:
+    """The results of the checkers. Fails the test if one of them crashed."""
+    results = run_checkers(header, events, checkers)
+    assert not [result.notes for result in results if result.crashed]
+    return results
+
+
+def result_of(header: dict[str, Any], events: Iterable[Event], checker: type[BaseChecker]) -> Result:
+    """The result of one checker."""
+    (result,) = results_of(header, events, checker)
+    return result
+
+
+def broken_rules(header: dict[str, Any], events: Iterable[Event], *checkers: type[BaseChecker]) -> list[str]:
+    """The rule of each violation that the checkers report."""
+    return [violation.rule for result in results_of(header, events, *checkers) for violation in result.violations]
