@@ -89,12 +89,12 @@ def _oldest(operations: list[Operation], model: Model, longest: int, unit: int, 
     by_key: dict[Hashable, list[Operation]] = {}
     for operation in operations:
         by_key.setdefault(operation.key, []).append(operation)
-    for key, _ in _decided(operations, model, budget).deaths:
+    for key, _ in _decided(operations, model, budget).counterexamples:
         # Most keys satisfy the bound of the earlier keys, so try that first.
         low, high, middle = oldest, longest, oldest
         while low < high:
             budget.spend(0)
-            if _decided(within(by_key[key], middle, unit), model, budget).deaths:
+            if _decided(within(by_key[key], middle, unit), model, budget).counterexamples:
                 low = middle + 1
             else:
                 high = middle
@@ -113,14 +113,14 @@ def _decided(operations: list[Operation], model: Model, budget: Budget) -> Analy
 def _anomalies(analysis: Analysis, calls: Sequence[Call], staleness: int | None) -> list[Anomaly]:
     anomalies = []
     indexes: dict[tuple[Hashable, int | None], list[int]] = {}
-    for call in calls if analysis.deaths else ():
+    for call in calls if analysis.counterexamples else ():
         indexes.setdefault((call.process, call.ret), []).append(call.index)
-    for key, death in analysis.deaths:
+    for key, counterexample in analysis.counterexamples:
         words = f"is older than {staleness}" if staleness is not None else "is impossible with any staleness"
         where = "" if key is None else f"key {key!r}: "
-        culprit = next((operation for operation in (death.operation, *reversed(death.related))
-                        if operation.f in _READS), death.operation)
-        reasons = "; ".join(death.reasons)
+        culprit = next((operation for operation in (counterexample.operation, *reversed(counterexample.related))
+                        if operation.f in _READS), counterexample.operation)
+        reasons = "; ".join(counterexample.reasons)
         returned = None if culprit.ret is None else calls[0].clock.time(culprit.ret)
         message = (f"{where}{culprit.words()} by process {culprit.process}, returned at {returned}, {words}: "
                    f"{reasons}")
