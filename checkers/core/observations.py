@@ -5,7 +5,7 @@ a required field that the event lacks raises AttributeError, so the verdict is U
 """
 
 from collections.abc import Sequence
-from typing import ClassVar
+from typing import Any, ClassVar
 
 from fencepost.histories.event import Event
 
@@ -25,6 +25,26 @@ class Reader:
         self.__dict__ = event.value or {}
 
 
+class Epochs:
+    """The epochs of an event, for events that must have the epoch that is read."""
+
+    leader_epoch: int
+    partition_epoch: int
+    broker_epoch: int
+    controller_epoch: int
+    coordinator_epoch: int
+    generation: int
+
+    def __init__(self, event: Event) -> None:
+        self.__dict__ = event.epochs or {}
+
+
+class OptionalEpochs(Epochs):
+    """The epochs of an event. One that it lacks reads as -1, as in Kafka's protocol."""
+
+    leader_epoch = partition_epoch = broker_epoch = controller_epoch = coordinator_epoch = generation = -1
+
+
 class Injected(Reader):
     """A fault that the nemesis injected. fault: its index in the schedule."""
 
@@ -42,3 +62,121 @@ class DiskLost(Reader):
     from_offset: int
     wiped: bool = False
     damaged: bool = False
+
+
+# --- partitions -------------------------------------------------------------------------------------------------------
+
+
+class ReplicaEvent(Reader):
+    """Any observation of a replica. The event's key is the topic-partition."""
+
+    reads: ClassVar[tuple[str, ...]] = ("log-opened", "log-append", "log-truncate", "leader-start", "follower-start")
+    topic_id: str
+
+
+class LogAppend(ReplicaEvent):
+    """A replica appended records. role: `leader` or `follower`."""
+
+    reads = ("log-append",)
+    base_offset: int
+    records: Sequence[str]
+    role: str | None = None
+
+
+class LeaderStarted(ReplicaEvent):
+    """A replica became the leader. min_isr: the effective min.insync.replicas."""
+
+    reads = ("leader-start",)
+    isr: Sequence[int]
+    high_watermark: int
+    end_offset: int
+    min_isr: int | None = None
+
+
+class HighWatermark(ReplicaEvent):
+    """The high watermark of a replica moved. Only a leader reports its ISRs and its minimum."""
+
+    reads = ("high-watermark",)
+    high_watermark: int
+    role: str | None = None
+    isr: Sequence[int] | None = None
+    maximal_isr: Sequence[int] | None = None
+    min_isr: int | None = None
+
+
+class IsrChange(ReplicaEvent):
+    """A leader proposed an ISR, or learned of a committed one. maximal_isr includes the pending changes."""
+
+    reads = ("isr-proposed", "isr-changed")
+    isr: Sequence[int]
+    maximal_isr: Sequence[int]
+
+
+class ProduceAnswered(ReplicaEvent):
+    """A leader responded to a produce request."""
+
+    reads = ("produce-answered",)
+    base_offset: int
+    end_offset: int
+    records: Sequence[str]
+    acks: int = ACKS_ALL
+
+
+# --- metadata ---------------------------------------------------------------------------------------------------------
+
+
+class MetadataApplied(Reader):
+    """A node applied committed metadata. role: `controller` or `broker`. records: (offset, type, fields) each.
+
+    Only controllers and ZooKeeper servers list the records.
+    """
+
+    reads = ("metadata-applied",)
+    end_offset: int
+    digest: str
+    role: str
+    records: Sequence[tuple[int, str, dict[str, Any]]] = ()
+
+
+class RaftState(Reader):
+    """A Raft replica entered a state, such as `leader`, `follower` or `candidate`."""
+
+    reads = ("raft-state",)
+    state: str
+    leader: int | None = None
+
+
+class RaftAppend(Reader):
+    """A voter appended batches to its metadata log. entries: (base offset, epoch, digest, number of records) each."""
+
+    reads = ("raft-append",)
+    entries: Sequence[tuple[int, int, str, int]]
+
+
+class RaftHighWatermark(Reader):
+    """The high watermark of a voter's metadata log moved."""
+
+    reads = ("raft-high-watermark",)
+    high_watermark: int
+    state: str
+    synced_end_offset: int | None = None
+
+
+class AlterPartition(Reader):
+    """The controller responded to a leader's ISR proposal. unchanged: the partition already had this ISR."""
+
+    reads = ("alter-partition",)
+    broker: int
+    isr: Sequence[int]
+    broker_epochs: Sequence[int | None] | None = None
+    unchanged: bool = False
+
+
+class Authorised(Reader):
+    """A broker allowed or denied a request, using the ACLs up to `metadata_offset`."""
+
+    reads = ("authorised",)
+    principal: str
+    operation: str
+    allowed: bool
+    metadata_offset: int
