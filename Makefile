@@ -91,7 +91,7 @@ $(BIN)/python:
 	echo "$$python -m venv $(VENV)"; "$$python" -m venv $(VENV)
 
 # What is compiled is built with the package (and again when its sources change); without a compiler it is left out.
-NATIVE := $(wildcard checkers/linearizability/native/*.[ch] harness/real/*.c)
+NATIVE := $(wildcard checkers/linearizability/native/*.[ch] harness/real/hosts/*.c)
 PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check
 INSTALL = $(PIP) --no-build-isolation --no-deps -e .
 

@@ -1,8 +1,8 @@
-"""What of the build depends on the checkout: where the packages are, and what is compiled, which is optional: the
-search, and on Linux what hinders real servers.
+"""The parts of the build that depend on the checkout: the locations of the packages, and the optional C extensions.
 
-Git on Windows and some archives do not make the symbolic links in src/fencepost. The folders are then taken from where
-they lead to, so that such a checkout installs the same.
+The extensions are the linearizability search and, on Linux, the library that is preloaded into real servers.
+Git on Windows and some archives do not create the symbolic links in src/fencepost. The packages are then taken from the
+links' targets, so that such a checkout installs the same files.
 """
 
 import sys
@@ -16,7 +16,7 @@ SOURCE = Path("src/fencepost")
 unlinked = [folder for folder in FOLDERS if not (SOURCE / folder).is_dir()]
 below = find_namespace_packages(include=[pattern for folder in unlinked for pattern in (folder, f"{folder}.*")])
 native = Path("" if "checkers" in unlinked else SOURCE, "checkers/linearizability/native")
-hindrances = Path("" if "harness" in unlinked else SOURCE, "harness/real/hindrances.c")
+preload = Path("" if "harness" in unlinked else SOURCE, "harness/real/hosts/preload.c")
 
 setup(
     packages=[*find_namespace_packages("src"), *(f"fencepost.{package}" for package in below)],
@@ -26,7 +26,7 @@ setup(
             "fencepost.checkers.linearizability._search",
             sources=sorted(path.as_posix() for path in native.glob("*.c")),
             depends=sorted(path.as_posix() for path in native.glob("*.h")), optional=True),
-        *([Extension("fencepost.harness.real._hindrances", sources=[hindrances.as_posix()], libraries=["dl"],
+        *([Extension("fencepost.harness.real.hosts._preload", sources=[preload.as_posix()], libraries=["dl"],
                      optional=True)] if sys.platform == "linux" else []),
     ],
 )

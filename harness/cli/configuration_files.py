@@ -71,9 +71,9 @@ def describe_cluster(options: dict[str, Any]) -> Description:
 def _running_cluster(bootstrap_server: str, command_config: Path | None) -> Description:
     if find_spec("kafka") is None:
         raise InputError("--bootstrap-server needs kafka-python, which is not installed; pip install 'fencepost[real]'")
+    from fencepost.harness.cluster_files.command_config import read_command_config
     from fencepost.harness.cluster_files.live import read_running_cluster
-    from fencepost.harness.real.kafka.access import addresses
-    from fencepost.harness.real.kafka.command_config import read_command_config
+    from fencepost.harness.real.kafka.connection.bootstrap import addresses
     from fencepost.harness.terminal.progress import Progress
 
     security = {} if command_config is None else read_command_config(command_config)

@@ -18,10 +18,10 @@ from kafka.protocol.metadata import ApiVersionsRequest, MetadataRequest
 from fencepost.harness.cluster_files.description import ASSUMED, RACK, Description, counted_nodes, values_of
 from fencepost.harness.cluster_files.running import Reported, broker_properties, reported_topic_settings
 from fencepost.harness.cluster_files.topics import MIN_ISR, Partition, Topic, usual_replicas
-from fencepost.harness.real.deadlines import within
-from fencepost.harness.real.kafka.access import connect
-from fencepost.harness.real.kafka.answers import FAILURES, name_of
-from fencepost.harness.real.kafka.connector import Connector, api_keys, send
+from fencepost.harness.real.kafka.connection.bootstrap import connect
+from fencepost.harness.real.kafka.connection.connector import Connector, api_keys, send
+from fencepost.harness.real.kafka.connection.failures import FAILURES, name_of
+from fencepost.harness.real.system.deadlines import within
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC

@@ -1,9 +1,9 @@
-"""Could the model have done this? A stored run on real servers, compared with the model under the same faults.
+"""Compares a stored run on real Kafka with the model under the same faults.
 
-    real = read_real_run(Path("store/real-kafka-5"))             # real_run: the run, and the spec that plays it again
-    played = [facts(real.spec_for(seed)) for seed in range(20)]  # playing: the model's, by seed; `play` takes many
-    compare(real.facts, played, tolerance)                       # comparison: what agrees, and what falls outside
+    real = read_real_run(Path("store/real-kafka-5"))         # real_run: the history, and a spec for the model
+    simulated = simulate(real.spec, seeds, jobs, progress)   # simulation: the model's facts for each seed
+    compare(real, facts(real.events, real.faults), simulated)
 
-A model's latencies are drawn, so it is played with several seeds. What is compared is known of real servers, too:
-what clients were answered, who had which role, and when clients were served again (`facts`).
+The model's latencies are random, so it runs with several seeds. Only `facts` that can be seen on real servers are
+compared: the clients' errors, the sequences of leaders, and recovery times.
 """

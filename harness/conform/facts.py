@@ -1,17 +1,16 @@
-"""What a history tells of a run that real servers and the model can be compared by.
+"""Extracts from a history the facts by which real servers and the model can be compared.
 
-*Answers*: how often clients got which error, by operation. That nobody served a client in time is left out, whatever
-its library calls it: a time-out (the broker's runs out with the client's), a lost connection, nothing sent, no such
-topic known to write to. That is a matter of time, and recoveries tell it.
+*Answers*: how often clients got each error, by operation. Errors that only mean "not served in time" are left out,
+because recovery times cover them: timeouts, lost connections, unsent requests, and unknown topics at the producer.
 
-*Roles*: who controlled the cluster, led the ensemble and each partition. After each fault, up to the next one or the
-heal, a role took a course such as (struck, A, struck). Example: the leader of orders-0 is killed, broker A leads, and
-the first one leads again once it is preferred. Who had a role for less than `UNSEEN_US` was not seen in it: real
-servers are only asked now and then. So a moment before and after the next fault cannot be told apart, either, and a
-role may have several courses.
+*Roles*: which node was the controller, ZooKeeper's leader, and each partition's leader. From each fault to the next one
+or the heal, a role has a succession of holders, such as (faulted, A, faulted): the leader is killed, broker A leads,
+and the preferred leader returns. Real servers are only polled, so a holder is ignored if it lasted less than
+`POLLING_DELAY_US`. For the same reason the end of the interval is uncertain, and a role may have several possible
+successions.
 
-*Recoveries*: how long after each fault it took until another had the struck node's role, and how long clients then
-waited for a write with acks=all to each partition, and for each group.
+*Recovery times*: how long after each fault another node took over the faulted node's role, and how long clients waited
+for a write with acks=all to each partition, and for each group.
 """
 
 from collections import Counter
@@ -26,46 +25,46 @@ from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
 from fencepost.model.protocol import errors
 
 _NOT_SERVED = (errors.TIMED_OUT, errors.REQUEST_TIMED_OUT, errors.DISCONNECTED, errors.NEVER_SENT)
-UNSEEN_US = 1_000_000
+POLLING_DELAY_US = 1_000_000
 CONTROLLER, ENSEMBLE, LEADERS, WRITES, GROUPS = "controller", "ZooKeeper's leader", "leaders", "acks=all", "groups"
 _TOPICS = (*TOPICS, OFFSETS_TOPIC)
-_OF_GROUPS = ("commit-offsets", "fetch-offsets", "subscribe", "final-offsets")
+_GROUP_OPERATIONS = ("commit-offsets", "fetch-offsets", "subscribe", "final-offsets")
 
-#: Who had a role, one after the other: `struck`, or letters for all others.
-Course = tuple[str, ...]
+#: A role's holders in order: `faulted` for a node that the fault hit, and letters for the others.
+Succession = tuple[str, ...]
 
 
 @dataclass(slots=True)
 class After:
-    """What followed a fault; nothing if it was skipped.
+    """What followed a fault; empty if the fault was skipped.
 
-    courses: (role, whether a struck node had it) -> of each such role, such as each partition's leader, all courses
-    that it may have taken. recoveries_us: by what was away.
+    successions: (kind of role, whether a faulted node held it) -> the possible successions of each such role.
+    recoveries_us: by role or service.
     """
 
-    courses: dict[tuple[str, bool], list[set[Course]]] = field(default_factory=dict)
+    successions: dict[tuple[str, bool], list[set[Succession]]] = field(default_factory=dict)
     recoveries_us: dict[str, int] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
 class Facts:
-    """See the module. answers: operation -> error or `ok` -> how often. after: of each fault, in their order."""
+    """answers: operation -> error or `ok` -> count. after: what followed each fault, in order."""
 
     answers: dict[str, Counter[str]]
     after: list[After]
 
 
-def facts(events: Sequence[Event], struck: Sequence[Event]) -> Facts:
-    """The facts of a whole history. struck: the events of the faults that are to be followed, in order."""
-    roles, asked = roles_in(events), _asked(events)
+def facts(events: Sequence[Event], faults: Sequence[Event]) -> Facts:
+    """Return the facts of a whole history. faults: the events of the faults to follow, in order."""
+    roles, asked = roles_in(events), _requests(events)
     heal_us = next(event.time_us for event in events if event.f == "heal")
-    ends_us = [*(event.time_us for event in struck[1:]), heal_us]
+    ends_us = [*(event.time_us for event in faults[1:]), heal_us]
     return Facts(_answers(events), [
-        _after(event, end_us, roles, asked) for event, end_us in zip(struck, ends_us, strict=False)])
+        _after(event, end_us, roles, asked) for event, end_us in zip(faults, ends_us, strict=False)])
 
 
-def struck_nodes(event: Event) -> set[int]:
-    """Whom a fault struck; nobody in particular where it concerns links between many."""
+def faulted_nodes(event: Event) -> set[int]:
+    """Return the nodes that a fault hit. A fault on many links may have none."""
     return set(event.value.get("nodes", ())) if event.node is None else {event.node}
 
 
@@ -82,7 +81,7 @@ def _answers(events: Iterable[Event]) -> dict[str, Counter[str]]:
 
 
 def answer_of(event: Event) -> str | None:
-    """What a client was answered, `ok` or an error; None where nobody served it, and for events of another kind."""
+    """Return `ok` or the error of a client's completion; None if it was not served in time, and for other events."""
     if event.type not in COMPLETIONS or not _is_client(event):
         return None
     if event.type == OK:
@@ -97,12 +96,12 @@ def _is_client(event: Event) -> bool:
 
 # --- roles ------------------------------------------------------------------------------------------------------------
 
-#: Of each role (`CONTROLLER`, `ENSEMBLE`, a topic-partition), who has it from when on.
+#: Role (`CONTROLLER`, `ENSEMBLE` or a partition) -> (since when, node) of each holder.
 Roles = dict[str, list[tuple[int, int]]]
 
 
 def roles_in(events: Iterable[Event]) -> Roles:
-    """Who had which role, as far as it was seen."""
+    """Return the observed holders of each role."""
     roles: Roles = {}
     epochs: dict[str, tuple[Any, int]] = {}
     for event in events:
@@ -118,7 +117,7 @@ def roles_in(events: Iterable[Event]) -> Roles:
 
 
 def _taken(event: Event) -> tuple[str, Any, int] | None:
-    """Which role the event's node has taken, of which topic by its id, and in which epoch."""
+    """Return the role that the event's node has taken, the topic's id if any, and the epoch."""
     epochs = event.epochs or {}
     if event.f == "controller-claimed":
         return CONTROLLER, None, epochs["controller_epoch"]
@@ -132,48 +131,48 @@ def _taken(event: Event) -> tuple[str, Any, int] | None:
 
 
 def _seen(holders: list[tuple[int, int]]) -> list[tuple[int, int]]:
-    """Without those that nobody would have seen, and without repetitions."""
+    """Remove repetitions, and holders that were too brief to be seen by polling."""
     seen: list[tuple[int, int]] = []
     for place, (time_us, node) in enumerate(holders):
         is_last = place + 1 == len(holders)
-        if (is_last or holders[place + 1][0] - time_us >= UNSEEN_US) and (not seen or seen[-1][1] != node):
+        if (is_last or holders[place + 1][0] - time_us >= POLLING_DELAY_US) and (not seen or seen[-1][1] != node):
             seen.append((time_us, node))
     return seen
 
 
 def holder_at(holders: list[tuple[int, int]], time_us: int) -> int | None:
-    """Who had a role at that time; None before anybody was seen in it."""
+    """Return the role's holder at that time, or None before the first was observed."""
     return next((node for since_us, node in reversed(holders) if since_us <= time_us), None)
 
 
-def _courses(holders: list[tuple[int, int]], begin_us: int, end_us: int, struck: set[int]) -> set[Course]:
-    """Every course that the role may have taken from `begin_us` on, if the end is not known to the moment."""
-    return {_course(holders, begin_us, until_us, struck)
-            for until_us in (max(begin_us, end_us - UNSEEN_US), end_us, end_us + UNSEEN_US)}
+def _successions(holders: list[tuple[int, int]], begin_us: int, end_us: int, faulted: set[int]) -> set[Succession]:
+    """Return the role's possible successions from `begin_us` on, given that `end_us` is uncertain."""
+    return {_succession(holders, begin_us, until_us, faulted)
+            for until_us in (max(begin_us, end_us - POLLING_DELAY_US), end_us, end_us + POLLING_DELAY_US)}
 
 
-def _course(holders: list[tuple[int, int]], begin_us: int, end_us: int, struck: set[int]) -> Course:
+def _succession(holders: list[tuple[int, int]], begin_us: int, end_us: int, faulted: set[int]) -> Succession:
     nodes = [holder_at(holders, begin_us), *(node for time_us, node in holders if begin_us < time_us <= end_us)]
-    others = [node for node in dict.fromkeys(nodes) if node not in struck]
-    return tuple("struck" if node in struck else "ABCDEFGHIJ"[others.index(node) % 10] for node in nodes)
+    others = [node for node in dict.fromkeys(nodes) if node not in faulted]
+    return tuple("faulted" if node in faulted else "ABCDEFGHIJ"[others.index(node) % 10] for node in nodes)
 
 
 # --- recoveries -------------------------------------------------------------------------------------------------------
 
-#: What clients need -> of each time that one asked for it: when, when that was over, and whether it was served.
-_Asked = dict[tuple[str, str], list[tuple[int, int, bool]]]
+#: (service, key) -> (start, end, whether it succeeded) of each request.
+_Requests = dict[tuple[str, str], list[tuple[int, int, bool]]]
 
 
-def _asked(events: Iterable[Event]) -> _Asked:
-    asked: _Asked = {}
+def _requests(events: Iterable[Event]) -> _Requests:
+    asked: _Requests = {}
     since_us: dict[int | None, int] = {}
     for event in events:
         if event.type == INVOKE:
             since_us[event.process] = event.time_us
         elif event.type in COMPLETIONS and _is_client(event) and event.key is not None:
-            # Other topics come and go: a write to one that is not there waits for no recovery.
+            # Other topics are created and deleted, so a failed write to them is no outage.
             is_write = event.f == "produce" and event.value["acks"] == -1 and event.key.rpartition("-")[0] in TOPICS
-            what = GROUPS if event.f in _OF_GROUPS else WRITES if is_write else None
+            what = GROUPS if event.f in _GROUP_OPERATIONS else WRITES if is_write else None
             if what is not None:
                 asked.setdefault((what, event.key), []).append(
                     (since_us[event.process], event.time_us, event.type == OK))
@@ -181,8 +180,11 @@ def _asked(events: Iterable[Event]) -> _Asked:
 
 
 def _waited_us(asked: list[tuple[int, int, bool]], begin_us: int) -> int | None:
-    """From the first who asked after the beginning to the last who was not served before somebody was; if there was
-    none of these, for as long as the first who was served waited. None if nobody was."""
+    """Return how long clients waited after `begin_us`, or None if no request succeeded.
+
+    This is the time from the first request to the last failure before the first success, and at least the latency of
+    that success.
+    """
     later = [one for one in asked if one[0] >= begin_us]
     served = min(((until_us, since_us) for since_us, until_us, is_served in later if is_served), default=None)
     if served is None:
@@ -191,19 +193,19 @@ def _waited_us(asked: list[tuple[int, int, bool]], begin_us: int) -> int | None:
     return max([served[0] - served[1], *(until_us - min(before)[0] for _, until_us in before)])
 
 
-def _after(fault: Event, end_us: int, roles: Roles, asked: _Asked) -> After:
-    begin_us, struck, after = fault.time_us, struck_nodes(fault), After()
+def _after(fault: Event, end_us: int, roles: Roles, asked: _Requests) -> After:
+    begin_us, faulted, after = fault.time_us, faulted_nodes(fault), After()
     if fault.error is not None:
         return after
     for role, holders in roles.items():
         if holder_at(holders, begin_us) is None:
             continue
         what = role if role in (CONTROLLER, ENSEMBLE) else LEADERS
-        courses = _courses(holders, begin_us, end_us, struck)
-        is_struck = next(iter(courses))[0] == "struck"
-        after.courses.setdefault((what, is_struck), []).append(courses)
+        successions = _successions(holders, begin_us, end_us, faulted)
+        is_faulted = next(iter(successions))[0] == "faulted"
+        after.successions.setdefault((what, is_faulted), []).append(successions)
         next_us = next((time_us for time_us, _ in holders if begin_us < time_us <= end_us), None)
-        if is_struck and next_us is not None:
+        if is_faulted and next_us is not None:
             after.recoveries_us[what] = max(after.recoveries_us.get(what, 0), next_us - begin_us)
     for (what, _), times in asked.items():
         waited_us = _waited_us(times, begin_us)

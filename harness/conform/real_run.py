@@ -1,11 +1,11 @@
-"""A stored run on real servers, and the spec by which the model plays the same.
+"""Reads a stored run on real servers, and builds the spec with which the model repeats it.
 
-The model has the same nodes, settings and times, and the same operations at the same moments. Each fault that struck
-strikes when it did. In the model another node may have the struck one's role, so whom it strikes is said by the role
-for which it was meant. Of a fault that was meant for any broker, it is the role that the struck one happened to have.
-A process that ended is away until the real one answered again: Java takes its time to start, and the model does not.
+The model gets the same nodes, settings and operations, and each fault at the time at which it was injected. Another
+node may have the faulted node's role in the model, so targets are roles. A fault that targeted any broker targets the
+role that its victim had. A stopped process stays down until the real one answered again, because Java takes time to
+start.
 
-The real cluster serves when its time begins. The model starts its nodes then, so everything comes `STARTED_US` later.
+The real cluster is already serving at time 0, when the model starts its nodes. So everything comes `STARTED_US` later.
 """
 
 import itertools
@@ -17,7 +17,7 @@ from typing import Any
 
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.harness.conform.facts import CONTROLLER, ENSEMBLE, Roles, holder_at, roles_in
-from fencepost.harness.real.kafka.target import CLIENTS, known
+from fencepost.harness.real.kafka.managed.target import CLIENTS, known
 from fencepost.harness.real.zookeeper.ensemble import CONFIGURATION
 from fencepost.harness.simulation.spec import RunSpec, check_faults, check_spec
 from fencepost.harness.simulation.workload import TOPICS, Operations, membership
@@ -33,27 +33,27 @@ from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.faults import Fault
 
 STARTED_US = 10_000_000
-#: A server, when its process ended, and when it was heard of again.
-Absence = tuple[int, int, int]
-#: Faults that stop processes again and again: no length of theirs makes up for the time in which Java starts.
+#: A server, when its process ended, and when it answered again.
+Downtime = tuple[int, int, int]
+#: Faults that stop processes repeatedly. A longer duration cannot make up for Java's startup time.
 REPEATED = kinds_with(Trait.RESTARTS_REPEATEDLY)
-#: Targets that do not say which role a node has.
+#: Targets that do not name a role.
 _ANY = ("broker", "controller", "zookeeper", "client", "node")
-#: A client that asks for nothing for so many times its usual pause is waiting for an answer.
+#: A client that is silent for this multiple of its usual pause is waiting for a response.
 _WAITS = 3
 
 
 @dataclass(frozen=True, slots=True)
 class RealRun:
-    """A run that the model can play.
+    """A real run that the model can repeat.
 
-    header, events: of its history. struck: the events of the faults that struck, in order; the spec has them in the
-    same. spec: with no seed of its own.
+    header, events: of its history. faults: the events of the injected faults, in the order of the spec's faults.
+    spec: for the model; its seed is to be replaced.
     """
 
     header: dict[str, Any]
     events: list[Event]
-    struck: list[Event]
+    faults: list[Event]
     spec: RunSpec
 
 
@@ -62,21 +62,21 @@ def read_real_run(run_directory: Path) -> RealRun:
     where = run_file(run_directory, SPEC)
     stored = read_json(where)
     if not isinstance(stored, dict) or "target" not in stored:
-        raise InputError(f"{run_directory}: a run of the simulation; give one of `fencepost real kafka`, with which "
-                         "the model is to be compared")
+        raise InputError(f"{run_directory}: a run of the simulation; give a run of `fencepost real kafka`")
     if stored["target"] != "kafka":
         raise InputError(f"{run_directory}: a run of {stored['target']} alone; the model's clients are Kafka's, so "
                          "only runs of `fencepost real kafka` can be compared")
     history = read_history(run_file(run_directory, HISTORY))
     header = history.header
     if "properties" not in header:
-        raise InputError(f"{run_directory}: a run on a cluster that was there already; its settings are not known, so "
-                         "the model cannot play it")
+        raise InputError(f"{run_directory}: a run on an existing cluster; its settings are not known, so the model "
+                         "cannot repeat it")
     heal = next((event for event in history.events if event.type == FAULT and event.f == "heal"), None)
     if heal is None or not history.finished or not is_recovery_checked(header):
         raise InputError(f"{run_directory}: its history ends too early; run it again")
     faults = check_faults(stored.get("faults"), str(where))
-    struck, roles, away = _struck(history.events, len(faults)), roles_in(history.events), absences(history.events)
+    injected = _attempted_faults(history.events, len(faults))
+    roles, downtime = roles_in(history.events), downtimes(history.events)
     spec = RunSpec(
         seed=0, mode=str(header.get("mode")), profile=AS_CONFIGURED, shape=_shape(header),
         duration_us=heal.time_us + STARTED_US, properties=known(header["properties"], modelled_fields()),
@@ -84,10 +84,11 @@ def read_real_run(run_directory: Path) -> RealRun:
         zookeeper_properties=known(CONFIGURATION, zookeeper_fields()) if header.get("mode") == "zk" else {},
         producer_properties={**CLIENTS, **known(header.get("producer_properties", {}), client_fields())},
         consumer_properties=CLIENTS,
-        faults=[_again(faults[event.value["fault"]], event, header, roles, away).to_data() for event in struck],
+        faults=[_as_injected(faults[event.value["fault"]], event, header, roles, downtime).to_data()
+                for event in injected],
         workload=_workload(history.events, len(header["clients"]), heal.time_us))
     check_spec(spec, str(run_directory))
-    return RealRun(header, history.events, struck, spec)
+    return RealRun(header, history.events, injected, spec)
 
 
 def _shape(header: dict[str, Any]) -> Shape:
@@ -100,8 +101,8 @@ def _shape(header: dict[str, Any]) -> Shape:
 # --- faults -----------------------------------------------------------------------------------------------------------
 
 
-def _struck(events: Iterable[Event], faults: int) -> list[Event]:
-    """The first event of each fault that was tried. A request that failed is sent in the model, too."""
+def _attempted_faults(events: Iterable[Event], faults: int) -> list[Event]:
+    """Return the first event of each fault that was attempted. The model also sends admin requests that failed."""
     first: dict[int, Event] = {}
     for event in events:
         if event.type == FAULT and isinstance(event.value, dict) and (event.error is None or "target" in event.value):
@@ -111,22 +112,24 @@ def _struck(events: Iterable[Event], faults: int) -> list[Event]:
     return list(first.values())
 
 
-def _again(fault: Fault, event: Event, header: dict[str, Any], roles: Roles, away: Iterable[Absence]) -> Fault:
-    """The fault as it struck."""
+def _as_injected(
+    fault: Fault, event: Event, header: dict[str, Any], roles: Roles, downtime: Iterable[Downtime]
+) -> Fault:
+    """Return the fault with the time, target and duration that it really had."""
     draws = event.value["fault"] if fault.draws is None else fault.draws
     target = fault.target
     if target.get("role") in _ANY and event.node is not None:
         target = _role_of(event.node, event.time_us, header, roles)
-    away_us = max([fault.duration_us, *(
-        back_us - event.time_us for node, ended_us, back_us in away
+    down_us = max([fault.duration_us, *(
+        back_us - event.time_us for node, ended_us, back_us in downtime
         if node == event.node and event.time_us <= ended_us <= event.time_us + fault.duration_us)])
     return replace(
         fault, at_us=event.time_us + STARTED_US, at_point=None, target=target, draws=draws,
-        duration_us=fault.duration_us if fault.kind in REPEATED else away_us)
+        duration_us=fault.duration_us if fault.kind in REPEATED else down_us)
 
 
-def absences(events: Iterable[Event]) -> list[Absence]:
-    """Of each server that was started again."""
+def downtimes(events: Iterable[Event]) -> list[Downtime]:
+    """Return the downtime of each server that was restarted."""
     ended_us: dict[int, int] = {}
     started: dict[int, None] = {}
     found = []
@@ -145,7 +148,7 @@ def absences(events: Iterable[Event]) -> list[Absence]:
 
 
 def _role_of(node: int, time_us: int, header: dict[str, Any], roles: Roles) -> dict[str, Any]:
-    """A target that means whoever has the role that the node had then."""
+    """Return a target for the role that the node had at that time."""
     had = [role for role, holders in roles.items() if holder_at(holders, time_us) == node]
     if CONTROLLER in had:
         return {"role": "active-controller"}
@@ -164,15 +167,16 @@ def _role_of(node: int, time_us: int, header: dict[str, Any], roles: Roles) -> d
 
 
 def _workload(events: Iterable[Event], clients: int, heal_us: int) -> Operations:
-    """What clients asked for; what operators did comes with the faults."""
+    """Return the clients' operations. The operators' requests are part of the faults."""
     by_client: dict[int, Operations] = {client: [] for client in range(clients)}
-    #: Who commits is who has polled, perhaps under another's group.instance.id.
+    #: Each client's last poll. Its commits use the same group.instance.id, which may be another client's.
     polled: dict[int, dict[str, Any]] = {}
     first_fault_us = next((event.time_us for event in events if event.type == FAULT), heal_us)
     for event in events:
         if event.type == INVOKE and event.process is not None and event.process < OPERATORS_PROCESS:
             client = event.process % clients
-            operation = {"at_us": event.time_us + STARTED_US, "client": client, "f": event.f, **_asked(event, client)}
+            operation = {"at_us": event.time_us + STARTED_US, "client": client, "f": event.f,
+                         **_operation_fields(event, client)}
             if event.f in ("create-topic", "alter-config", "create-acl", "delete-acl") and not (
                     first_fault_us <= event.time_us < heal_us):
                 operation["retry"] = True
@@ -183,12 +187,12 @@ def _workload(events: Iterable[Event], clients: int, heal_us: int) -> Operations
             elif event.f == "commit-offsets" and client in polled:
                 operation["instance"] = polled[client]["instance"]
             by_client[client].append(operation)
-    steady = [operation for asked in by_client.values() for operation in _steadily(asked, heal_us + STARTED_US)]
+    steady = [operation for asked in by_client.values() for operation in _at_steady_rate(asked, heal_us + STARTED_US)]
     return sorted(steady, key=lambda operation: operation["at_us"])
 
 
-def _asked(event: Event, client: int) -> dict[str, Any]:
-    """The operation's own fields, from its invocation."""
+def _operation_fields(event: Event, client: int) -> dict[str, Any]:
+    """Return the operation's fields, from its invocation."""
     value = event.value or {}
     if event.f in ("produce", "final-read"):
         topic, _, index = (event.key or "").rpartition("-")
@@ -207,9 +211,11 @@ def _asked(event: Event, client: int) -> dict[str, Any]:
     return {"key": event.key, **value}
 
 
-def _steadily(operations: Operations, until_us: int) -> Operations:
-    """One client's operations, and more writes where it waited for an answer: the simulated one may have it earlier,
-    and then goes on asking at the usual rate."""
+def _at_steady_rate(operations: Operations, until_us: int) -> Operations:
+    """Return one client's operations, with extra writes wherever it waited for a response.
+
+    The simulated client may get its response earlier, and must then continue at the usual rate.
+    """
     writes = [operation for operation in operations if operation["f"] == "produce" and operation["topic"] in TOPICS]
     pauses = [after["at_us"] - before["at_us"] for before, after in itertools.pairwise(operations)]
     if not writes or not pauses:

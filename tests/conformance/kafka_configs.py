@@ -7,7 +7,7 @@ import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
-from fencepost.harness.real.distributions import java_command, kafka_artifacts
+from fencepost.harness.real.java.distributions import java_command, kafka_artifacts
 
 #: A modelled release, as the table calls it -> the version whose jars are read.
 RELEASES = {"3.9": "3.9.1", "4.0": "4.0.0", "4.1": "4.1.0"}

@@ -17,7 +17,7 @@ from real_broker import RealBroker
 from real_controller import error_name
 from steps import CreateTopic
 
-from fencepost.harness.real.kafka.wire import Connection, schema
+from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.model.protocol import group
 
 _OFFSETS = "__consumer_offsets"
@@ -103,7 +103,7 @@ class RealCoordinator:
         self._connections.append(connection)
         connection.ask(schema("api_versions", 3).ApiVersionsRequest(
             client_software_name="fencepost", client_software_version="1"))
-        connection.tell(request)
+        connection.send(request)
         return connection, type(request)
 
     def commit(self, offset: int) -> tuple[Connection, type]:

@@ -17,7 +17,7 @@ from steps import (
     Step,
 )
 
-from fencepost.harness.real.kafka.wire import Connection, schema
+from fencepost.harness.real.kafka.connection.wire import Connection, schema
 
 #: Longer than anything takes on a machine that is busy with something else.
 _TIMEOUT = timedelta(seconds=60)

@@ -17,9 +17,9 @@ from real_controller import PROPERTIES, Facts, RealController, error_name
 from real_kafka import START_S, free_ports, node
 from steps import NONE, Answer, CreateTopic, SetConfig, Step, without_producer_ids
 
-from fencepost.harness.real.distributions import kafka_artifacts
-from fencepost.harness.real.kafka.metadata_records import MetadataSchemas
-from fencepost.harness.real.kafka.wire import Connection, schema
+from fencepost.harness.real.java.distributions import kafka_artifacts
+from fencepost.harness.real.kafka.connection.wire import Connection, schema
+from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 UNKNOWN_ID = uuid.UUID(int=99)
@@ -236,7 +236,7 @@ class RealBroker:
         """Send what has no answer. It has been dealt with when another request is answered or the connection closed."""
         api = schema("api_versions", 3)
         with Connection(self.port) as connection, suppress(ConnectionResetError, BrokenPipeError):
-            connection.tell(request)
+            connection.send(request)
             connection.ask(api.ApiVersionsRequest(client_software_name="fencepost", client_software_version="1"))
 
     def _fetch(self, step: Fetch) -> tuple[str | None, Facts]:

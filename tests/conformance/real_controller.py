@@ -30,9 +30,9 @@ from steps import (
     Step,
 )
 
-from fencepost.harness.real.distributions import kafka_artifacts
-from fencepost.harness.real.kafka.metadata_records import MetadataSchemas
-from fencepost.harness.real.kafka.wire import Connection, schema
+from fencepost.harness.real.java.distributions import kafka_artifacts
+from fencepost.harness.real.kafka.connection.wire import Connection, schema
+from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 
 _CHANGES = {-1: False, 0: None, 1: True}
 _RECOVERY = {-1: None, 0: "RECOVERED", 1: "RECOVERING"}

@@ -13,9 +13,9 @@ from real_controller import RealController, error_name
 from real_kafka import START_S
 from steps import CreateTopic
 
-from fencepost.harness.real.distributions import kafka_artifacts
-from fencepost.harness.real.kafka.metadata_records import MetadataSchemas
-from fencepost.harness.real.kafka.wire import Connection, schema
+from fencepost.harness.real.java.distributions import kafka_artifacts
+from fencepost.harness.real.kafka.connection.wire import Connection, schema
+from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 
 _SESSION, _REBALANCE = timedelta(minutes=10), timedelta(minutes=5)
 _PROTOCOL = "fencepost"
@@ -81,7 +81,7 @@ class RealGroups:
     def ask(self, step: GroupStep, expected: tuple[int, ...]) -> tuple[GroupAnswer, ...]:
         """Do a step: what is answered once the expected requests are, or patience has ended."""
         connection, request = self._connection(), self._request(step)
-        connection.tell(request)
+        connection.send(request)
         if self._count not in expected:
             self._let_it_be_handled()
         self._waiting.append((self._count, step, type(request), connection))

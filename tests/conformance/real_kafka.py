@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from fencepost.harness.real.distributions import java_command, kafka_artifacts, locked
+from fencepost.harness.real.java.distributions import java_command, kafka_artifacts, locked
 
 #: What is held against the model: the release it follows, and the one after it.
 VERSIONS = ("4.0.0", "4.1.0")

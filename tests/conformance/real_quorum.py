@@ -28,9 +28,9 @@ from quorum_steps import (
 from real_controller import METADATA_TOPIC_ID, PROPERTIES, error_name
 from real_kafka import CLUSTER_ID, free_ports, node
 
-from fencepost.harness.real.distributions import kafka_artifacts
-from fencepost.harness.real.kafka.metadata_records import MetadataSchemas
-from fencepost.harness.real.kafka.wire import Connection, schema
+from fencepost.harness.real.java.distributions import kafka_artifacts
+from fencepost.harness.real.kafka.connection.wire import Connection, schema
+from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 
 _PATIENCE_S = 30.0
 _TOPIC = "__cluster_metadata"

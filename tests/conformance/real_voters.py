@@ -15,7 +15,7 @@ from scenarios.processes import Processes
 from scenarios.real_nodes import HEAP_MB, await_listener
 from voter_steps import FETCH_TIMEOUT_S, FIRST, SECOND, Change, Standing
 
-from fencepost.harness.real.kafka.wire import Connection, schema
+from fencepost.harness.real.kafka.connection.wire import Connection, schema
 
 _TIMEOUT = timedelta(seconds=30)
 _CONTROL_BATCH = 0x20

@@ -11,7 +11,7 @@ from hypothesis import HealthCheck, settings
 from real_kafka import VERSIONS
 from release_39 import VERSION as OLDEST
 
-from fencepost.harness.real.distributions import kafka_artifacts
+from fencepost.harness.real.java.distributions import kafka_artifacts
 from fencepost.histories.errors import InputError
 
 _WANTED = os.environ.get("FENCEPOST_CONFORMANCE")

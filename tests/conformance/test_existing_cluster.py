@@ -27,11 +27,11 @@ from kafka.admin import (
 from secured_node import KEY_PASSWORD, MODULE, PASSWORD, VERSION, SecuredNode, secured_node
 from sequences import jars_or_skip
 
-from fencepost.harness.real.kafka.access import LoginRefused, connect
-from fencepost.harness.real.kafka.administering import Administering
-from fencepost.harness.real.kafka.answers import Refused
-from fencepost.harness.real.kafka.command_config import security_arguments
-from fencepost.harness.real.kafka.connector import Connector
+from fencepost.harness.real.kafka.clients.admin import AdminOperations
+from fencepost.harness.real.kafka.connection.bootstrap import LoginRefused, connect
+from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.kafka.connection.failures import RequestFailed
+from fencepost.harness.real.kafka.connection.security import security_arguments
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.modelled import ClientConfig
 from fencepost.model.configuration.properties_file import parse_properties
@@ -218,8 +218,8 @@ def test_javas_stores_are_read_and_the_version_of_tls_is_obeyed(
 
 @pytest.mark.usefixtures("admin")
 def test_a_setting_can_be_deleted_again_and_an_error_of_describing_is_an_error(kafka: SecuredNode) -> None:
-    with closing(Administering(_connector(kafka.plain))) as administering:
+    with closing(AdminOperations(_connector(kafka.plain))) as administering:
         for value in ("2", None):
             administering.run({"f": "alter-config", "key": _FOREIGN, "name": "min.insync.replicas", "value": value})
-        with pytest.raises(Refused, match="UNKNOWN_TOPIC_OR_PARTITION"):
+        with pytest.raises(RequestFailed, match="UNKNOWN_TOPIC_OR_PARTITION"):
             administering.run({"f": "describe-config", "key": "no-such-topic"})

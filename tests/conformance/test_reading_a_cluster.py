@@ -14,7 +14,7 @@ from kafka.net.connection import KafkaConnection
 from kafka.protocol.metadata import MetadataRequest
 from real_kafka import free_ports, java, node
 
-from fencepost.harness.real.kafka.connector import send
+from fencepost.harness.real.kafka.connection.connector import send
 from fencepost.histories.errors import InputError
 
 _VERSION = "4.1.0"

@@ -41,7 +41,7 @@ def test_the_module_runs_as_a_command():
 
 
 def test_what_tries_a_running_cluster_can_be_imported_without_linux():
-    code = "import sys; sys.modules['fcntl'] = None; import fencepost.harness.real.kafka.existing"
+    code = "import sys; sys.modules['fcntl'] = None; import fencepost.harness.real.kafka.existing.cluster"
     subprocess.run([sys.executable, "-c", code], check=True)
 
 

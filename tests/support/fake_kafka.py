@@ -11,8 +11,9 @@ from typing import Any
 from kafka import TopicPartition
 from kafka import errors as library
 
-from fencepost.harness.real.kafka import clients, footprint
-from fencepost.harness.real.kafka.connector import Connector
+from fencepost.harness.real.kafka.clients import pool
+from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.kafka.existing import cleanup
 from fencepost.harness.simulation.workload import TOPICS
 
 FOREIGN = "payroll-of-others"
@@ -38,8 +39,8 @@ class FakeKafka:
         patch(Connector, "member", lambda *_: _Consumer(self))
         patch(Connector, "reader", lambda _: _Consumer(self))
         patch(Connector, "plain", lambda _: Answer(cluster=Answer(brokers=list)))
-        patch(clients, "_QUIET_US", 1_000_000)
-        patch(footprint, "_PAUSE_S", 0)
+        patch(pool, "_QUIET_US", 1_000_000)
+        patch(cleanup, "_PAUSE_S", 0)
 
     def close(self, **_: Any) -> None:
         pass

@@ -4,13 +4,13 @@ import subprocess
 import sys
 from pathlib import Path
 
-#: What a program can use: a site, a server that answers with its own address and can stand for Java, and a question.
+#: What a program can use: a sandbox, a server that answers with its own address and can stand for Java, and a question.
 _BEGINNING = """
 import os, signal, socket, sys, time
 from pathlib import Path
-from fencepost.harness.real.host import await_all
-from fencepost.harness.real.links import Links
-from fencepost.harness.real.site import Site
+from fencepost.harness.real.hosts.host import await_all
+from fencepost.harness.real.network.links import Links
+from fencepost.harness.real.hosts.sandbox import Sandbox
 
 SERVER = [sys.executable, "-c", '''
 import socket
@@ -53,7 +53,8 @@ def run(program: str, temporary: Path) -> str:
 
 def why_not() -> str | None:
     """Why there can be no hosts in namespaces here, in one line."""
-    program = "from fencepost.harness.real import namespaces, network; " \
-              "print(network.why_not() or namespaces.why_not() or '', end='')"
+    program = "from fencepost.harness.real.system import namespaces; " \
+              "from fencepost.harness.real.network import switch; " \
+              "print(switch.why_not() or namespaces.why_not() or '', end='')"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     return f"hosts with links that can be cut cannot be made: {done.stdout}" if done.stdout else None

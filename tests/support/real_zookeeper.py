@@ -11,7 +11,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from fencepost.harness.real.distributions import debian_class_path, java_command
+from fencepost.harness.real.java.distributions import debian_class_path, java_command
 from fencepost.histories.errors import InputError
 
 _CONFIG = """\

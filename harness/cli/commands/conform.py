@@ -1,4 +1,4 @@
-"""`fencepost conform`: could the model have done what real servers did?"""
+"""`fencepost conform`: compare a run on real Kafka with the model."""
 
 from importlib.util import find_spec
 from pathlib import Path
@@ -14,23 +14,25 @@ from fencepost.histories.errors import EXIT_CODES, InputError
 @run_argument
 @store_to_look_in
 @click.option("--seeds", type=IntRange(1, 20), default=20, show_default=True,
-              help="With how many seeds the model plays it; their latencies differ.")
-@click.option("--jobs", type=IntRange(1, 4), help="How many processes.  [default: one a processor]")
+              help="How many simulations to run. Their latencies differ.")
+@click.option("--jobs", type=IntRange(1, 4), help="How many processes.  [default: one for each processor]")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def conform(run_dir: Path | None, store: Path, seeds: int, jobs: int | None, as_json: bool) -> int:
-    """Could the model have done this? The model plays a stored run of `fencepost real kafka`: the same nodes, settings,
-    operations and faults. Errors, the order of roles and recovery times that fall outside of the model's are listed.
+    """Compare a stored run of `fencepost real kafka` with the model.
 
-    Exit codes: 0 the model could have done it, 1 something falls outside, 2 it cannot be told.
+    The model repeats the run with the same nodes, settings, operations and faults. Errors, leader changes and recovery
+    times that no simulation matches are listed.
+
+    Exit codes: 0 the run matches the model, 1 it differs, 2 too little can be compared.
     """
     for package, module in (("kafka-python", "kafka"), ("kazoo", "kazoo")):
         if find_spec(module) is None:
-            raise InputError(f"this takes {package}, which is not installed; pip install 'fencepost[real]'")
+            raise InputError(f"this command needs {package}, which is not installed; pip install 'fencepost[real]'")
     from fencepost.harness.cli.commands import conform_output
     from fencepost.harness.conform.comparison import compare
     from fencepost.harness.conform.facts import facts
-    from fencepost.harness.conform.playing import play
     from fencepost.harness.conform.real_run import read_real_run
+    from fencepost.harness.conform.simulation import simulate
     from fencepost.harness.search.campaign import available_cpus
     from fencepost.harness.terminal import output
     from fencepost.harness.terminal.progress import Progress
@@ -38,8 +40,8 @@ def conform(run_dir: Path | None, store: Path, seeds: int, jobs: int | None, as_
     run_dir = chosen_run(run_dir, store)
     real = read_real_run(run_dir)
     with Progress() as watch:
-        played = play(real.spec, seeds, jobs or available_cpus(), watch)
-    comparison = compare(real, facts(real.events, real.struck), played)
+        simulated = simulate(real.spec, seeds, jobs or available_cpus(), watch)
+    comparison = compare(real, facts(real.events, real.faults), simulated)
     if as_json:
         output.print_json(conform_output.comparison_data(run_dir, real, comparison))
     else:

@@ -1,4 +1,4 @@
-"""One trial of real servers, from its options to its exit code."""
+"""One run on real servers, from its options to its exit code."""
 
 import shlex
 import sys
@@ -13,21 +13,21 @@ from fencepost.histories.errors import EXIT_CODES, FencepostError, InputError, S
 from fencepost.histories.event import FAULT
 
 if TYPE_CHECKING:
-    from fencepost.harness.real.cluster import RealCluster
-    from fencepost.harness.real.site import Site
-    from fencepost.harness.real.spec import TrialSpec
-    from fencepost.harness.real.trial import Clients, TrialResult
-    from fencepost.harness.real.wall_clock import WallClock
+    from fencepost.harness.real.hosts.sandbox import Sandbox
+    from fencepost.harness.real.run.cluster import RealCluster
+    from fencepost.harness.real.run.execution import Clients, RealRunResult
+    from fencepost.harness.real.run.spec import RealRunSpec
+    from fencepost.harness.real.run.wall_clock import WallClock
     from fencepost.histories.event import Event
     from fencepost.nemesis.core.faults import Fault
 
 
 class Target(Protocol):
-    """What is tried.
+    """The system under test.
 
-    name: as the command has it. mode: of the histories. kinds_mode: the mode of the simulation whose faults it has.
-    nodes: the cluster in words. place: where it is, in words. setup: its options by their names, to be stored.
-    recovery_us: within which everybody must be served again after the faults.
+    name: the subcommand. mode: of the history. kinds_mode: the simulation mode whose kinds of fault apply.
+    nodes, place: descriptions of the cluster and of where it runs. setup: its options by name, to be stored.
+    recovery_us: the time within which all clients must be served after the faults.
     """
 
     name: str
@@ -42,74 +42,74 @@ class Target(Protocol):
     def secrets(self) -> Sequence[str]:
         """Values of the user's files that must not get into stored logs or messages."""
 
-    def site(self) -> "Site":
-        """Where its hosts are; left in the end."""
+    def sandbox(self) -> "Sandbox":
+        """Return the sandbox for its hosts, to be used as a context manager."""
 
-    def cluster(self, site: "Site", clock: "WallClock") -> Any:
-        """The servers, not yet started: a `RealCluster`."""
+    def cluster(self, sandbox: "Sandbox", clock: "WallClock") -> Any:
+        """Return the `RealCluster`, not yet started."""
 
-    def clients(self, cluster: Any, spec: "TrialSpec") -> "Clients":
-        """Those who use it."""
+    def clients(self, cluster: Any, spec: "RealRunSpec") -> "Clients":
+        """Return the clients, not yet started."""
 
-    def draw(self, seed: int, duration_us: int, kinds: Sequence[str]) -> "list[Fault]":
-        """A schedule of these kinds."""
+    def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> "list[Fault]":
+        """Return a random schedule with these kinds of fault."""
 
     def header(self, cluster: Any) -> dict[str, Any]:
-        """What checkers and reports are told besides, once it has run; `release` is what the servers say they are."""
+        """Return entries for the history's header, after the run. `release` is the servers' version."""
 
     def figures(self, header: dict[str, Any], events: "Sequence[Event]") -> dict[str, list[str]]:
-        """What people ask besides the verdict: lines by their label."""
+        """Return the lines to print with the verdict, by label."""
 
 
-class _Asked(NamedTuple):
-    """seed, duration_us: as the options or the stored run say. faults: of the schedule that was given, or None."""
+class _RunSettings(NamedTuple):
+    """seed, duration_us: from the options or the stored run. faults: of the given schedule, or None."""
 
     seed: int
     duration_us: int
     faults: list[dict[str, Any]] | None
 
 
-def run_and_tell(target: Target, options: dict[str, Any]) -> int:
-    """Try it, store it and print the verdict; gives the exit code. From here on this process is in its own namespaces.
+def run_and_report(target: Target, options: dict[str, Any]) -> int:
+    """Run the test, store it and print the verdict. Return the exit code. The process enters its own namespaces here.
 
-    options: those of `real_command.trial_options`. Raises InputError when it cannot be tried.
-    Ctrl-C, SIGTERM and SIGHUP end it early: the cluster is cleaned up, and the history so far is checked.
+    options: those of `real.real_run_options`. Raises InputError if the run cannot start.
+    Ctrl-C, SIGTERM and SIGHUP end the run early: the cluster is cleaned up, and the history so far is checked.
     """
-    from fencepost.harness.real import trial
-    from fencepost.harness.real.interruption import deferred, interruptible
-    from fencepost.harness.real.spec import TrialSpec
-    from fencepost.harness.real.wall_clock import WallClock
+    from fencepost.harness.real.run import execution
+    from fencepost.harness.real.run.spec import RealRunSpec
+    from fencepost.harness.real.run.wall_clock import WallClock
+    from fencepost.harness.real.system.signals import deferred, interruptible
     from fencepost.harness.search.campaign import check_store
     from fencepost.harness.terminal import output
     from fencepost.harness.terminal.progress import Progress
 
     check_store(options["store"])
-    asked = _asked(options)
+    asked = _run_settings(options)
     left: list[str] = []
-    with interruptible(), target.site() as site, ExitStack() as at_the_end:
-        cluster = target.cluster(site, WallClock())
-        # Also after a crash the user must learn what has stayed on the cluster.
+    with interruptible(), target.sandbox() as sandbox, ExitStack() as at_the_end:
+        cluster = target.cluster(sandbox, WallClock())
+        # The user must learn of leftovers on the cluster even after a crash.
         at_the_end.callback(lambda: output.warn_unstored(dict.fromkeys((*cluster.warnings, *left))))
         kinds = _kinds(cluster, options["faults"], target.kinds_mode)
         faults = asked.faults if asked.faults is not None else [
-            fault.to_data() for fault in target.draw(asked.seed, asked.duration_us, kinds)]
-        spec = TrialSpec(
+            fault.to_data() for fault in target.generate_schedule(asked.seed, asked.duration_us, kinds)]
+        spec = RealRunSpec(
             target.name, target.mode, target.nodes, asked.seed, asked.duration_us, faults, target.setup)
         if not options["as_json"]:
-            _print_what(target, cluster)
+            _print_setup(target, cluster)
         with Progress() as watch:
             clients = target.clients(cluster, spec)
             watch.begin("starting the servers")
             _start(cluster, clients, target.secrets)
             with deferred() as interrupted:
                 try:
-                    trial.play(cluster, clients, spec, target.recovery_us, watch, interrupted)
+                    execution.execute(cluster, clients, spec, target.recovery_us, watch, interrupted)
                 finally:
                     watch.begin("cleaning up")
                     left += cluster.clean_up()
             named = [name.strip() for name in options["faults"].split(",")]
             cluster.gaps += _kinds_missed(cluster, [kind for kind in kinds if kind in named])
-            result = trial.judge(cluster, spec, target.header(cluster), watch)
+            result = execution.check_run(cluster, spec, target.header(cluster), watch)
         data = {**_stored(target, cluster, result, options["store"]), "left_behind": left}
         output.print_json(data) if options["as_json"] else output.print_run(result, data, options["verbose"])
     output.warn_unstored([*filter(None, [data["unstored"]]), *(["interrupted"] if interrupted.is_set() else [])])
@@ -118,19 +118,19 @@ def run_and_tell(target: Target, options: dict[str, Any]) -> int:
 
 def _start(cluster: "RealCluster", clients: "Clients", secrets: Sequence[str]) -> None:
     """Start the servers and prepare the clients. A server that refuses to start may quote its settings."""
-    from fencepost.harness.real.redaction import RedactedError
+    from fencepost.harness.real.run.redaction import RedactedError
 
     try:
         cluster.start()
         clients.prepare()
     except FencepostError as error:
         raise RedactedError(error, secrets) from None
-    for host in cluster.site.hosts.values():
-        host.disk.settle()
+    for host in cluster.sandbox.hosts.values():
+        host.disk.mark_synced()
 
 
 def _kinds_missed(cluster: "RealCluster", named: Sequence[str]) -> list[str]:
-    """Gaps for the kinds of --faults that were tried and never injected, or if no fault was even tried."""
+    """Return a gap for each kind of --faults that was attempted but never injected, or one if none was attempted."""
     tried = [event for event in cluster.recorder.events if event.type == FAULT and event.f in named]
     if named and not tried:
         return ["none of the faults that --faults names was due; give a longer --duration"]
@@ -139,9 +139,9 @@ def _kinds_missed(cluster: "RealCluster", named: Sequence[str]) -> list[str]:
     return [f"--faults names {kind}, but none was injected: {why}" for kind, why in missed.items()]
 
 
-def _stored(target: Target, cluster: "RealCluster", result: "TrialResult", store: Path) -> dict[str, Any]:
-    """The run's report, once it is in the store with what the servers said, and with its page if it failed."""
-    from fencepost.harness.real.trial import keep_logs
+def _stored(target: Target, cluster: "RealCluster", result: "RealRunResult", store: Path) -> dict[str, Any]:
+    """Store the run with the servers' logs, and an HTML report if it failed. Return its report as plain data."""
+    from fencepost.harness.real.run.execution import store_logs
     from fencepost.harness.report.writing import report_failure
     from fencepost.harness.runs import run as runs
 
@@ -150,7 +150,7 @@ def _stored(target: Target, cluster: "RealCluster", result: "TrialResult", store
     try:
         data["run_directory"] = str(runs.store_run(result, store))
         data["replay"] = f"{result.spec.replay_command} {shlex.quote(data['run_directory'])}"
-        keep_logs(cluster, Path(data["run_directory"]), target.secrets)
+        store_logs(cluster, Path(data["run_directory"]), target.secrets)
         data["unstored"] = report_failure(result, data)
     except StoreError as error:
         data["unstored"], data["replay"] = str(error), shlex.join(["fencepost", *_without_commands(sys.argv[1:])])
@@ -158,7 +158,7 @@ def _stored(target: Target, cluster: "RealCluster", result: "TrialResult", store
 
 
 def _without_commands(arguments: Sequence[str]) -> list[str]:
-    """The arguments with `COMMAND_PLACEHOLDER` for each of the user's commands."""
+    """Return the arguments with `COMMAND_PLACEHOLDER` in place of each of the user's commands."""
     flags = [f"--{name}" for name in COMMANDS]
     words = [word for argument in arguments
              for word in (argument.split("=", 1) if argument.partition("=")[0] in flags else [argument])]
@@ -166,7 +166,7 @@ def _without_commands(arguments: Sequence[str]) -> list[str]:
 
 
 def given_schedule(path: Path) -> tuple[Any, str]:
-    """What a schedule's file holds, an example's, or the spec of a stored run; and where it stands.
+    """Read a schedule file, an example or the spec of a stored run. Return its content and its path.
 
     Raises InputError, in one line.
     """
@@ -177,12 +177,12 @@ def given_schedule(path: Path) -> tuple[Any, str]:
     return read_json(path), str(path)
 
 
-def _asked(options: dict[str, Any]) -> _Asked:
-    """What the options ask for. Raises InputError, in one line."""
+def _run_settings(options: dict[str, Any]) -> _RunSettings:
+    """Resolve the seed, the duration and the schedule. Raises InputError, in one line."""
     path, stored, faults = options["schedule"], {}, None
     if path is not None:
         if options["faults"] != "all":
-            raise InputError("--faults: cannot be used with --schedule, which says all faults; use one of them")
+            raise InputError("--faults: cannot be used with --schedule, which lists all faults; use one of them")
         from fencepost.harness.schedules.schedule_file import asked, is_spec, read_schedule
         from fencepost.harness.simulation.spec import check_faults
 
@@ -196,12 +196,12 @@ def _asked(options: dict[str, Any]) -> _Asked:
         given if given is not None else stored.get(name, default) for name, given, default in (
             ("seed", options["seed"], 1), ("duration_us", options["duration"], length_us)))
     if duration_us < 1_000_000:
-        raise InputError("--duration: must be at least 1s; nothing is seen in less")
-    return _Asked(seed, duration_us, faults)
+        raise InputError("--duration: must be at least 1s")
+    return _RunSettings(seed, duration_us, faults)
 
 
 def _kinds(cluster: "RealCluster", selection: str, mode: str) -> tuple[str, ...]:
-    from fencepost.harness.real.drawing import kinds_for
+    from fencepost.harness.real.run.schedule import kinds_for
     from fencepost.nemesis.core.fields import FaultError
 
     try:
@@ -210,20 +210,21 @@ def _kinds(cluster: "RealCluster", selection: str, mode: str) -> tuple[str, ...]
         raise InputError(f"--faults: {error}") from None
 
 
-def _print_what(target: Target, cluster: "RealCluster") -> None:
-    """What is about to be tried, and which faults it cannot have."""
-    from fencepost.harness.real.proxies import LIMITS
+def _print_setup(target: Target, cluster: "RealCluster") -> None:
+    """Print the cluster, and the faults that it does not support."""
+    from fencepost.harness.real.network.proxies import LIMITS
     from fencepost.harness.text.printer import Printer
     from fencepost.nemesis.schedule.reading import kinds_of
 
     reasons: dict[str, list[str]] = {}
     for kind in kinds_of(target.kinds_mode):
         why = cluster.cannot(kind, (*cluster.brokers, *cluster.zookeepers)[0])
-        if why is not None and why != cluster.NOT_THERE:
+        if why is not None and why != cluster.NOT_APPLICABLE:
             reasons.setdefault(why, []).append(kind)
     page = Printer()
     page.listed("real", [f"{target.name}, {target.nodes}, {target.place}"])
-    if cluster.site.why_no_network is not None:
-        limits = LIMITS if cluster.site.wires else "to strike links, install a C compiler, and Fencepost again"
-        page.listed("note", [f"hosts are loopback addresses: {cluster.site.why_no_network}", limits], style="yellow")
-    page.listed("cannot", [f"{', '.join(kinds)}: {why}" for why, kinds in reasons.items()], style="dim")
+    if cluster.sandbox.why_no_network is not None:
+        limits = LIMITS if cluster.sandbox.link_control else (
+            "for network faults, install a C compiler and reinstall Fencepost")
+        page.listed("note", [f"hosts are loopback addresses: {cluster.sandbox.why_no_network}", limits], style="yellow")
+    page.listed("omitted", [f"{', '.join(kinds)}: {why}" for why, kinds in reasons.items()], style="dim")

@@ -1,4 +1,4 @@
-"""`fencepost real kafka`: a Kafka cluster of our own, or one that runs already."""
+"""`fencepost real kafka`: test a Kafka cluster that Fencepost starts, or an existing one."""
 
 import os
 from collections.abc import Callable
@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import click
 from click.core import ParameterSource
 
-from fencepost.harness.cli.commands.real import COMMANDS, own_setup, real, trial_options
+from fencepost.harness.cli.commands.real import COMMANDS, changed_options, real, real_run_options
 from fencepost.harness.cli.options import path_type
 from fencepost.harness.cli.values import Choice, IntRange
 from fencepost.harness.text.plain import say
@@ -19,77 +19,78 @@ if TYPE_CHECKING:
     from fencepost.model.configuration.cluster import GivenCluster
     from fencepost.model.configuration.shape import Shape
 
-#: The release that is tried where none is named, by mode.
+#: The default release for each mode.
 _RELEASES = {"kraft": "4.1.0", "zk": "3.9.1"}
 
 
-#: Options for one's own cluster, and for one that runs already.
-_OF_OWN = ("mode", "controllers", "brokers", "combined", "zookeepers", "kafka_version", "kafka_home",
+#: The options for a cluster that Fencepost starts, and those for an existing one.
+_MANAGED_OPTIONS = ("mode", "controllers", "brokers", "combined", "zookeepers", "kafka_version", "kafka_home",
            "server_properties")
-_OF_EXISTING = ("bootstrap_server", "command_config", *COMMANDS)
+_EXISTING_OPTIONS = ("bootstrap_server", "command_config", *COMMANDS)
 
 
 def _command(name: str, does: str) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
     return click.option(f"--{name}", metavar="COMMAND", help=f"Your command that {does}.")
 
 
-@real.command(short_help="A Kafka cluster.")
+@real.command(short_help="Test a Kafka cluster.")
 @click.option("--mode", type=Choice(["kraft", "zk"]),
-              help="With a quorum of controllers, or on ZooKeeper.  [default: as your files say, else kraft]")
+              help="KRaft mode or ZooKeeper mode.  [default: from your files, else kraft]")
 @click.option("--controllers", type=IntRange(1, 3),
-              help="How many controllers (KRaft).  [default: as your files say, else 3]")
-@click.option("--brokers", type=IntRange(1, 3), help="How many brokers.  [default: as your files say, else 3]")
+              help="How many controllers (KRaft).  [default: from your files, else 3]")
+@click.option("--brokers", type=IntRange(1, 3), help="How many brokers.  [default: from your files, else 3]")
 @click.option("--combined", is_flag=True, help="Each controller is a broker, too.")
 @click.option("--zookeepers", type=IntRange(1, 3), default=3, show_default=True,
-    help="How many servers (ZooKeeper mode).")
+              help="How many ZooKeeper servers (ZooKeeper mode).")
 @click.option("--clients", type=IntRange(1, 6), default=6, show_default=True, help="How many clients.")
 @click.option("--rate", type=IntRange(0, 100), default=100, show_default=True,
-              help="How many writes and reads a second, beside the drawn operations.")
+              help="Writes and reads per second, in addition to the random operations.")
 @click.option("--kafka-version", metavar="VERSION",
               help=f"The release, from Maven Central.  [default: {_RELEASES['kraft']}; on ZooKeeper {_RELEASES['zk']}]")
-@click.option("--kafka-home", type=path_type(), help="An unpacked distribution instead.  [default: KAFKA_HOME]")
+@click.option("--kafka-home", type=path_type(),
+              help="Use this unpacked distribution; Maven is then not needed.  [default: KAFKA_HOME]")
 @click.option("--server-properties", type=path_type(), multiple=True,
-              help="Your own server.properties, again for each other node, or a folder of them; ids, addresses and "
-                   "folders are ours.")
-@click.option("--producer-properties", type=path_type(), help="Your own producer.properties; all producers use it.")
+              help="Your own server.properties, or a folder of them. Repeat it for each node. Fencepost sets ids, "
+                   "addresses and folders.")
+@click.option("--producer-properties", type=path_type(), help="Your own producer.properties, for all producers.")
 @click.option("--bootstrap-server", metavar="HOST:PORT,...",
-              help="A cluster that runs already; only topics, groups and ACLs of its own are touched, and removed.")
+              help="Test an existing cluster. The run touches only its own topics, groups and ACLs, and removes them.")
 @click.option("--command-config", type=path_type(),
-              help="For TLS and SASL, the properties file that Kafka's own tools take.")
-@_command("kill", "kills a broker of that cluster, such as 'docker kill kafka-{node}'")
-@_command("stop", "stops one in order")
-@_command("start", "starts one again")
-@_command("pause", "pauses one, such as 'docker pause kafka-{node}'")
-@_command("resume", "lets one go on")
-@trial_options
+              help="TLS and SASL settings, in the properties file that Kafka's own tools take.")
+@_command("kill", "kills a broker of the existing cluster, such as 'docker kill kafka-{node}'")
+@_command("stop", "shuts a broker down gracefully")
+@_command("start", "starts a broker again")
+@_command("pause", "pauses a broker, such as 'docker pause kafka-{node}'")
+@_command("resume", "resumes a paused broker")
+@real_run_options
 def kafka(**options: Any) -> int:
-    """Strike a real Kafka cluster, and judge what its clients saw.
+    """Test a real Kafka cluster under faults.
 
     \b
     fencepost real kafka --duration 2m
     fencepost real kafka --mode zk --faults kill,isolate
     fencepost real kafka --bootstrap-server localhost:9092
 
-    What was acknowledged must be there in the end, in one order; commits, settings and topics must be kept; after the
-    faults everybody must be served again.
+    Acknowledged records must survive, in one order. Commits, settings and topics must survive, too. After the faults,
+    all clients must be served again.
     """
     for package, module in (("kafka-python", "kafka"), ("kio", "kio"), ("kazoo", "kazoo")):
         if find_spec(module) is None:
-            raise InputError(f"this takes {package}, which is not installed; pip install 'fencepost[real]'")
+            raise InputError(f"this command needs {package}, which is not installed; pip install 'fencepost[real]'")
     if options["bootstrap_server"] is not None:
-        return _try_existing(options)
-    for name in _OF_EXISTING:
+        return _test_existing(options)
+    for name in _EXISTING_OPTIONS:
         if options.pop(name) is not None:
             raise InputError(f"--{name.replace('_', '-')}: use it with --bootstrap-server")
-    from fencepost.harness.cli.commands.one_real_run import run_and_tell
-    from fencepost.harness.real.distributions import kafka_class_path
-    from fencepost.harness.real.kafka.codecs import require_codec
+    from fencepost.harness.cli.commands.one_real_run import run_and_report
+    from fencepost.harness.real.java.distributions import kafka_class_path
+    from fencepost.harness.real.kafka.connection.codecs import require_codec
 
     setup = {name: options.pop(name) for name in (
         "mode", "controllers", "brokers", "combined", "zookeepers", "clients", "rate", "kafka_version", "kafka_home",
         "server_properties", "producer_properties")}
     if None not in (setup["kafka_version"], setup["kafka_home"]):
-        raise InputError("--kafka-version: cannot be used with --kafka-home; the distribution has its own")
+        raise InputError("--kafka-version: cannot be used with --kafka-home, which fixes the version")
     mode, cluster = _given_cluster(setup, options["schedule"])
     producer = _producer_settings(setup["producer_properties"], mode)
     own = {name: item.value for name, item in cluster.given.items.items()}
@@ -97,38 +98,39 @@ def kafka(**options: Any) -> int:
     unpacked = setup["kafka_home"] or os.environ.get("KAFKA_HOME")
     class_path = kafka_class_path(
         setup["kafka_home"], setup["kafka_version"] or (None if unpacked else _RELEASES[mode]))
-    from fencepost.harness.real.kafka.target import KafkaTarget, release_of
+    from fencepost.harness.real.kafka.managed.target import KafkaTarget, release_of
 
     if mode == "zk" and not release_of(class_path).startswith(("2.", "3.")):
-        raise InputError(f"--mode zk: Kafka {release_of(class_path)} cannot run on ZooKeeper; the last that can is 3.9")
-    return run_and_tell(KafkaTarget(
-        mode, _shape(setup, cluster), class_path, own, {}, producer, setup["rate"], own_setup(setup)), options)
+        raise InputError(f"--mode zk: Kafka {release_of(class_path)} cannot run on ZooKeeper; use 3.9 or older")
+    return run_and_report(KafkaTarget(
+        mode, _shape(setup, cluster), class_path, own, {}, producer, setup["rate"], changed_options(setup)), options)
 
 
-def _try_existing(options: dict[str, Any]) -> int:
-    """Judge a cluster that runs already."""
-    from fencepost.harness.cli.commands.one_real_run import run_and_tell
-    from fencepost.harness.real.kafka.access import addresses
-    from fencepost.harness.real.kafka.command_config import read_command_config
-    from fencepost.harness.real.kafka.commands import Commands
-    from fencepost.harness.real.kafka.existing import ExistingTarget
+def _test_existing(options: dict[str, Any]) -> int:
+    """Test an existing cluster. Return the exit code."""
+    from fencepost.harness.cli.commands.one_real_run import run_and_report
+    from fencepost.harness.cluster_files.command_config import read_command_config
+    from fencepost.harness.real.kafka.connection.bootstrap import addresses
+    from fencepost.harness.real.kafka.existing.cluster import ExistingTarget
+    from fencepost.harness.real.kafka.existing.commands import Commands
 
     context = click.get_current_context()
-    for name in _OF_OWN:
+    for name in _MANAGED_OPTIONS:
         if context.get_parameter_source(name) is ParameterSource.COMMANDLINE:
-            raise InputError(f"--{name.replace('_', '-')}: cannot be used with --bootstrap-server; that cluster runs")
+            raise InputError(
+                f"--{name.replace('_', '-')}: cannot be used with --bootstrap-server, which starts no servers")
         options.pop(name)
-    setup = {name: options.pop(name) for name in (*_OF_EXISTING, "clients", "rate", "producer_properties")}
+    setup = {name: options.pop(name) for name in (*_EXISTING_OPTIONS, "clients", "rate", "producer_properties")}
     commands = Commands({name: setup[name] for name in COMMANDS if setup[name] is not None})
     config = setup["command_config"]
     security = {} if config is None else read_command_config(config)
-    return run_and_tell(ExistingTarget(
+    return run_and_report(ExistingTarget(
         addresses(setup["bootstrap_server"]), security, commands, setup["clients"],
-        _producer_settings(setup["producer_properties"], "kraft"), setup["rate"], own_setup(setup)), options)
+        _producer_settings(setup["producer_properties"], "kraft"), setup["rate"], changed_options(setup)), options)
 
 
 def _given_cluster(setup: dict[str, Any], schedule: Path | None) -> "tuple[str, GivenCluster]":
-    """The mode, and what the servers' files say. Raises InputError, a line for each thing that Kafka refuses."""
+    """Return the mode, and the cluster of the user's files. Raises InputError for settings that Kafka would refuse."""
     from fencepost.harness.cli.commands.one_real_run import given_schedule
     from fencepost.harness.cli.configuration_files import mode_of_nodes, node_files
     from fencepost.harness.schedules.schedule_file import mode_for
@@ -142,7 +144,7 @@ def _given_cluster(setup: dict[str, Any], schedule: Path | None) -> "tuple[str, 
     if mode not in _RELEASES:
         raise InputError(f"--schedule {schedule}: is for --mode {mode}, which is simulated only; use `fencepost run`")
     if mode == "zk":
-        setup["mode"] = mode  # the run that is stored must say it, for its schedule is for any mode
+        setup["mode"] = mode  # stored with the run, because its schedule names no mode
     return mode, read_cluster(nodes, mode) if nodes else GivenCluster()
 
 
@@ -160,9 +162,9 @@ def _shape(setup: dict[str, Any], cluster: "GivenCluster") -> "Shape":
 
 
 def _producer_settings(path: Path | None, mode: str) -> dict[str, str]:
-    """The same of producers."""
+    """Return the user's producer settings. Raises InputError for settings that Kafka would refuse."""
     from fencepost.harness.cluster_files.clients import read_client
-    from fencepost.harness.real.kafka.codecs import require_codec
+    from fencepost.harness.real.kafka.connection.codecs import require_codec
     from fencepost.model.configuration.known import RELEASE_OF_MODE
 
     if path is None:

@@ -1,1 +1,1 @@
-"""Real Kafka clusters on trial: applications that use one, what is seen of it from outside, and the run of it all."""
+"""Runs on real Kafka clusters: `managed` ones that Fencepost starts, and `existing` ones of the user."""

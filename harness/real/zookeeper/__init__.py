@@ -1,1 +1,1 @@
-"""A real ZooKeeper ensemble on trial: its servers, its clients, and the command's settings."""
+"""Runs on a real ZooKeeper ensemble: its servers and its clients."""

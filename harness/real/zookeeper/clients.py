@@ -1,7 +1,7 @@
-"""The clients of an ensemble: each writes and reads znodes, takes locks and gives them back, as drawn from the seed.
+"""The clients of an ensemble. Each writes and reads znodes, and takes and releases locks, in a random order.
 
-A client has one session at a time and begins a new one when it hears that the old one has expired. New znodes every few
-seconds keep the judging quick. In the end all znodes are read on every server, each of them by one client at least.
+A client has one session at a time, and opens a new one when the old one has expired. Clients switch to new znodes every
+few seconds, which keeps the check fast. At the end, all znodes are read on every server.
 """
 
 import threading
@@ -11,8 +11,8 @@ from collections.abc import Callable, Sequence
 from kazoo.client import KazooClient
 from kazoo.exceptions import KazooException
 
-from fencepost.harness.real.deadlines import stop_clients
-from fencepost.harness.real.host import Host, ServerError
+from fencepost.harness.real.hosts.host import Host, ServerError
+from fencepost.harness.real.system.deadlines import stop_clients
 from fencepost.harness.real.zookeeper.ensemble import Ensemble
 from fencepost.harness.real.zookeeper.session import QUIET, Process, Session
 from fencepost.model.kernel.randomness import Stream
@@ -20,15 +20,15 @@ from fencepost.model.kernel.randomness import Stream
 _ROOT = "/fencepost"
 #: How long the same znodes are used, and how many registers there are at a time.
 _PERIOD_US, _REGISTERS = 5_000_000, 3
-#: Between two operations: a client does about 150 a second.
+#: The pause between two operations. A client does about 150 a second.
 _REST_S = 0.005
-_LOOK_S = 0.2
+_POLL_INTERVAL_S = 0.2
 _PREPARE_S = 60
 _WORK = (("write", 30), ("compare-and-set", 20), ("read", 30), ("sync-read", 15), ("lock", 5))
 
 
 class ZooKeeperClients:
-    """All clients of a trial; see `trial.Clients`. duration_us: for how long they are struck."""
+    """All clients of a run. Implements `run.execution.Clients`. duration_us: the length of the fault period."""
 
     def __init__(self, ensemble: Ensemble, seed: int, duration_us: int) -> None:
         self._ensemble = ensemble
@@ -39,7 +39,7 @@ class ZooKeeperClients:
         self._threads: list[threading.Thread] = []
 
     def prepare(self) -> None:
-        """Make the znodes that are written to. Raises ServerError."""
+        """Create the registers' znodes. Raises ServerError."""
         kazoo = KazooClient(self._ensemble.connect_string, logger=QUIET)
         try:
             kazoo.start(timeout=_PREPARE_S)
@@ -54,29 +54,25 @@ class ZooKeeperClients:
             kazoo.close()
 
     def start(self) -> None:
-        """See `trial.Clients`."""
         self._threads = [client.start() for client in self._clients]
 
     def begin_recovery(self) -> None:
-        """See `trial.Clients`."""
         heal = next(event for event in reversed(self._ensemble.recorder.events) if event.f == "heal")
         servers = [node for node in self._ensemble.zookeepers if node not in heal.value.get("outside", ())]
-        for place, client in enumerate(self._clients):
-            client.visit(servers[place::len(self._clients)] or [servers[place % len(servers)]])
+        for index, client in enumerate(self._clients):
+            client.visit(servers[index::len(self._clients)] or [servers[index % len(servers)]])
 
     @property
     def have_ended(self) -> bool:
-        """See `trial.Clients`."""
         return all(client.ended.is_set() for client in self._clients)
 
     def stop(self, limit_s: float) -> list[str]:
-        """See `trial.Clients`."""
         for client in self._clients:
             client.ended.set()
         return stop_clients(self._threads, lambda number: self._clients[number].failure, limit_s)
 
     def afterwards(self) -> None:
-        """There is nothing more to ask."""
+        """Do nothing: there are no final requests."""
 
 
 def _registers(period: int) -> list[str]:
@@ -84,44 +80,44 @@ def _registers(period: int) -> list[str]:
 
 
 class _Client:
-    """ended: it has been served once more after the faults, by all servers that it was sent to; or it is to end.
+    """One client. ended: set when it has done its final reads, or must stop.
 
-    failure: what it has ended with instead, which is a mistake of ours.
+    failure: the exception that ended it, which is a bug in Fencepost.
     """
 
-    def __init__(self, index: int, host: Host, ensemble: Ensemble, draws: Stream, periods: int) -> None:
+    def __init__(self, index: int, host: Host, ensemble: Ensemble, rng: Stream, periods: int) -> None:
         self.ended = threading.Event()
         self.failure: Exception | None = None
         self._healed = threading.Event()
         self._to_visit: Sequence[int] = ()
         self._host = host
         self._ensemble = ensemble
-        self._draws = draws
+        self._rng = rng
         self._periods = periods
         self._process = Process(index, len(ensemble.client_ids))
         self._versions: dict[str, int] = {}
         self._written = 0
         self._locks: dict[str, None] = {}
-        #: Sessions of which it was told that they have expired.
+        #: The sessions that the client knows to have expired.
         self._expired: dict[int | None, None] = {}
 
     def start(self) -> threading.Thread:
-        """Begin, in a thread on its host."""
-        return self._host.start_thread(self._try_to_live)
+        """Start the client in a thread on its host."""
+        return self._host.start_thread(self._run_guarded)
 
     def visit(self, servers: Sequence[int]) -> None:
-        """The faults are over: look at all that was written, on each of these servers."""
+        """End the workload, and read all znodes on each of these servers."""
         self._to_visit = servers
         self._healed.set()
 
-    def _try_to_live(self) -> None:
+    def _run_guarded(self) -> None:
         try:
-            self._live()
+            self._run_client()
         except Exception as failure:
             self.failure = failure
         self.ended.set()
 
-    def _live(self) -> None:
+    def _run_client(self) -> None:
         while not (self._healed.is_set() or self.ended.is_set()):
             self._in_session(self._ensemble.connect_string, self._work)
         for server in self._to_visit:
@@ -129,7 +125,7 @@ class _Client:
                 pass
 
     def _in_session(self, servers: str, work: Callable[[Session], bool]) -> bool:
-        """Work in a new session, if there is one to be had; what the work gives, or False."""
+        """Run `work` in a new session. Return its result, or False if no session could be opened."""
         with Session(servers, self._process, self._ensemble.recorder) as session:
             is_done = False
             if credentials := session.connect(self.ended.is_set):
@@ -141,13 +137,13 @@ class _Client:
 
     def _work(self, session: Session) -> bool:
         while not (session.lost.is_set() or self.ended.is_set() or self._healed.is_set()):
-            self._do(session, self._draws.weighted(_WORK))
+            self._do(session, self._rng.weighted(_WORK))
             time.sleep(_REST_S)
         return True
 
     def _do(self, session: Session, work: str) -> None:
         period = min(self._ensemble.now_us // _PERIOD_US, self._periods - 1)
-        path = self._draws.choice(_registers(period))
+        path = self._rng.choice(_registers(period))
         if work == "lock":
             self._take_lock(session, f"{_ROOT}/lock-{period}")
         elif work == "read":
@@ -159,7 +155,7 @@ class _Client:
             self._learn(path, self._write(session, path, expected))
 
     def _write(self, session: Session, path: str, expected: int | None = None) -> int | None:
-        """Write what nobody else ever writes."""
+        """Write a unique value."""
         self._written += 1
         value = self._written * 1_000 + self._process.client
         if expected is None:
@@ -171,10 +167,10 @@ class _Client:
             self._versions[path] = version
 
     def _take_lock(self, session: Session, path: str) -> None:
-        """Take it if nobody has it, show for a while that it is held, and give it back."""
+        """Take the lock if it is free, renew it a few times, and release it."""
         version = session.acquire(path)
         self._locks[path] = None
-        for _ in range(self._draws.between(1, 5)):
+        for _ in range(self._rng.between(1, 5)):
             if version is None:
                 return
             time.sleep(_REST_S)
@@ -183,16 +179,16 @@ class _Client:
             session.release(path)
 
     def _read_all(self, session: Session) -> bool:
-        """Write once more, and then look at all that was written: what is read now is no older than that."""
+        """Write once, then read all registers. The write ensures that the reads are not stale."""
         if self._write(session, _registers(self._periods - 1)[0]) is None:
             return False
         paths = [path for period in range(self._periods) for path in _registers(period)]
         return all(session.read(path) is not None for path in paths) and self._sees_free_locks(session)
 
     def _sees_free_locks(self, session: Session) -> bool:
-        """A lock that an expired session held is free in the end, though not always at once (see `client_locks`)."""
+        """Wait until no lock belongs to an expired session. ZooKeeper may release it late (see `client_locks`)."""
         for path in self._locks:
             while (owner := session.owner(path)) is None or owner in self._expired:
-                if self.ended.wait(_LOOK_S) or session.lost.is_set():
+                if self.ended.wait(_POLL_INTERVAL_S) or session.lost.is_set():
                     return False
         return True

@@ -1,7 +1,7 @@
-"""One session with an ensemble: what is asked in it, and what its answers mean, in one place.
+"""One session with an ensemble: its requests, and the classification of their outcomes.
 
-An answer is `ok`, or a refusal that changed nothing (`fail`). An update of which nobody knows whether it took effect,
-because the connection was lost or no answer came in time, is `info`, and the client goes on as another process.
+An outcome is `ok`, or `fail` if nothing was changed. An update whose connection was lost or that timed out is
+indeterminate (`info`), and the client continues with a new process id.
 """
 
 import logging
@@ -24,22 +24,21 @@ _ANSWER_S = 2.0
 _CLOSE_ATTEMPTS = 20
 #: A session's id and password.
 Credentials = tuple[int, bytes]
-#: Lost connections are what a trial is about; nobody need be warned of them.
+#: Silences kazoo, because lost connections are expected in a run.
 QUIET = logging.getLogger("fencepost.kazoo")
 QUIET.addHandler(logging.NullHandler())
 QUIET.propagate = False
-#: What is an answer, and says that nothing was changed.
+#: Errors that mean that nothing was changed.
 _REFUSALS = {BadVersionError: "BadVersion", NoNodeError: "NoNode", NodeExistsError: "NodeExists"}
 
 
 class _Threads(SequentialThreadingHandler):  # type: ignore[misc]
-    """A connection ends with an error when a server mixes up the answers to two who use one session.
+    """Hides the traceback when a server mixes up the responses of two connections that share a session.
 
-    What waits for an answer is told; the user need not see a traceback.
+    The connection then ends, and its pending requests fail.
     """
 
     def spawn(self, func: Callable[..., object], *args: object, **named: object) -> threading.Thread:
-        """See kazoo."""
         def work() -> None:
             try:
                 func(*args, **named)
@@ -50,27 +49,27 @@ class _Threads(SequentialThreadingHandler):  # type: ignore[misc]
 
 
 class _Answer(NamedTuple):
-    """What an answer tells of a znode: its versions, or None where it tells nothing or there is none."""
+    """A successful response. stat: the znode's; None if the response has none, or the znode does not exist."""
 
     stat: ZnodeStat | None
 
 
 class Process:
-    """Whose name operations are noted under: a client's number, and after one in doubt the next that is free."""
+    """A client's process id in the history. It changes after each indeterminate operation."""
 
     def __init__(self, client: int, clients: int) -> None:
         self.client = self.number = client
         self._clients = clients
 
     def retire(self) -> None:
-        """Somebody else goes on."""
+        """Switch to the next unused process id."""
         self.number += self._clients
 
 
 class Session:
-    """It ends with the block that it is used for.
+    """One session. Use it as a context manager.
 
-    id: ZooKeeper's, once there is one. lost: the client has heard that it is over.
+    id: ZooKeeper's session id, once connected. lost: set when the client learns that the session has expired.
     """
 
     def __init__(self, servers: str, process: Process, recorder: Recorder) -> None:
@@ -81,7 +80,7 @@ class Session:
         self._kazoo = KazooClient(
             servers, timeout=TIMEOUT_S, logger=QUIET, handler=_Threads(), command_retry=KazooRetry(max_tries=0),
             connection_retry=KazooRetry(max_tries=-1, delay=0.05, backoff=1, max_jitter=0.5))
-        self._kazoo.add_listener(self._heed)
+        self._kazoo.add_listener(self._on_state)
 
     def __enter__(self) -> "Session":
         return self
@@ -93,12 +92,12 @@ class Session:
         self._kazoo.stop()
         self._kazoo.close()
 
-    def _heed(self, state: str) -> None:
+    def _on_state(self, state: str) -> None:
         if state == KazooState.LOST:
             self.lost.set()
 
     def connect(self, gives_up: Callable[[], bool]) -> Credentials | None:
-        """Wait for a server that lets the client in; gives by what somebody else can end the session, if one did."""
+        """Wait for a session. Return the credentials with which another client can end it, or None after giving up."""
         self._note(INVOKE, "connect", None)
         first = _first_session(self._kazoo)
         while not wait([first], 0.1).done:
@@ -109,47 +108,47 @@ class Session:
         self._note(OK, "connect", None, epochs={"session": self.id})
         return first.result()
 
-    # --- what can be asked --------------------------------------------------------------------------------------------
+    # --- requests -----------------------------------------------------------------------------------------------------
 
     def write(self, path: str, value: int) -> int | None:
-        """Write whatever is there; the new version."""
+        """Write unconditionally. Return the new version."""
         return self._update("write", path, value, {}, lambda: self._kazoo.set_async(path, b"%d" % value))
 
     def compare_and_set(self, path: str, value: int, version: int) -> int | None:
-        """Write if the znode is at that version; the new one."""
+        """Write if the znode has that version. Return the new version."""
         return self._update("cas", path, value, {"expected_version": version},
                             lambda: self._kazoo.set_async(path, b"%d" % value, version))
 
     def read(self, path: str) -> int | None:
-        """What the server has that the client is connected to; the version."""
+        """Read from the connected server. Return the version."""
         return self._read("read", path)
 
     def sync_read(self, path: str) -> int | None:
-        """The same, once the server has come as far as its leader; the version."""
+        """Read after the server has caught up with its leader. Return the version."""
         return self._read("sync-read", path)
 
     def acquire(self, path: str) -> int | None:
-        """Take a lock: create an ephemeral znode; its version."""
+        """Take a lock by creating an ephemeral znode. Return its version."""
         return self._update("acquire", path, None, {}, lambda: self._kazoo.create_async(
             path, b"", ephemeral=True, include_data=True))
 
     def renew(self, path: str, version: int) -> int | None:
-        """Show that the lock is held: change its znode; the new version."""
+        """Prove that the lock is still held, by changing its znode. Return the new version."""
         return self._update("renew", path, None, {"expected_version": version},
                             lambda: self._kazoo.set_async(path, b"", version))
 
     def release(self, path: str) -> None:
-        """Give a lock back: delete its znode."""
+        """Release a lock by deleting its znode."""
         self._update("release", path, None, {}, lambda: self._kazoo.delete_async(path))
 
     def owner(self, path: str) -> int | None:
-        """The session that owns an ephemeral znode; 0 if there is none, None if nobody answers."""
+        """Return the session that owns an ephemeral znode: 0 if there is no such znode, None if the request fails."""
         answer = self._ask("owner", path, None, {}, lambda: self._kazoo.exists_async(path), False)
         if answer is None:
             return None
         return 0 if answer.stat is None else int(answer.stat.ephemeralOwner)
 
-    # --- answers ------------------------------------------------------------------------------------------------------
+    # --- outcomes -----------------------------------------------------------------------------------------------------
 
     def _update(self, f: str, path: str, value: Any, epochs: dict[str, int], call: Callable[[], Any]) -> int | None:
         return _version(self._ask(f, path, value, epochs, call, True))
@@ -165,13 +164,13 @@ class Session:
     def _ask(
         self, f: str, path: str, value: Any, epochs: dict[str, int], call: Callable[[], Any], changes: bool
     ) -> _Answer | None:
-        """Ask, and note what the answer is; None if it is a refusal, or none."""
+        """Send a request and record its outcome. Return None unless it succeeded."""
         self._note(INVOKE, f, path, value, epochs=epochs or None)
         try:
             answer = call().get(timeout=_ANSWER_S)
         except (KazooException, RuntimeError, self._kazoo.handler.timeout_exception) as error:
             if isinstance(error, SessionExpiredError):
-                # Kazoo looks only when it connects, and a server may keep the connection of a session that is over.
+                # kazoo checks for expiry only when it connects, and a server may keep an expired session's connection.
                 self.lost.set()
             refusal = _REFUSALS.get(type(error))
             in_doubt = changes and refusal is None
@@ -180,13 +179,13 @@ class Session:
                 self._process.retire()
             return None
         stat = _stat(answer)
-        told = int(answer[0]) if f in ("read", "sync-read") else value
-        self._note(OK, f, path, told, epochs={**self._own(), **({} if stat is None else {
+        result = int(answer[0]) if f in ("read", "sync-read") else value
+        self._note(OK, f, path, result, epochs={**self._own(), **({} if stat is None else {
             "version": stat.version, "zxid": stat.mzxid, "owner": stat.ephemeralOwner})})
         return _Answer(stat)
 
     def _own(self) -> dict[str, int]:
-        """The session, where the answer was surely of it: once it is lost, kazoo begins a new one by itself."""
+        """Return the session id as an epoch, unless the session is lost: kazoo then opens a new one by itself."""
         return {} if self.id is None or self.lost.is_set() else {"session": self.id}
 
     def _note(
@@ -201,17 +200,17 @@ def _version(answer: _Answer | None) -> int | None:
 
 
 def _stat(answer: Any) -> ZnodeStat | None:
-    """The part of an answer that tells the znode's versions; exists gives it alone, create and get behind another."""
+    """Return the znode's stat from a result. `exists` returns it alone; `create` and `get` return it second."""
     if isinstance(answer, ZnodeStat):
         return answer
     return answer[1] if isinstance(answer, tuple) else None
 
 
 def end_session(servers: str, credentials: Credentials) -> bool:
-    """Close a session in its owner's place, who learns of it as of an expiry; whether there was one, and it is over.
+    """Close another client's session, which looks like an expiry to it. Return whether an open session was closed.
 
-    The owner may take it back at any moment before the request to close it is sent. So it is over only when a server
-    hands out another session in its place.
+    The owner may take the session back before the close is sent. So the session counts as closed only when a server
+    hands out another one in its place.
     """
     for attempt in range(_CLOSE_ATTEMPTS):
         given = _take_and_close(servers, credentials)
@@ -221,7 +220,7 @@ def end_session(servers: str, credentials: Credentials) -> bool:
 
 
 def _take_and_close(servers: str, credentials: Credentials) -> Credentials | None:
-    """Ask for a session, and for the end of the one that is given; which that was, None if no server gave any."""
+    """Connect with the credentials, then close the session. Return the session that was granted, or None."""
     kazoo = KazooClient(servers, client_id=credentials, timeout=TIMEOUT_S, logger=QUIET, handler=_Threads())
     try:
         return _first_session(kazoo).result(TIMEOUT_S)
@@ -233,7 +232,7 @@ def _take_and_close(servers: str, credentials: Credentials) -> Credentials | Non
 
 
 def _first_session(kazoo: KazooClient) -> Future[Credentials]:
-    """Begin to connect. The session is noted as it is given: kazoo tells it only while the connection lasts."""
+    """Start connecting. Return a future of the credentials, which kazoo exposes only while it is connected."""
     first: Future[Credentials] = Future()
 
     def note(state: str) -> None:

@@ -1,14 +1,14 @@
-"""ZooKeeper as what a trial tries: its servers and clients, and the faults that are drawn for it."""
+"""A run on a ZooKeeper ensemble: its servers, clients, schedule and header."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from fencepost.harness.real.drawing import draw_schedule
-from fencepost.harness.real.redaction import secrets_in
-from fencepost.harness.real.site import Site
-from fencepost.harness.real.spec import TrialSpec
-from fencepost.harness.real.wall_clock import WallClock
+from fencepost.harness.real.hosts.sandbox import Sandbox
+from fencepost.harness.real.run.redaction import secrets_in
+from fencepost.harness.real.run.schedule import random_schedule
+from fencepost.harness.real.run.spec import RealRunSpec
+from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.real.zookeeper.clients import ZooKeeperClients
 from fencepost.harness.real.zookeeper.ensemble import TICK_MS, Ensemble
 from fencepost.harness.real.zookeeper.session import TIMEOUT_S
@@ -19,21 +19,21 @@ from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
 
-#: Whom drawn faults mean where there are no brokers.
+#: The roles of Kafka in generated faults -> their counterparts in an ensemble.
 _ROLES = {
     "active-controller": "zookeeper-leader", "leader": "zookeeper-leader", "standby-controller": "zookeeper-follower",
     "follower": "zookeeper-follower", "controller": "zookeeper", "broker": "zookeeper"}
 
 
 class ZooKeeperTarget:
-    """See `trial.Target`. own: settings of the user's zoo.cfg."""
+    """Implements `one_real_run.Target`. own: the settings of the user's zoo.cfg."""
 
     name = mode = "zookeeper"
     place = "on this machine"
-    site = Site
-    #: The mode whose kinds of fault it has.
+    sandbox = Sandbox
+    #: The simulation mode whose kinds of fault apply.
     kinds_mode = "zk"
-    #: Longer than it takes on a machine that is busy with something else.
+    #: Long enough for a busy machine.
     recovery_us = 90_000_000
 
     def __init__(self, servers: int, clients: int, class_path: str, own: Mapping[str, str], setup: dict[str, Any]
@@ -45,28 +45,23 @@ class ZooKeeperTarget:
         self._own = dict(own)
         self.secrets = secrets_in(own)
 
-    def cluster(self, site: Site, clock: WallClock) -> Ensemble:
-        """The ensemble, not yet started."""
-        return Ensemble(site, clock, self._shape, self._class_path, self._own)
+    def cluster(self, sandbox: Sandbox, clock: WallClock) -> Ensemble:
+        return Ensemble(sandbox, clock, self._shape, self._class_path, self._own)
 
-    def clients(self, cluster: Ensemble, spec: TrialSpec) -> ZooKeeperClients:
-        """Those who use it."""
+    def clients(self, cluster: Ensemble, spec: RealRunSpec) -> ZooKeeperClients:
         return ZooKeeperClients(cluster, spec.seed, spec.duration_us)
 
-    def draw(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
-        """A schedule of these kinds."""
+    def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
         tick_us, session_us = TICK_MS * 1_000, int(TIMEOUT_S * 1_000_000)
-        rhythm = FaultTiming(
+        timing = FaultTiming(
             min(2_000_000, duration_us // 4), duration_us, 2 * tick_us, session_us, 2 * session_us, session_us,
             ("any-0",), "zookeepers")
-        return [_for_servers(fault) for fault in draw_schedule(seed, rhythm, kinds)]
+        return [_for_servers(fault) for fault in random_schedule(seed, timing, kinds)]
 
     def header(self, cluster: Ensemble) -> dict[str, Any]:
-        """What checkers and reports are told besides."""
         return {"release": f"ZooKeeper {cluster.version}"}
 
     def figures(self, header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[str]]:
-        """What people ask besides the verdict."""
         leaders = [event for event in events if event.f == "zk-state" and event.value["state"] == "leading"]
         return {
             "release": [header["release"]],
@@ -75,7 +70,7 @@ class ZooKeeperTarget:
 
 
 def _for_servers(fault: Fault) -> Fault:
-    """The fault with the ensemble's servers for brokers and controllers; sessions are those of clients."""
+    """Retarget a fault from brokers and controllers to the ensemble's servers. Session expiries target clients."""
     if fault.kind == "expire-session":
         return replace(fault, target={"role": "client"})
     others = "zookeepers" if fault.others in ("brokers", "controllers") else fault.others

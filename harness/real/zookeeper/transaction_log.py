@@ -1,6 +1,6 @@
-"""What real ZooKeeper servers have committed, read from their transaction logs (FileTxnLog, `zookeeper.jute` of 3.8).
+"""Reads what real ZooKeeper servers have committed from their transaction logs (FileTxnLog, `zookeeper.jute` of 3.8).
 
-A server logs a transaction before it knows whether that is committed. It is if a majority has logged it.
+A server logs a transaction before it is committed. It counts as committed if a majority has logged it.
 """
 
 import struct
@@ -23,7 +23,7 @@ class ZnodeChange(NamedTuple):
 
 
 def committed_changes(data_folders: Sequence[Path]) -> list[ZnodeChange]:
-    """All of an ensemble, in their order. data_folders: the dataDir of each server."""
+    """Return the ensemble's committed changes in order. data_folders: the dataDir of each server."""
     holders: Counter[tuple[int, int, bytes]] = Counter()
     for folder in data_folders:
         holders.update({logged for file in folder.glob("version-2/log.*") for logged in _transactions(file)})
@@ -32,7 +32,7 @@ def committed_changes(data_folders: Sequence[Path]) -> list[ZnodeChange]:
 
 
 def _transactions(file: Path) -> Iterator[tuple[int, int, bytes]]:
-    """(zxid, type, body) of each whole entry; the file is padded with zeros."""
+    """Yield (zxid, type, body) of each complete entry. The file is padded with zeros."""
     content, at = file.read_bytes(), _FILE_HEADER
     while at + _ENTRY_HEADER <= len(content):
         (size,) = struct.unpack_from(">i", content, at + 8)
@@ -68,20 +68,18 @@ class _Reader:
         self._at = 0
 
     def number(self) -> int:
-        """An int."""
+        """Read a 32-bit integer."""
         self._at += 4
         return int(struct.unpack_from(">i", self._data, self._at - 4)[0])
 
     def buffer(self) -> bytes:
-        """Bytes; null is empty."""
+        """Read a byte string. Null becomes empty."""
         size = max(self.number(), 0)
         self._at += size
         return self._data[self._at - size:self._at]
 
     def text(self) -> str:
-        """A string."""
         return self.buffer().decode()
 
     def is_left(self) -> bool:
-        """Whether there is more."""
         return self._at < len(self._data)

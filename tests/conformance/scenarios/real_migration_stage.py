@@ -15,8 +15,8 @@ from scenarios.real_stage import RealStage
 from scenarios.zk_nodes import BROKERS
 from steps import Step
 
-from fencepost.harness.real.kafka.metadata_records import MetadataSchemas
-from fencepost.harness.real.kafka.wire import Connection, schema
+from fencepost.harness.real.kafka.connection.wire import Connection, schema
+from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from fencepost.model.zk_controller import znodes
 
 #: Whom the quorum names in /latest_producer_id_block.

@@ -10,7 +10,7 @@ from scenarios.controller_proxy import ControllerProxy
 from scenarios.kraft_stage import MODELLED
 from scenarios.processes import Processes
 
-from fencepost.harness.real.kafka.wire import Connection
+from fencepost.harness.real.kafka.connection.wire import Connection
 from fencepost.model.configuration.shape import Shape
 
 HEAP_MB = 160

@@ -21,9 +21,9 @@ from scenarios.kraft_stage import Delay, KRaftStage, MetadataRecord, QuorumView
 from scenarios.real_nodes import KRaftNodes, kraft_nodes
 from scenarios.stage import NOTHING, PATIENCE_S, Answer, ClusterView, PartitionView, Question
 
-from fencepost.harness.real.distributions import kafka_artifacts
-from fencepost.harness.real.kafka.metadata_records import MetadataSchemas
-from fencepost.harness.real.kafka.wire import Connection, schema
+from fencepost.harness.real.java.distributions import kafka_artifacts
+from fencepost.harness.real.kafka.connection.wire import Connection, schema
+from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from fencepost.model.configuration.shape import Shape
 
 _TIMEOUT, _NOTHING = timedelta(seconds=PATIENCE_S), timedelta(0)
@@ -42,7 +42,7 @@ class RealQuestion(Question[Answer]):
         self._connection = Connection(port, PATIENCE_S)
         self._kind = type(request)
         self._read = read
-        self._connection.tell(request)
+        self._connection.send(request)
 
     def answer(self) -> Answer | None:
         """The answer, if it has come."""

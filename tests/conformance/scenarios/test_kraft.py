@@ -28,7 +28,7 @@ from scenarios.real_nodes import kraft_nodes
 from scenarios.real_stage import RealKRaftStage
 from sequences import LONG, jars_or_skip
 
-from fencepost.harness.real.kafka.metadata_records import MetadataSchemas
+from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.configuration.shape import Shape
 

@@ -17,7 +17,7 @@ from scenarios.model_migration_stage import ModelMigrationStage
 from scenarios.real_migration_stage import RealMigrationStage
 from sequences import jars_or_skip
 
-from fencepost.harness.real.kafka.metadata_records import MetadataSchemas
+from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from fencepost.model.bugs.catalogue import all_bugs
 
 

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.conform.comparison import ERRORS, FEW, RECOVERIES, ROLES, Comparison, compare
+from fencepost.harness.conform.comparison import ERRORS, MIN_SEEDS, RECOVERIES, ROLES, Comparison, compare
 from fencepost.harness.conform.facts import Facts, answer_of, facts
-from fencepost.harness.conform.real_run import STARTED_US, RealRun, absences, read_real_run
+from fencepost.harness.conform.real_run import STARTED_US, RealRun, downtimes, read_real_run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OK
 from fencepost.histories.recorder import Recorder
@@ -49,8 +49,8 @@ class Story:
 
     def run(self) -> RealRun:
         events = self.recorder.events
-        struck = [event for event in events if event.type == FAULT and "fault" in event.value]
-        return RealRun({}, list(events), struck, RunSpec(seed=0))
+        injected = [event for event in events if event.type == FAULT and "fault" in event.value]
+        return RealRun({}, list(events), injected, RunSpec(seed=0))
 
 
 def _story(back_s: float = 2, error: str | None = None, heirs: tuple[int, ...] = (2,), errors: int = 1,
@@ -73,13 +73,13 @@ def _story(back_s: float = 2, error: str | None = None, heirs: tuple[int, ...] =
 
 def _facts(story: Story) -> Facts:
     run = story.run()
-    return facts(run.events, run.struck)
+    return facts(run.events, run.faults)
 
 
 def _compared(real: Story, *model: Story) -> Comparison:
     run = real.run()
-    played = [_facts(one) for one in model]
-    return compare(run, facts(run.events, run.struck), (played * FEW)[:max(FEW, len(played))])
+    simulated = [_facts(one) for one in model]
+    return compare(run, facts(run.events, run.faults), (simulated * MIN_SEEDS)[:max(MIN_SEEDS, len(simulated))])
 
 
 def _kinds(comparison: Comparison) -> list[str]:
@@ -126,7 +126,7 @@ def test_a_role_that_takes_another_course_is_listed() -> None:
     assert _kinds(comparison) == [ROLES, ROLES]
     assert [difference.what for difference in comparison.differences] == [
         "kill of 1 at 10.000 s: controller", "kill of 1 at 10.000 s: leaders"]
-    assert (comparison.differences[0].real, comparison.differences[0].model) == ("stays", "struck > A")
+    assert (comparison.differences[0].real, comparison.differences[0].model) == ("stays", "faulted > A")
     assert _compared(_story(heirs=(3,)), _story(heirs=(2,))).verdict == "valid", "any heir will do"
     assert _kinds(_compared(_story(heirs=(2, 1)), _story())) == [ROLES, ROLES], "it comes back"
 
@@ -135,7 +135,7 @@ def test_a_recovery_outside_of_the_models_range_is_listed() -> None:
     late = _compared(_story(8), _story(2))
     assert _kinds(late) == [RECOVERIES] * 3
     assert [difference.what.rpartition(": ")[2] for difference in late.differences] == [
-        "controller back", "leaders back", "acks=all back"]
+        "recovery of controller", "recovery of leaders", "recovery of acks=all"]
     assert (late.differences[0].real, late.differences[0].model) == ("8 s", "2 s to 2 s, give or take 1.1 s")
     assert _kinds(_compared(_story(2), _story(8))) == [RECOVERIES] * 3, "too early, too"
     assert _compared(_story(8), _story(2), _story(8)).verdict == "valid"
@@ -143,14 +143,14 @@ def test_a_recovery_outside_of_the_models_range_is_listed() -> None:
 
 def test_few_seeds_tell_nothing() -> None:
     run = _story().run()
-    comparison = compare(run, facts(run.events, run.struck), [_facts(_story())])
+    comparison = compare(run, facts(run.events, run.faults), [_facts(_story())])
     assert comparison.verdict == "unknown"
-    assert comparison.untold
+    assert comparison.not_compared
 
 
 def test_a_fault_that_met_something_else_in_the_model_is_not_compared() -> None:
     comparison = _compared(_story(), _story(first=2))
-    assert (comparison.differences, len(comparison.untold)) == ([], 2)
+    assert (comparison.differences, len(comparison.not_compared)) == ([], 2)
 
 
 # --- stored runs ------------------------------------------------------------------------------------------------------
@@ -205,7 +205,7 @@ def test_a_process_is_away_until_the_real_one_answers(tmp_path: Path) -> None:
     story = _story()
     story.recorder.observe(15 * SECOND, "node-started", 1, None, {}, None, {"incarnation": 2})
     story.leads(27, 1, 3)
-    assert absences(story.recorder.events) == [(1, 10 * SECOND, 27 * SECOND)]
+    assert downtimes(story.recorder.events) == [(1, 10 * SECOND, 27 * SECOND)]
     spec = read_real_run(_stored(tmp_path, story)).spec
     assert spec.faults is not None
     assert spec.faults[0]["duration_us"] == 17 * SECOND
@@ -213,7 +213,7 @@ def test_a_process_is_away_until_the_real_one_answers(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("spec", "header", "says"), [
     ({"target": "zookeeper"}, HEADER, "a run of zookeeper alone"),
-    ({}, {name: value for name, value in HEADER.items() if name != "properties"}, "a cluster that was there already")])
+    ({}, {name: value for name, value in HEADER.items() if name != "properties"}, "a run on an existing cluster")])
 def test_other_runs_are_refused(tmp_path: Path, spec: dict[str, Any], header: dict[str, Any], says: str) -> None:
     with pytest.raises(Exception, match=says):
         read_real_run(_stored(tmp_path, _story(), header, **spec))

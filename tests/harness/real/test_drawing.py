@@ -1,14 +1,14 @@
 """Schedules that are drawn for real servers."""
 
-from fencepost.harness.real.drawing import draw_schedule
+from fencepost.harness.real.run.schedule import random_schedule
 from fencepost.nemesis.core.fault_timing import FaultTiming
 
 
 def test_every_drawn_fault_is_due_at_a_time_before_the_heal() -> None:
-    rhythm = FaultTiming(
+    timing = FaultTiming(
         begin_us=0, end_us=15_000_000, fetch_timeout_us=2_000_000, session_timeout_us=4_000_000,
         replica_lag_us=6_000_000, client_session_us=6_000_000, partitions=("orders-0",))
     for seed in range(50):
-        faults = draw_schedule(seed, rhythm, ("kill", "isolate"))
+        faults = random_schedule(seed, timing, ("kill", "isolate"))
         assert faults
-        assert all(fault.at_us is not None and fault.at_us < rhythm.end_us for fault in faults)
+        assert all(fault.at_us is not None and fault.at_us < timing.end_us for fault in faults)

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from real_site import run, start, why_not
 
-from fencepost.harness.real import late_packets
-from fencepost.harness.real.hindrances import library
+from fencepost.harness.real.hosts.preload import library
+from fencepost.harness.real.network import packet_delay
 
 _reason = why_not()
 pytestmark = pytest.mark.skipif(_reason is not None, reason=_reason or "")
@@ -21,12 +21,12 @@ _PATIENCE_S = 120
 
 def test_links_are_cut_in_one_direction(tmp_path: Path) -> None:
     assert run("""
-with Site() as site:
-    one, other, third = hosts = [site.add_host(node) for node in (1, 2, 1001)]
+with Sandbox() as sandbox:
+    one, other, third = hosts = [sandbox.add_host(node) for node in (1, 2, 1001)]
     for host in hosts:
         host.start(SERVER)
     await_all(hosts, lambda host: host.listens(7))
-    links = Links(site.wires)
+    links = Links(sandbox.link_control)
     print(asked(one, other), asked(third, one))
     links.cut(1, 2)
     links.cut(1, 2)
@@ -46,7 +46,7 @@ with Site() as site:
 
 def test_links_are_slow_in_one_direction(tmp_path: Path) -> None:
     """At least as slow as they were told to be: how much slower a busy machine makes them is not asked."""
-    if (why := late_packets.why_not()) is not None:
+    if (why := packet_delay.why_not()) is not None:
         pytest.skip(why)
     assert run("""
 def takes(host, other):
@@ -54,12 +54,12 @@ def takes(host, other):
     assert asked(host, other)
     return time.monotonic() - begin
 
-with Site() as site:
-    one, other = hosts = [site.add_host(node) for node in (1, 2)]
+with Sandbox() as sandbox:
+    one, other = hosts = [sandbox.add_host(node) for node in (1, 2)]
     for host in hosts:
         host.start(SERVER)
     await_all(hosts, lambda host: host.listens(7))
-    links = Links(site.wires)
+    links = Links(sandbox.link_control)
     links.slow_down(1, 2, 200_000)
     print(takes(one, other) > 0.2, takes(other, one) > 0.2)
     links.slow_down(2, 1, 100_000)
@@ -73,7 +73,7 @@ with Site() as site:
 
 def test_what_was_sent_over_an_open_connection_arrives_when_it_is_released(tmp_path: Path) -> None:
     """Its sender has closed it by then, and has sent the same over a new one."""
-    if (why := late_packets.why_not()) is not None:
+    if (why := packet_delay.why_not()) is not None:
         pytest.skip(why)
     assert run("""
 READER = [sys.executable, "-c", '''
@@ -91,11 +91,11 @@ def said(text):
     while text not in other.log.read_text().split():
         time.sleep(0.01)
 
-with Site() as site:
-    one, other = site.add_host(1), site.add_host(2)
+with Sandbox() as sandbox:
+    one, other = sandbox.add_host(1), sandbox.add_host(2)
     other.start(READER)
     await_all([other], lambda host: host.listens(7))
-    links = Links(site.wires)
+    links = Links(sandbox.link_control)
     def send():
         old = socket.create_connection((other.address, 7))
         old.sendall(b"open")
@@ -115,9 +115,9 @@ with Site() as site:
 
 def test_connections_are_broken(tmp_path: Path) -> None:
     said = run("""
-from fencepost.harness.real import resets
-with Site() as site:
-    one, other = [site.add_host(node) for node in (1, 2)]
+from fencepost.harness.real.network import resets
+with Sandbox() as sandbox:
+    one, other = [sandbox.add_host(node) for node in (1, 2)]
     other.start([sys.executable, "-c", "import socket, time; server = socket.create_server(('', 7)); time.sleep(600)"])
     await_all([other], lambda host: host.listens(7))
     def wait():
@@ -133,7 +133,7 @@ with Site() as site:
         time.sleep(0.01)
     print(resets.why_not() or "", end="")
     if not resets.why_not():
-        resets.reset(site.network.endpoints[1], site.network.endpoints[2])
+        resets.reset(sandbox.network.endpoints[1], sandbox.network.endpoints[2])
         thread.join()
 """, tmp_path)
     if said.startswith("connections cannot be broken"):
@@ -150,24 +150,24 @@ def writes(host):
     except OSError as error:
         return error.strerror
 
-with Site() as site:
-    host = site.add_host(1)
+with Sandbox() as sandbox:
+    host = sandbox.add_host(1)
     (host.folder / "old").write_text("kept")
     host.disk.fill()
     print(writes(host), (host.folder / "old").read_text())
-    host.disk.mend()
+    host.disk.repair()
     print(writes(host))
-    host.disk.take_away()
+    host.disk.hide()
     print(sorted(os.listdir(host.folder)))
-    host.disk.mend()
+    host.disk.repair()
     print(sorted(os.listdir(host.folder)))
 """, tmp_path).splitlines() == ["No space left on device kept", "True", "[]", "['new', 'old']"]
 
 
 def test_a_new_disk_has_what_the_server_first_started_with(tmp_path: Path) -> None:
     assert run("""
-with Site() as site:
-    host = site.add_host(1)
+with Sandbox() as sandbox:
+    host = sandbox.add_host(1)
     (host.folder / "settings").write_text("mine")
     for data in ("first", "second"):
         host.start(["sh", "-c", f"echo {data} > {data}; exec sleep 600"])
@@ -195,10 +195,10 @@ lost.write(b"never synced")
 open("done", "w").close()
 time.sleep(600)
 '''
-from fencepost.harness.real import disk
+from fencepost.harness.real.hosts import disk
 disk._WRITTEN_BACK_S = 1_000  # however slow this machine is
-with Site() as site:
-    host = site.add_host(1)
+with Sandbox() as sandbox:
+    host = sandbox.add_host(1)
     (host.folder / "log").write_text("before ")
     for end in (host.kill, host.cut_power):
         host.start([sys.executable, "-c", PROGRAM])
@@ -238,12 +238,12 @@ def said(host):
     clock, *rest = host.log.read_text().splitlines()[lines + 2].split(" ", 2)
     return round((float(clock) - (time.time() - time.monotonic())) / 3600), *rest
 
-with Site() as site:
-    host = site.add_host(1)
+with Sandbox() as sandbox:
+    host = sandbox.add_host(1)
     host.start([sys.executable, "-c", PROGRAM])
     print(*said(host))
-    host.hindrances.clock_us, host.hindrances.fsync_us, host.hindrances.error = -7_200_000_000, 3_000_000, 5
-    host.hindrances.apply()
+    host.preload.clock_us, host.preload.fsync_us, host.preload.error = -7_200_000_000, 3_000_000, 5
+    host.preload.apply()
     print(*said(host))
 """, tmp_path).splitlines() == ["0 False written", "-2 True Input/output error"]
 
@@ -254,8 +254,8 @@ _PAUSED = ("None", "True", "False", "True", "False")
 
 def test_a_server_is_paused_and_killed_and_its_log_goes_on(tmp_path: Path) -> None:
     assert run("""
-with Site() as site:
-    host, client = site.add_host(1), site.add_host(2)
+with Sandbox() as sandbox:
+    host, client = sandbox.add_host(1), sandbox.add_host(2)
     for _ in range(2):
         host.start(SERVER)
         await_all([host], lambda host: host.listens(7))
@@ -263,27 +263,27 @@ with Site() as site:
         print(asked(client, host))
         print(host.resume(), host.resume(), host.is_running)
         host.kill()
-        print(host.is_running, host.said())
+        print(host.is_running, host.log_tail())
 """, tmp_path).split() == [*_PAUSED, "serves", *_PAUSED, "serves", "serves"]
 
 
 def test_a_server_that_ends_is_told_with_its_last_words(tmp_path: Path) -> None:
     with start("""
-with Site() as site:
-    host = site.add_host(1)
+with Sandbox() as sandbox:
+    host = sandbox.add_host(1)
     host.start(["sh", "-c", "echo no such thing; exit 3"])
     await_all([host], lambda host: False)
 """, tmp_path) as process:
         _, err = process.communicate()
     assert process.returncode == 1
-    assert "server 1 has ended" in err
+    assert "server 1 has exited" in err
 
 
 #: Nobody else's sleep, nor that of the same test in another run.
 _SECONDS = str(100_000 + os.getpid())
 _LASTING = f"""
-with Site() as site:
-    host = site.add_host(1)
+with Sandbox() as sandbox:
+    host = sandbox.add_host(1)
     host.start(["sleep", "{_SECONDS}"])
     print("there", flush=True)
     time.sleep(600)
@@ -305,7 +305,7 @@ def test_nothing_is_left_behind(tmp_path: Path, how: signal.Signals) -> None:
     if how == signal.SIGKILL:
         # An empty folder, which goes with the next start.
         assert [list(folder.iterdir()) for folder in tmp_path.iterdir()] == [[]]
-        run("with Site(): pass", tmp_path)
+        run("with Sandbox(): pass", tmp_path)
     assert list(tmp_path.iterdir()) == []
 
 

@@ -5,14 +5,14 @@ from pathlib import Path
 import pytest
 from real_site import run
 
-from fencepost.harness.real.hindrances import library
+from fencepost.harness.real.hosts.preload import library
 
 pytestmark = pytest.mark.skipif(library() is None, reason="the library for real servers was not compiled")
 
 #: Host 1 is a process that says what it is told to the ear of host 2, over the connection of that name.
 _TWO_HOSTS = """
 import os, subprocess, time
-from fencepost.harness.real import namespaces
+from fencepost.harness.real.system import namespaces
 namespaces.why_not = lambda: "not permitted"
 SPEAKER = '''
 import socket, sys
@@ -29,11 +29,11 @@ def heard(end, seconds=60):
         return end.recv(100).decode()
     except OSError as error:
         return type(error).__name__
-with Site() as site:
-    one, two = site.add_host(1), site.add_host(2)
-    links, ear = Links(site.wires), socket.create_server((two.address, 9092))
+with Sandbox() as sandbox:
+    one, two = sandbox.add_host(1), sandbox.add_host(2)
+    links, ear = Links(sandbox.link_control), socket.create_server((two.address, 9092))
     speaker = subprocess.Popen([sys.executable, "-c", SPEAKER, two.address], stdin=subprocess.PIPE, text=True,
-                               env={**os.environ, **one.hindrances.environment()})
+                               env={**os.environ, **one.preload.environment()})
     def say(*words):
         print(*words, file=speaker.stdin, flush=True)
     say("old", "hello")
@@ -72,6 +72,6 @@ def test_a_link_is_slowed_down_and_reset(tmp_path: Path) -> None:
     began = time.monotonic()
     say("old", "late")
     print(heard(old), time.monotonic() - began >= 0.29)
-    site.wires.reset((2, 1))
+    sandbox.link_control.reset((2, 1))
     print(heard(old))
 """, tmp_path).split() == ["late", "True", "ConnectionResetError"]

@@ -3,7 +3,7 @@
 import threading
 import time
 
-from fencepost.harness.real.wall_clock import WallClock, WallRecorder
+from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 
 
 def test_what_is_due_at_one_moment_comes_in_its_order() -> None:

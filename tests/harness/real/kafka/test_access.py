@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.real.kafka.access import LoginRefused, connect
-from fencepost.harness.real.kafka.command_config import security_arguments
-from fencepost.harness.real.kafka.connector import Connector
+from fencepost.harness.real.kafka.connection.bootstrap import LoginRefused, connect
+from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.kafka.connection.security import security_arguments
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.modelled import ClientConfig
 from fencepost.model.configuration.properties_file import parse_properties

@@ -16,13 +16,13 @@ from kafka.errors import (
 )
 from summaries import because
 
-from fencepost.harness.real.kafka.answers import Refused
-from fencepost.harness.real.kafka.application import Application
-from fencepost.harness.real.kafka.clients import Work
-from fencepost.harness.real.kafka.connector import Connector
-from fencepost.harness.real.kafka.figures import figures
-from fencepost.harness.real.spec import TrialSpec
-from fencepost.harness.real.wall_clock import WallClock, WallRecorder
+from fencepost.harness.real.kafka.clients.application import Application
+from fencepost.harness.real.kafka.clients.pool import WorkloadPlan
+from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.kafka.connection.failures import RequestFailed
+from fencepost.harness.real.kafka.observation.figures import figures
+from fencepost.harness.real.run.spec import RealRunSpec
+from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.harness.report.partition_lanes import partition_lanes
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.event import Event
@@ -35,7 +35,7 @@ _PRODUCE = {"at_us": 0, "f": "produce", "topic": "orders", "partition": 0, "acks
 class Answering:
     """Stands for one side of an application: answers or refuses in turn."""
 
-    def __init__(self, *answers: dict[str, Any] | Refused) -> None:
+    def __init__(self, *answers: dict[str, Any] | RequestFailed) -> None:
         self.answers = list(answers)
 
     def produce(self, _operation: dict[str, Any], _record: str) -> dict[str, Any]:
@@ -49,7 +49,7 @@ class Answering:
 
     def _next(self) -> dict[str, Any]:
         answer = self.answers.pop(0)
-        if isinstance(answer, Refused):
+        if isinstance(answer, RequestFailed):
             raise answer
         return answer
 
@@ -68,9 +68,9 @@ def _written(application: Application) -> list[tuple[str, int | None, str | None
 
 
 def test_a_produce_is_ok_refused_or_in_doubt_and_doubt_retires_the_process(application: Application) -> None:
-    application._producing = Answering(  # type: ignore[assignment]
-        {"base_offset": 7}, Refused("TOPIC_AUTHORIZATION_FAILED"), Refused("NOT_LEADER_OR_FOLLOWER"),
-        Refused("TIMED_OUT", never_sent=True))
+    application._producer_operations = Answering(  # type: ignore[assignment]
+        {"base_offset": 7}, RequestFailed("TOPIC_AUTHORIZATION_FAILED"), RequestFailed("NOT_LEADER_OR_FOLLOWER"),
+        RequestFailed("TIMED_OUT", never_sent=True))
     assert [application.do(_PRODUCE) for _ in range(4)] == [
         None, "TOPIC_AUTHORIZATION_FAILED", "NOT_LEADER_OR_FOLLOWER", "TIMED_OUT"]
     assert [written for written in _written(application) if written[0] != "invoke"] == [
@@ -80,7 +80,7 @@ def test_a_produce_is_ok_refused_or_in_doubt_and_doubt_retires_the_process(appli
 
 def test_a_producer_with_a_record_under_way_is_ended_without_an_error(application: Application) -> None:
     producer = Mock(**{"close.side_effect": KafkaTimeoutError})
-    application._producing._producers[-1, True] = producer
+    application._producer_operations._producers[-1, True] = producer
     application.close()
     assert producer._sender.force_close.call_count == 1
 
@@ -106,7 +106,7 @@ class Member:
 def test_a_commit_has_succeeded_once_its_own_answer_says_so(
     application: Application, answer: BaseException | None, written: tuple[str, int, str | None]
 ) -> None:
-    consuming = application._consuming
+    consuming = application._consumer
     consuming._member = Member(answer)
     consuming.positions = lambda _: {"offsets": {"orders-0": 5}}  # type: ignore[method-assign,assignment,return-value]
     consuming.close = lambda: None  # type: ignore[method-assign]
@@ -118,7 +118,7 @@ def test_a_commit_has_succeeded_once_its_own_answer_says_so(
 def test_a_commit_that_is_denied_for_one_topic_may_have_committed_the_others(
     application: Application, topics: tuple[str, ...], type_: str
 ) -> None:
-    consuming = application._consuming
+    consuming = application._consumer
     consuming._member = Member(TopicAuthorizationFailedError())
     consuming.positions = lambda _: {"offsets": {f"{topic}-0": 5 for topic in topics}}  # type: ignore[method-assign,assignment,return-value]
     consuming.close = lambda: None  # type: ignore[method-assign]
@@ -127,11 +127,11 @@ def test_a_commit_that_is_denied_for_one_topic_may_have_committed_the_others(
 
 
 @pytest.mark.parametrize(("failure", "raised"), [
-    (UnsupportedCodecError, UnsupportedCodecError), (CorruptRecordError, Refused)])
+    (UnsupportedCodecError, UnsupportedCodecError), (CorruptRecordError, RequestFailed)])
 def test_a_consumer_that_cannot_decode_a_batch_is_not_polled_again(
     application: Application, failure: type, raised: type
 ) -> None:
-    consuming, member = application._consuming, Mock(**{"poll.side_effect": failure})
+    consuming, member = application._consumer, Mock(**{"poll.side_effect": failure})
     consuming._member, consuming._identity = member, ("g", None)
     with pytest.raises(raised):
         consuming.poll({"group": "g", "instance": None})
@@ -139,7 +139,7 @@ def test_a_consumer_that_cannot_decode_a_batch_is_not_polled_again(
 
 
 def test_a_write_that_is_tried_again_and_finds_its_work_done_is_in_doubt(application: Application) -> None:
-    application._administering = Answering(Refused("TIMED_OUT"), Refused("TOPIC_ALREADY_EXISTS"))  # type: ignore[assignment]
+    application._admin = Answering(RequestFailed("TIMED_OUT"), RequestFailed("TOPIC_ALREADY_EXISTS"))  # type: ignore[assignment]
     application.do({"at_us": 0, "f": "create-topic", "key": "orders", "partitions": 1, "retry": True})
     assert _written(application)[-1] == ("info", 1, "TOPIC_ALREADY_EXISTS")
 
@@ -152,19 +152,19 @@ def test_who_creates_a_topic_waits_for_brokers_however_long_they_are_away(
     clock, clients = WallClock(), ClientConfig(default_api_timeout_us=0)
     application = Application(
         1, 3, Connector(["nowhere:1"], {}, clients, clients, {}), clock, WallRecorder(clock), threading.Event())
-    application._administering = Answering(Refused(refused), {"topic_id": "t"})  # type: ignore[assignment]
+    application._admin = Answering(RequestFailed(refused), {"topic_id": "t"})  # type: ignore[assignment]
     application.do({"at_us": 0, "f": "create-topic", "key": "orders", "partitions": 1, "retry": True})
     assert _written(application)[-1] == written
 
 
 def test_who_insists_asks_until_it_is_answered(application: Application) -> None:
-    application._producing = Answering(Refused("TIMED_OUT"), {"base_offset": 0})  # type: ignore[assignment]
-    application.work_through([{**_PRODUCE, "insist": True}])
+    application._producer_operations = Answering(RequestFailed("TIMED_OUT"), {"base_offset": 0})  # type: ignore[assignment]
+    application.run_all([{**_PRODUCE, "insist": True}])
     assert [type_ for type_, _, _ in _written(application)] == ["invoke", "info", "invoke", "ok"]
 
 
-def _trial(seed: int, *faults: dict[str, Any]) -> TrialSpec:
-    return TrialSpec("kafka", "kraft", "", seed, 20_000_000, list(faults))
+def _trial(seed: int, *faults: dict[str, Any]) -> RealRunSpec:
+    return RealRunSpec("kafka", "kraft", "", seed, 20_000_000, list(faults))
 
 
 def test_clients_leave_administration_to_operators_where_the_schedule_says_what_these_do() -> None:
@@ -172,7 +172,7 @@ def test_clients_leave_administration_to_operators_where_the_schedule_says_what_
     config = config_of(RunSpec(seed=0, shape=shape))
 
     def done(*faults: dict[str, Any]) -> set[str]:
-        return {operation["f"] for seed in range(4) for own in Work(
+        return {operation["f"] for seed in range(4) for own in WorkloadPlan(
             _trial(seed, *faults), shape, config, {}, 0).operations() for operation in own
             if 5_000_000 <= operation["at_us"] < 20_000_000}
 
@@ -184,7 +184,7 @@ def test_clients_leave_administration_to_operators_where_the_schedule_says_what_
 def test_the_load_is_drawn_from_the_seed_for_each_client() -> None:
     shape = Shape(clients=3)
     config = config_of(RunSpec(seed=0, shape=shape))
-    works = [Work(_trial(seed), shape, config, {}, per_second).operations()
+    works = [WorkloadPlan(_trial(seed), shape, config, {}, per_second).operations()
              for seed, per_second in ((1, 30), (1, 30), (2, 30), (1, 0))]
     assert works[0] == works[1] != works[2]
     assert sum(map(len, works[0])) - sum(map(len, works[3])) == pytest.approx(30 * 15, abs=3)

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 from real_site import why_not
 
-from fencepost.harness.real.distributions import java_command, kafka_class_path
+from fencepost.harness.real.java.distributions import java_command, kafka_class_path
 from fencepost.histories.errors import InputError
 
 #: Longer than anything takes on a machine that is busy with something else.

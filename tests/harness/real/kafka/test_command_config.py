@@ -10,14 +10,14 @@ from unittest.mock import Mock
 import pytest
 from kafka import errors as library
 
-from fencepost.harness.real.distributions import kafka_artifacts
-from fencepost.harness.real.kafka.answers import name_of
-from fencepost.harness.real.kafka.command_config import read_command_config
-from fencepost.harness.real.kafka.commands import Commands
-from fencepost.harness.real.kafka.target import KafkaTarget
-from fencepost.harness.real.kafka.workload import renamed
-from fencepost.harness.real.redaction import RedactedError
-from fencepost.harness.real.trial import keep_logs
+from fencepost.harness.cluster_files.command_config import read_command_config
+from fencepost.harness.real.java.distributions import kafka_artifacts
+from fencepost.harness.real.kafka.clients.workload import renamed
+from fencepost.harness.real.kafka.connection.failures import name_of
+from fencepost.harness.real.kafka.existing.commands import Commands
+from fencepost.harness.real.kafka.managed.target import KafkaTarget
+from fencepost.harness.real.run.execution import store_logs
+from fencepost.harness.real.run.redaction import RedactedError
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.shape import Shape
 
@@ -130,7 +130,7 @@ def test_an_empty_algorithm_switches_the_check_of_the_name_off(tmp_path: Path) -
 
 @pytest.mark.parametrize(("lines", "said"), [
     (("security.protocol=TLS",), "line 1: security.protocol must be one of"),
-    (("security.protocol=SASL_SSL", "sasl.mechanism=OAUTHBEARER"), "line 2: OAUTHBEARER cannot be used from here"),
+    (("security.protocol=SASL_SSL", "sasl.mechanism=OAUTHBEARER"), "line 2: OAUTHBEARER is not supported"),
     (("security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN"), "needs sasl.jaas.config"),
     (("security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", 'sasl.jaas.config=X required password="hidden";'),
      "must have a username and a password"),
@@ -178,12 +178,12 @@ def test_a_command_runs_with_the_brokers_id_and_without_a_shell(tmp_path: Path) 
     commands.run("resume", 3)
     assert (tmp_path / "paused-3").exists()
     assert (tmp_path / "resumed").read_text() == "3\n"
-    assert (commands.cannot("pause"), commands.cannot("kill")) == (None, "it takes --kill and --start")
+    assert (commands.cannot("pause"), commands.cannot("kill")) == (None, "it needs --kill and --start")
 
 
 @pytest.mark.parametrize(("given", "said"), [
     ({"kill": "docker kill kafka-{node}"}, "--kill: needs --start too"),
-    ({"start": "docker start kafka"}, "must say where the broker's id belongs"),
+    ({"start": "docker start kafka"}, "must contain {node} for the broker's id"),
     ({"start": "docker start 'kafka-{node}"}, "a quotation mark is not closed"),
 ])
 def test_a_command_that_cannot_work_is_refused_at_once(given: dict[str, str], said: str) -> None:
@@ -193,7 +193,7 @@ def test_a_command_that_cannot_work_is_refused_at_once(given: dict[str, str], sa
 
 def test_a_command_that_fails_says_why() -> None:
     commands = Commands({"start": "sh -c 'echo no such container: {node} >&2; exit 3'", "resume": "/nowhere {node}"})
-    with pytest.raises(InputError, match="ended with 3: no such container: 2"):
+    with pytest.raises(InputError, match="exited with code 3: no such container: 2"):
         commands.run("start", 2)
     with pytest.raises(InputError, match="cannot be run: No such file"):
         commands.run("resume", 2)
@@ -205,7 +205,7 @@ def test_what_a_command_puts_in_the_background_is_not_waited_for(tmp_path: Path)
 
 
 def test_a_command_that_does_not_end_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fencepost.harness.real.kafka.commands.LIMIT_S", 0.05)
+    monkeypatch.setattr("fencepost.harness.real.kafka.existing.commands.LIMIT_S", 0.05)
     with pytest.raises(InputError, match="did not end within"):
         Commands({"start": "sleep 60{node}"}).run("start", 0)
 
@@ -222,9 +222,9 @@ def test_neither_header_nor_logs_hold_the_secrets_of_a_servers_file(tmp_path: Pa
     target = KafkaTarget("kraft", Shape(), f"{tmp_path}/*", _OWN, {}, {}, 0, {})
     log = tmp_path / "1.log"
     log.write_text(f"true {_OWN}\nthe password marked-3 is wrong\n")
-    cluster = Mock(controllers=(101,), **{"site.hosts": {1: Mock(log=log)}})
+    cluster = Mock(controllers=(101,), **{"sandbox.hosts": {1: Mock(log=log)}})
     header = target.header(cluster)
-    keep_logs(cluster, tmp_path, target.secrets)
+    store_logs(cluster, tmp_path, target.secrets)
     kept = (tmp_path / "logs" / "1.log").read_text()
     assert "marked" not in f"{header}{kept}"
     assert (header["properties"]["min.insync.replicas"], kept[:4]) == ("1", "true")

@@ -15,15 +15,15 @@ from fake_kafka import ADDRESS, FOREIGN, FakeKafka
 from kafka import codec
 from kafka import errors as library
 
-from fencepost.harness.real import trial
-from fencepost.harness.real.kafka import footprint
-from fencepost.harness.real.kafka.administering import Administering
-from fencepost.harness.real.kafka.answers import Refused
-from fencepost.harness.real.kafka.commands import Commands
-from fencepost.harness.real.kafka.connector import Connector
-from fencepost.harness.real.kafka.existing import ExistingCluster, ExistingTarget
-from fencepost.harness.real.kafka.observed import Operators
-from fencepost.harness.real.wall_clock import WallClock, WallRecorder
+from fencepost.harness.real.kafka.clients.admin import AdminOperations
+from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.kafka.connection.failures import RequestFailed
+from fencepost.harness.real.kafka.existing import cleanup
+from fencepost.harness.real.kafka.existing.cluster import ExistingCluster, ExistingTarget
+from fencepost.harness.real.kafka.existing.commands import Commands
+from fencepost.harness.real.kafka.observation.cluster import Operators
+from fencepost.harness.real.run import execution
+from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.model.configuration.modelled import ClientConfig
 
 _RUN = ("real", "kafka", "--bootstrap-server", ADDRESS, "--clients", "2", "--duration", "1s")
@@ -89,9 +89,9 @@ def test_a_fault_whose_command_fails_or_whose_node_is_missing_is_not_reached(com
         "--start", "true {node}", "--pause", "true {node}", "--resume", "true {node}")
     assert told["coverage"]["faults"] == {}
     assert [skip["why"] for skip in told["skipped"]] == [
-        "the cluster has no node 7", "--kill for broker 1 ended with 3"]
+        "the cluster has no node 7", "--kill for broker 1 exited with code 3"]
     assert "a fault of the schedule was not injected" in gaps
-    assert "ended with 3: bad --token [hidden] 1" in err
+    assert "exited with code 3: bad --token [hidden] 1" in err
     assert _TOKEN not in _stored()
 
 
@@ -103,7 +103,7 @@ def test_one_failing_remedy_keeps_no_other_broker_down(command: Command, kafka: 
     told, gaps, _ = _unknown(command, *_schedule(("pause", 1), ("pause", 2)), "--pause", "touch paused-{node}",
                              "--resume", "test {node} = 2 && rm paused-{node}")
     assert [file.name for file in Path().glob("paused-*")] == ["paused-1"]
-    assert "--resume for broker 1 ended with 1" in gaps
+    assert "--resume for broker 1 exited with code 1" in gaps
     assert told["left_behind"] == ["broker 1 may still be paused, because --resume failed"]
     assert list(kafka.settings) == [FOREIGN]
 
@@ -149,11 +149,11 @@ def test_settings_that_the_library_refuses_are_no_fault_of_the_cluster(
 
 def test_a_client_that_hangs_is_given_up(command: Command, kafka: FakeKafka, monkeypatch: pytest.MonkeyPatch) -> None:
     released = threading.Event()
-    monkeypatch.setattr(Administering, "_create_topic", lambda *_: released.wait() and {})
-    monkeypatch.setattr(trial, "STOP_S", 0.5)
+    monkeypatch.setattr(AdminOperations, "_create_topic", lambda *_: released.wait() and {})
+    monkeypatch.setattr(execution, "STOP_S", 0.5)
     monkeypatch.setattr(ExistingTarget, "recovery_us", 0)
     try:
-        assert "did not stop within 0.5 s and was given up" in _unknown(command)[1]
+        assert "did not stop within 0.5 s and was abandoned" in _unknown(command)[1]
     finally:
         released.set()
     assert list(kafka.settings) == [FOREIGN]
@@ -191,12 +191,12 @@ def test_a_signal_resumes_brokers_and_removes_topics_and_a_second_one_does_not_p
 # --- parts ------------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("missed", "why"), [(0, "node 1 went on answering after --kill"), (1, None)])
+@pytest.mark.parametrize(("missed", "why"), [(0, "node 1 kept answering after --kill"), (1, None)])
 def test_a_command_that_does_nothing_to_its_broker_injects_no_fault(
     kafka: FakeKafka, missed: int, why: str | None
 ) -> None:
     target = ExistingTarget([ADDRESS], {}, Commands({"kill": "true {node}", "start": "true {node}"}), 2, {}, 0, {})
-    cluster: ExistingCluster = target.cluster(target.site(), WallClock())
+    cluster: ExistingCluster = target.cluster(target.sandbox(), WallClock())
     cluster.recorder.fault(0, "kill", 1, {"fault": 0, "nodes": [1]})
     cluster.kill(1)
     cluster.observer.answered[1] += 9
@@ -228,11 +228,11 @@ def test_a_fault_of_administration_counts_once_it_is_answered_ok(kafka: FakeKafk
 
 
 def test_a_setting_is_deleted_and_an_error_of_describing_is_no_empty_answer(kafka: FakeKafka) -> None:
-    administering = Administering(_CONNECTOR)
+    administering = AdminOperations(_CONNECTOR)
     for value in ("3", None):
         administering.run({"f": "alter-config", "key": FOREIGN, "name": "min.insync.replicas", "value": value})
     assert administering.run({"f": "describe-config", "key": FOREIGN}) == {"entries": {"min.insync.replicas": "1"}}
-    with pytest.raises(Refused, match="UNKNOWN_TOPIC_OR_PARTITION"):
+    with pytest.raises(RequestFailed, match="UNKNOWN_TOPIC_OR_PARTITION"):
         administering.run({"f": "describe-config", "key": "none"})
 
 
@@ -240,15 +240,15 @@ def test_a_setting_is_deleted_and_an_error_of_describing_is_no_empty_answer(kafk
     (library.ClusterAuthorizationFailedError, True), (library.SecurityDisabledError, False), (library.NoError, False)])
 def test_acls_that_stay_are_listed(kafka: FakeKafka, error: type, stays: bool) -> None:
     kafka.delete_acls = lambda filters: [(each, [], error) for each in filters]  # type: ignore[method-assign,assignment,misc]
-    assert ("(CLUSTER_AUTHORIZATION_FAILED): ACLs of topic own-" in str(footprint.clean_up(_CONNECTOR, "own-", True))
+    assert ("(CLUSTER_AUTHORIZATION_FAILED): ACLs of topic own-" in str(cleanup.clean_up(_CONNECTOR, "own-", True))
             ) == stays
-    assert footprint.clean_up(_CONNECTOR, "own-", False) == []
+    assert cleanup.clean_up(_CONNECTOR, "own-", False) == []
 
 
 def test_a_clean_up_that_hangs_ends(kafka: FakeKafka, monkeypatch: pytest.MonkeyPatch) -> None:
     released = threading.Event()
     monkeypatch.setattr(kafka, "list_topics", released.wait)
-    monkeypatch.setattr(footprint, "PATIENCE_S", 0.1)
-    assert footprint.clean_up(_CONNECTOR, "own-", False) == [
+    monkeypatch.setattr(cleanup, "CLEANUP_LIMIT_S", 0.1)
+    assert cleanup.clean_up(_CONNECTOR, "own-", False) == [
         "not removed from the cluster (no broker answers): topics of own-*, groups of own-*"]
     released.set()

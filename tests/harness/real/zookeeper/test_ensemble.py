@@ -14,7 +14,7 @@ import pytest
 from real_site import why_not
 
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.harness.real.distributions import java_command, zookeeper_class_path
+from fencepost.harness.real.java.distributions import java_command, zookeeper_class_path
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import OK
 from fencepost.histories.history import read_history
@@ -100,7 +100,7 @@ def test_a_sound_ensemble_keeps_every_rule_and_faults_that_did_not_happen_make_t
         "expire-session": 1, "isolate": 1, "kill": 1, "power-loss": 1}
     assert told["coverage"]["operations"]["close ok"] >= 1
     assert [(skip["kind"], skip["why"]) for skip in told["skipped"]] == [
-        ("torn-tail", "real servers cannot be had to do that from outside"),
+        ("torn-tail", "only the simulation can inject this fault"),
         ("pause", "no node fits the target")]
 
 
@@ -132,7 +132,7 @@ def test_nothing_is_left_of_a_run_that_is_ended(tmp_path: Path, how: signal.Sign
     interfaces, servers, files = _traces(tmp_path)
     with _start(tmp_path, "--duration", "10m") as process:
         assert process.stderr is not None
-        while "striking" not in process.stderr.readline():
+        while "injecting faults" not in process.stderr.readline():
             assert process.poll() is None
         assert len(_traces(tmp_path)[1]) == 3
         process.send_signal(how)

@@ -3,7 +3,7 @@
 import struct
 from pathlib import Path
 
-from fencepost.harness.real.kafka.metadata_znodes import metadata_records
+from fencepost.harness.real.kafka.observation.metadata_znodes import metadata_records
 from fencepost.harness.real.zookeeper.transaction_log import committed_changes
 
 CREATE, DELETE = 1, 2

@@ -1,0 +1,89 @@
+"""A host's disk: an in-memory file system that can be filled, hidden, wiped, or lose unsynced writes."""
+
+import os
+import shutil
+import time
+from collections.abc import Mapping
+from pathlib import Path
+
+from fencepost.harness.real.system import linux
+
+#: The size limit of the tmpfs. Only written data takes memory.
+_SIZE = "size=80%"
+#: When dirty pages count as written back. Linux takes 30 s, but the run's timeouts are about a tenth of the usual.
+_WRITTEN_BACK_S = 3.0
+
+
+class Disk:
+    """A disk mounted at `folder`. Without namespaces it is an ordinary folder, which cannot be filled."""
+
+    def __init__(self, folder: Path, mounts: bool) -> None:
+        self.folder = folder
+        self._hidden = folder.with_name(f"{folder.name}.gone")
+        self._initial = folder.with_name(f"{folder.name}.first")
+        self._synced_sizes: dict[int, int] = {}
+        folder.mkdir()
+        if mounts:
+            linux.mount("tmpfs", str(folder), options=_SIZE)
+
+    def fill(self) -> None:
+        """Make all further writes fail for lack of space. Reads still work."""
+        used = os.statvfs(self.folder)
+        self._resize(f"size={max(1, used.f_blocks - used.f_bfree) * used.f_frsize}")
+
+    def hide(self) -> None:
+        """Hide all files until `repair` is called."""
+        self._move(self.folder, self._hidden)
+
+    def repair(self) -> None:
+        """Restore the free space and the hidden files."""
+        if os.path.ismount(self.folder):
+            self._resize(_SIZE)
+        if self._hidden.is_dir():
+            self._clear()
+            self._move(self._hidden, self.folder)
+            self._hidden.rmdir()
+
+    def save_initial_files(self) -> None:
+        """Save the current files (configuration, ids) as the content of a replacement disk. Only the first call counts.
+        """
+        if not self._initial.exists():
+            shutil.copytree(self.folder, self._initial)
+
+    def mark_synced(self) -> None:
+        """Treat all current data as synced, so that it survives a power loss."""
+        self._synced_sizes = {stat.st_ino: stat.st_size for stat in map(Path.stat, self._files())}
+
+    def lose_unsynced(self, synced: Mapping[int, int]) -> None:
+        """Simulate a power loss: truncate each file to its size at the last fsync or `mark_synced`.
+
+        A file that was not written recently stays whole, because the kernel would have written it back.
+        synced: see `PreloadFaults.synced`.
+        """
+        written_back = time.time() - _WRITTEN_BACK_S
+        for file in self._files():
+            stat = file.stat()
+            end = synced.get(stat.st_ino, self._synced_sizes.get(stat.st_ino, 0))
+            if end < stat.st_size and stat.st_mtime > written_back:
+                os.truncate(file, end)
+
+    def _files(self) -> list[Path]:
+        return [path for path in self.folder.rglob("*") if path.is_file()]
+
+    def wipe(self) -> None:
+        """Replace the disk with one that has only the files of `save_initial_files`."""
+        self._clear()
+        shutil.copytree(self._initial, self.folder, dirs_exist_ok=True)
+
+    def _clear(self) -> None:
+        for entry in self.folder.iterdir():
+            shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
+
+    def _resize(self, room: str) -> None:
+        linux.mount("tmpfs", str(self.folder), linux.REMOUNT, room)
+
+    @staticmethod
+    def _move(source: Path, destination: Path) -> None:
+        destination.mkdir(exist_ok=True)
+        for entry in list(source.iterdir()):
+            shutil.move(entry, destination / entry.name)

@@ -1,0 +1,145 @@
+"""A host: an address, a disk, a wall clock, and one server process that can be paused, killed and restarted."""
+
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import threading
+import time
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Any
+
+from fencepost.harness.real.hosts.disk import Disk
+from fencepost.harness.real.hosts.preload import PreloadFaults
+from fencepost.harness.real.network.loopback import LoopbackEndpoint
+from fencepost.harness.real.network.switch import Endpoint
+from fencepost.histories.errors import FencepostError
+
+_LAST_LINES = 20
+#: How long a server may take to start.
+START_S = 180
+
+
+class ServerError(FencepostError):
+    """A server failed although no fault was active."""
+
+    def __init__(self, message: str, host: "Host") -> None:
+        super().__init__(message)
+        self._log_tail = host.log_tail()
+
+    def lines(self) -> list[str]:
+        """Return the message and the end of the server's log."""
+        return [f"{self}; its log ends with:", *self._log_tail.splitlines()]
+
+
+class Host:
+    """The host of node `node_id`. Other hosts reach it at `address`.
+
+    folder: its disk, where the server keeps its files. log: the server's output, across all restarts.
+    """
+
+    def __init__(self, endpoint: Endpoint | LoopbackEndpoint, work: Path) -> None:
+        self.node_id = endpoint.node_id
+        self.address = endpoint.address
+        self.disk = Disk(work / str(self.node_id), isinstance(endpoint, Endpoint))
+        self.folder = self.disk.folder
+        self.preload = PreloadFaults(work / f"{self.node_id}.preload")
+        self.log = work / f"{self.node_id}.log"
+        self._endpoint = endpoint
+        self._process: subprocess.Popen[bytes] | None = None
+        self._paused = False
+
+    # --- the server's process -----------------------------------------------------------------------------------------
+
+    def start(self, command: Sequence[str], environment: dict[str, str] | None = None) -> None:
+        """Start the server in its folder, unless it is running."""
+        if self.is_running:
+            return
+        self.disk.save_initial_files()
+        self.disk.mark_synced()
+        self.preload.forget_synced()
+        variables = {**os.environ, **self.preload.environment(), **(environment or {})}
+        with self.log.open("ab") as log, self._endpoint.entered():
+            self._process = subprocess.Popen(
+                [*self._kill_with_parent(), *command], cwd=self.folder, env=variables, stdin=subprocess.DEVNULL,
+                stdout=log, stderr=log, start_new_session=True)
+
+    def _kill_with_parent(self) -> list[str]:
+        """Return a prefix that kills the server when Fencepost dies. In namespaces, the kernel does that."""
+        outside = isinstance(self._endpoint, LoopbackEndpoint) and shutil.which("setpriv")
+        return ["setpriv", "--pdeathsig", "KILL"] if outside else []
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the server's process is alive, even if paused."""
+        return self._process is not None and self._process.poll() is None
+
+    def kill(self) -> None:
+        """Send SIGKILL and wait until the process is gone. Its files stay."""
+        self._paused = False
+        self._signal(signal.SIGKILL)
+        if self._process is not None:
+            self._process.wait()
+
+    def cut_power(self) -> None:
+        """Kill the process and drop its unsynced writes."""
+        self.kill()
+        self.disk.lose_unsynced(self.preload.synced())
+
+    def terminate(self) -> None:
+        """Send SIGTERM."""
+        self._signal(signal.SIGTERM)
+
+    def pause(self) -> None:
+        """Send SIGSTOP."""
+        self._signal(signal.SIGSTOP)
+        self._paused = True
+
+    def resume(self) -> bool:
+        """Send SIGCONT. Return whether the process was paused."""
+        was_paused, self._paused = self._paused, False
+        self._signal(signal.SIGCONT)
+        return was_paused
+
+    def _signal(self, number: signal.Signals) -> None:
+        if self._process is not None:
+            self._process.send_signal(number)
+
+    def listens(self, port: int) -> bool:
+        """Return whether the port accepts connections."""
+        try:
+            socket.create_connection((self.address, port), timeout=1).close()
+        except OSError:
+            return False
+        return True
+
+    def log_tail(self) -> str:
+        """Return the last lines of the log."""
+        text = self.log.read_text(encoding="utf-8", errors="replace") if self.log.exists() else ""
+        return "\n".join(text.splitlines()[-_LAST_LINES:])
+
+    # --- clients ------------------------------------------------------------------------------------------------------
+
+    def start_thread(self, target: Callable[..., None], *arguments: Any) -> threading.Thread:
+        """Start a thread on this host. Its sockets, and those of the threads that it starts, belong to the host."""
+        def on_host() -> None:
+            with self._endpoint.entered():
+                target(*arguments)
+
+        thread = threading.Thread(target=on_host, name=f"host {self.node_id}", daemon=True)
+        thread.start()
+        return thread
+
+
+def await_all(hosts: Sequence[Host], serves: Callable[[Host], bool], limit_s: float = START_S) -> None:
+    """Wait until `serves` holds for every host. Raises ServerError if a server exits or takes too long."""
+    deadline_s = time.monotonic() + limit_s
+    for host in hosts:
+        while not serves(host):
+            if not host.is_running:
+                raise ServerError(f"server {host.node_id} has exited", host)
+            if time.monotonic() > deadline_s:
+                raise ServerError(f"server {host.node_id} is not ready after {limit_s:g} s", host)
+            time.sleep(0.05)

@@ -1,0 +1,1 @@
+"""Finds Java and fetches the releases of Kafka and ZooKeeper."""

@@ -1,0 +1,1 @@
+"""The clients that use a real Kafka cluster and record their operations."""

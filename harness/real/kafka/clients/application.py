@@ -1,0 +1,188 @@
+"""One client of a real cluster. It runs a list of operations, one at a time, and records their outcomes.
+
+The operations are those of the simulated clients (`fencepost.harness.simulation.workload`). Each begins at its time, or
+when the previous one ends; it is skipped if that is after its `latest_us`. An `info` outcome retires the process id,
+and closes the producer or consumer whose state is in doubt.
+"""
+
+import sys
+import threading
+import time
+from collections.abc import Sequence
+from typing import Any
+
+from fencepost.checkers.kafka.black_box.refusals import is_refusal
+from fencepost.harness.real.kafka.clients.admin import AdminOperations
+from fencepost.harness.real.kafka.clients.consumer import Answer, ConsumerOperations
+from fencepost.harness.real.kafka.clients.final_read import read_all
+from fencepost.harness.real.kafka.clients.producer import ProducerOperations
+from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.kafka.connection.failures import RequestFailed
+from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.histories.event import FAIL, INFO, INVOKE, OK
+from fencepost.model.client.classification import (
+    ADMINISTRATION,
+    BY_STATE,
+    COMMIT,
+    JOIN,
+    PRODUCE,
+    READS,
+    is_definite,
+    outcome,
+)
+from fencepost.model.protocol import errors
+
+_REQUESTS = {"produce": PRODUCE, "commit-offsets": COMMIT, "subscribe": JOIN}
+#: The fields of an operation that control the workload and are not part of the request.
+_WORKLOAD_FIELDS = ("at_us", "client", "f", "key", "retry", "insist", "latest_us")
+_BACKOFF_S = 0.1
+
+
+class Application:
+    """One client. index: its number and first process id. Each retirement adds `clients` to the process id.
+
+    stopping: once it is set, no further operation begins. prefix: of the topics that may be recorded.
+    """
+
+    def __init__(
+        self, index: int, clients: int, connector: Connector, clock: WallClock, recorder: WallRecorder,
+        stopping: threading.Event, prefix: str = "",
+    ) -> None:
+        self.process = index
+        self._clients = clients
+        self._connector = connector
+        self._clock = clock
+        self._recorder = recorder
+        self._stopping = stopping
+        self._producer_operations = ProducerOperations(connector, stopping)
+        self._consumer = ConsumerOperations(connector)
+        self._admin = AdminOperations(connector, prefix)
+        self._produced = 0
+
+    def run_all(self, operations: Sequence[dict[str, Any]]) -> None:
+        """Run the operations, each at its time."""
+        for operation in operations:
+            if self._stopping.wait(max(0, operation["at_us"] - self._clock.now_us) / 1_000_000):
+                break
+            if self._clock.now_us > operation.get("latest_us", sys.maxsize):
+                continue  # a client that has fallen behind does not catch up
+            self.do(operation)
+
+    def close(self) -> None:
+        """Close every connection."""
+        for part in (self._producer_operations, self._consumer, self._admin):
+            part.close()
+
+    def do(self, operation: dict[str, Any]) -> str | None:
+        """Run one operation. Return its error, or None if it succeeded.
+
+        An operation with `insist` is repeated until it succeeds, is refused permanently, or the client is stopped.
+        """
+        while (error := self._attempt(operation)) is not None and operation.get("insist"):
+            if is_refusal(error) or (operation["f"] == "alter-config" and _is_decided(error)):
+                break
+            if self._stopping.wait(_BACKOFF_S):
+                break
+        return error
+
+    def _attempt(self, operation: dict[str, Any]) -> str | None:
+        """Record an invocation, send the request, and record the completion."""
+        f, invocation = operation["f"], self._invocation(operation)
+        if invocation is None:
+            return None  # for example, a commit with no positions
+        key, value = invocation
+        self._write(INVOKE, f, key, value)
+        try:
+            answer, epochs = self._answer(operation, value)
+        except RequestFailed as failure:
+            self._record_failure(operation, key, value, failure)
+            return failure.error
+        self._write(OK, f, key, {**value, **answer}, epochs=epochs or None)
+        if operation.get("busy_us"):
+            self._stopping.wait(operation["busy_us"] / 1_000_000)
+        return None
+
+    def _write(
+        self, type_: str, f: str, key: str | None, value: dict[str, Any], error: str | None = None,
+        epochs: dict[str, int] | None = None,
+    ) -> None:
+        """Record an event: an invocation before its request is sent, a completion after the response."""
+        self._recorder.client(self._clock.now_us, type_, f, self.process, key, value, error, epochs)
+
+    def _invocation(self, operation: dict[str, Any]) -> tuple[str | None, dict[str, Any]] | None:
+        """Return the invocation's key and value, as simulated clients record them; None if there is nothing to do."""
+        f = operation["f"]
+        if f in ("produce", "final-read"):
+            value = {}
+            if f == "produce":
+                value = {"records": [f"p{self.process}-{self._produced}"], "acks": operation["acks"],
+                         "idempotent": operation["idempotent"]}
+                self._produced += 1
+            return f"{operation['topic']}-{operation['partition']}", value
+        if f == "poll":
+            instance = {"instance": operation["instance"]} if operation["instance"] else {}
+            return None, {"group": operation["group"], **instance}
+        if f == "subscribe":
+            return operation["group"], {"topics": list(operation["topics"])}
+        if f == "commit-offsets":
+            positions = self._consumer.positions(operation)
+            return None if positions is None else (operation["group"], positions)
+        if f in ("fetch-offsets", "final-offsets"):
+            return operation["group"], {
+                "partitions": [f"{topic}-{index}" for topic, index in operation["partitions"]], "require_stable": False}
+        return operation.get("key"), {name: operation[name] for name in operation if name not in _WORKLOAD_FIELDS}
+
+    def _answer(self, operation: dict[str, Any], value: dict[str, Any]) -> Answer:
+        f = operation["f"]
+        if f == "produce":
+            return self._producer_operations.produce(operation, value["records"][0]), {}
+        if f == "poll":
+            return self._consumer.poll(operation)
+        if f == "subscribe":
+            return self._consumer.subscribe(operation)
+        if f == "commit-offsets":
+            return self._consumer.commit(operation, value)
+        if f == "final-read":
+            return read_all(self._connector, operation), {}
+        return self._administer(operation), {}
+
+    def _administer(self, operation: dict[str, Any]) -> dict[str, Any]:
+        """Send an admin request. With `retry`, and for offset fetches, repeat it until the answer is final.
+
+        INVALID_REPLICATION_FACTOR is retried without a time limit, because it only means that too few brokers are up.
+        """
+        until_s = time.monotonic() + self._connector.clients.default_api_timeout_us / 1_000_000
+        again = operation.get("retry") or operation["f"] in ("fetch-offsets", "final-offsets")
+        in_doubt = False
+        while True:
+            try:
+                return self._admin.run(operation)
+            except RequestFailed as failure:
+                is_late = time.monotonic() > until_s and failure.error != errors.INVALID_REPLICATION_FACTOR
+                if _is_decided(failure.error) or not again or is_late or self._stopping.is_set():
+                    raise RequestFailed(failure.error, in_doubt=in_doubt, never_sent=failure.never_sent) from None
+                in_doubt = in_doubt or not failure.never_sent
+            time.sleep(_BACKOFF_S)
+
+    def _record_failure(
+        self, operation: dict[str, Any], key: str | None, value: dict[str, Any], failure: RequestFailed
+    ) -> None:
+        f, request = operation["f"], _REQUESTS.get(operation["f"], ADMINISTRATION)
+        if f in READS or (failure.never_sent and not failure.in_doubt):
+            type_ = FAIL
+        else:
+            type_ = outcome(request, failure.error, failure.in_doubt)
+        is_unsent = failure.never_sent and f not in READS and not is_refusal(failure.error)
+        error = errors.NEVER_SENT if is_unsent else failure.error
+        self._write(type_, f, key, value, error)
+        if type_ == INFO:
+            self.process += self._clients
+            if f == "produce":
+                self._producer_operations.forget(operation)
+            elif f in ("commit-offsets", "subscribe"):
+                self._consumer.close()
+
+
+def _is_decided(error: str) -> bool:
+    """Return whether a retry of an admin request would get the same error."""
+    return is_definite(ADMINISTRATION, error) or error in BY_STATE or is_refusal(error)

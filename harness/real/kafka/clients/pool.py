@@ -1,0 +1,132 @@
+"""All clients of a run on real Kafka, and the operations that they get."""
+
+import threading
+from collections.abc import Callable, Sequence
+from contextlib import closing
+from dataclasses import dataclass
+from typing import Any
+
+from fencepost.harness.real.kafka.clients.application import Application
+from fencepost.harness.real.kafka.clients.workload import (
+    for_real_clients,
+    load,
+    renamed,
+    with_load,
+    without_conflicting_admin,
+)
+from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.run.spec import RealRunSpec
+from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.harness.real.system.deadlines import stop_clients
+from fencepost.harness.simulation.timing import Phases
+from fencepost.harness.simulation.workload import Operations, generate_workload, sent_as_configured
+from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.model.configuration.shape import Shape
+from fencepost.model.kernel.randomness import Stream
+
+#: Faults and load begin after this time, so that even on a slow machine all brokers know the topics.
+WARM_UP_US = 5_000_000
+#: How long clients continue after the faults, before everything is read back.
+_QUIET_US = 12_000_000
+
+StartThread = Callable[..., threading.Thread]
+
+
+@dataclass(frozen=True, slots=True)
+class WorkloadPlan:
+    """What the clients of a run do.
+
+    spec: gives the seed and the faults. per_second: the rate of the extra load, of all clients together.
+    prefix: of the names of topics and groups. as_configured: producers use the user's settings.
+    """
+
+    spec: RealRunSpec
+    shape: Shape
+    config: EffectiveConfig
+    topic_config: dict[str, str]
+    per_second: int
+    prefix: str = ""
+    as_configured: bool = False
+
+    @property
+    def times(self) -> Phases:
+        """The phases in real time."""
+        heal_us = self.spec.duration_us
+        final_us = heal_us + _QUIET_US
+        return Phases(min(WARM_UP_US, heal_us // 2), heal_us, final_us, final_us)
+
+    @property
+    def load_header(self) -> dict[str, Any]:
+        """The header's entry for the extra load: its rate per second, its beginning and its end."""
+        times = self.times
+        return {"load": {"rate": self.per_second, "begin_us": times.faults_us, "end_us": times.heal_us}}
+
+    def operations(self) -> list[Operations]:
+        """Return the operations of each client, generated from the seed."""
+        times, config, clients = self.times, self.config, self.shape.clients
+        generated = generate_workload(
+            Stream(self.spec.seed, "workload"), self.shape, config.kafka, config.client, times, self.topic_config)
+        if self.as_configured:
+            generated = sent_as_configured(generated, config.producer)
+        generated = for_real_clients(without_conflicting_admin(generated, self.spec.faults, times), clients, times)
+        return [self._with_extras(index, [one for one in generated if one["client"] == index])
+                for index in range(clients)]
+
+    def _with_extras(self, index: int, generated: Operations) -> Operations:
+        if self.per_second:
+            pause_us = 1_000_000 * self.shape.clients // self.per_second
+            generated = with_load(generated, load(
+                self.spec.seed, index, pause_us, self.config.producer, self.times.faults_us, self.spec.duration_us))
+        return renamed(generated, self.prefix) if self.prefix else generated
+
+
+class KafkaClients:
+    """All clients of a run. Implements `run.execution.Clients`.
+
+    start_threads: for each client, a function that starts a thread on its host.
+    afterwards: called once the clients have ended.
+    """
+
+    def __init__(
+        self, work: WorkloadPlan, connector: Connector, clock: WallClock, recorder: WallRecorder,
+        start_threads: Sequence[StartThread], afterwards: Callable[[], None] | None = None,
+    ) -> None:
+        clients = len(start_threads)
+        self._operations = work.operations()
+        self._afterwards = afterwards
+        self._start_threads = start_threads
+        self._stopping = threading.Event()
+        self._applications = [
+            Application(index, clients, connector, clock, recorder, self._stopping, work.prefix)
+            for index in range(clients)]
+        self._threads: list[threading.Thread] = []
+        self._failures: dict[int, Exception] = {}
+
+    def prepare(self) -> None:
+        """Do nothing: the first operations create the topics."""
+
+    def start(self) -> None:
+        for number, start in enumerate(self._start_threads):
+            self._threads.append(start(self._run_client, number))
+
+    def begin_recovery(self) -> None:
+        """Do nothing: the final operations have fixed times."""
+
+    @property
+    def have_ended(self) -> bool:
+        return not any(thread.is_alive() for thread in self._threads)
+
+    def stop(self, limit_s: float) -> list[str]:
+        self._stopping.set()
+        return stop_clients(self._threads, self._failures.get, limit_s)
+
+    def afterwards(self) -> None:
+        if self._afterwards is not None:
+            self._afterwards()
+
+    def _run_client(self, number: int) -> None:
+        try:
+            with closing(self._applications[number]) as application:
+                application.run_all(self._operations[number])
+        except Exception as failure:
+            self._failures[number] = failure

@@ -1,0 +1,117 @@
+"""The workload of real clients: that of the simulated clients, with extra load and final operations that are retried.
+
+The simulation finds rare races with few operations; real servers need more. So every client also writes, polls and
+commits at a steady rate.
+"""
+
+import itertools
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
+
+from fencepost.harness.simulation.timing import Phases
+from fencepost.harness.simulation.workload import (
+    EXTRA_TOPICS,
+    GROUPS,
+    LATE_TOPIC,
+    PARTITIONS,
+    TOPICS,
+    Operations,
+    late_writes,
+    membership,
+)
+from fencepost.model.configuration.modelled import ClientConfig
+from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.kinds import KINDS
+
+#: Every topic that a run may create.
+ALL_TOPICS = (*TOPICS, *EXTRA_TOPICS, LATE_TOPIC, "impossible")
+#: In each cycle of this many load operations, one is a poll and one is a commit.
+_POLL_CYCLE = 8
+_ADMINISTRATION = (
+    "create-topic", "delete-topic", "alter-config", "create-acl", "delete-acl", "elect-leader", "reassign")
+#: An operation is skipped if it is this late: one of the extra load, and one of the generated workload.
+_LATE_US, _BEHIND_US = 500_000, 5_000_000
+
+
+def for_real_clients(workload: Operations, clients: int, times: Phases) -> Operations:
+    """Adapt the generated operations to real clients.
+
+    A produce sends one record, so that its offset identifies the record. The final writes and reads are retried until
+    they are answered (`insist`). A client that has fallen behind skips other operations. At the end, settings and
+    topics are read back.
+    """
+    late = late_writes(TOPICS, clients, times)
+    done: Operations = []
+    for operation in workload:
+        one = {**operation, "count": 1} if operation["f"] == "produce" else dict(operation)
+        if operation in late or _closes(operation, times):
+            one["insist"] = True
+        elif operation["at_us"] < times.final_us and not operation.get("retry"):
+            one["latest_us"] = operation["at_us"] + _BEHIND_US
+        done.append(one)
+    reads: Operations = [{"f": "describe-topics"}, *({"f": "describe-config", "key": topic} for topic in TOPICS)]
+    return done + [{"at_us": times.final_us + 1, "client": index % clients, "insist": True, **read}
+                   for index, read in enumerate(reads)]
+
+
+def without_conflicting_admin(workload: Operations, faults: Iterable[Mapping[str, Any]], times: Phases) -> Operations:
+    """Remove the admin operations of the fault period if the user's schedule has admin faults."""
+    if not any(fault.get("asked") and KINDS[fault["kind"]].plane == "administration" for fault in faults):
+        return workload
+    return [operation for operation in workload if not times.faults_us <= operation["at_us"] < times.heal_us or not (
+        operation["f"] in _ADMINISTRATION or operation.get("topic") in EXTRA_TOPICS)]
+
+
+def _closes(operation: Mapping[str, Any], times: Phases) -> bool:
+    f = operation["f"]
+    return f == "final-offsets" or (f == "final-read" and operation["topic"] in TOPICS) or (
+        f == "subscribe" and operation["at_us"] >= times.heal_us)
+
+
+def load(seed: int, client: int, pause_us: int, producer: ClientConfig, begin_us: int, end_us: int) -> Iterator[Any]:
+    """Yield one client's share of the extra load: one operation every `pause_us`."""
+    rng = Stream(seed, f"load {client}")
+    for number, at_us in enumerate(range(begin_us + rng.below(pause_us), end_us, pause_us)):
+        operation = {"at_us": at_us, "client": client, "latest_us": at_us + _LATE_US}
+        if number % _POLL_CYCLE < 2:
+            yield {**operation, "f": ("poll", "commit-offsets")[number % _POLL_CYCLE], **membership(client)}
+        else:
+            yield {**operation, "f": "produce", "topic": rng.choice(TOPICS), "partition": rng.below(PARTITIONS),
+                   "count": 1, "acks": producer.required_acks, "idempotent": producer.enable_idempotence}
+
+
+def with_load(workload: Operations, more: Iterator[Any]) -> Operations:
+    """Merge both lists of operations by time."""
+    return sorted(itertools.chain(workload, more), key=lambda operation: operation["at_us"])
+
+
+# --- names on an existing cluster -------------------------------------------------------------------------------------
+
+
+def renamed(workload: Operations, prefix: str) -> Operations:
+    """Put `prefix` before the names of all topics and groups.
+
+    Operations that concern all topics or the whole cluster are removed.
+    """
+    return [_renamed(operation, prefix) for operation in workload if not str(operation.get("key", "")).endswith(
+        (":*", ":kafka-cluster")) and operation["f"] != "unregister-broker"]
+
+
+def _renamed(operation: dict[str, Any], prefix: str) -> dict[str, Any]:
+    changed = dict(operation)
+    if "key" in operation:
+        kind, colon, name = operation["key"].rpartition(":")
+        changed["key"] = f"{kind}{colon}{prefix}{name}"
+    for name in ("topic", "group"):
+        if name in operation:
+            changed[name] = prefix + operation[name]
+    if "topics" in operation:
+        changed["topics"] = [prefix + topic for topic in operation["topics"]]
+    if "partitions" in operation and isinstance(operation["partitions"], list):
+        changed["partitions"] = [[prefix + topic, index] for topic, index in operation["partitions"]]
+    return changed
+
+
+def all_groups(prefix: str) -> list[str]:
+    """Return the prefixed name of every group that a run may create."""
+    return [prefix + group for group in GROUPS]

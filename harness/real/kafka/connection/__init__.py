@@ -1,0 +1,1 @@
+"""Connections to a real Kafka cluster: client construction, security settings and error names."""

@@ -1,0 +1,18 @@
+"""Checks for compression codecs. kafka-python has gzip built in; the others come with the extra `real`."""
+
+from kafka import codec
+
+from fencepost.histories.errors import InputError
+
+_PACKAGES = {"lz4": "lz4", "snappy": "python-snappy", "zstd": "zstandard"}
+
+
+def require_codec(compression_type: str | None, where: str) -> None:
+    """Raise InputError if the codec of this `compression.type` is not installed.
+
+    where: the origin of the setting, for the message.
+    """
+    name = (compression_type or "").strip().lower()
+    if name in _PACKAGES and not getattr(codec, f"has_{name}")():
+        raise InputError(f"{where}: compression.type={name} needs the package {_PACKAGES[name]}, which is not "
+                         "installed; pip install 'fencepost[real]'")

@@ -1,0 +1,1 @@
+"""The user's own Kafka cluster, reached with --bootstrap-server."""

@@ -1,0 +1,306 @@
+"""A run on a cluster that already exists. Fencepost uses it like any application, and checks what the clients see.
+
+The run touches only topics, groups and ACLs with its own unique prefix, and removes them however it ends. Faults are
+injected only through the user's commands.
+"""
+
+import threading
+from collections.abc import Mapping, Sequence
+from contextlib import closing
+from secrets import token_hex
+from typing import Any, NamedTuple
+
+from kafka import KafkaAdminClient
+from kafka.errors import for_code
+
+from fencepost.checkers.kafka.black_box.refusals import is_denied, is_refusal
+from fencepost.harness.real.hosts.sandbox import Sandbox
+from fencepost.harness.real.kafka.clients.pool import KafkaClients, WorkloadPlan
+from fencepost.harness.real.kafka.connection.bootstrap import connect
+from fencepost.harness.real.kafka.connection.codecs import require_codec
+from fencepost.harness.real.kafka.connection.connector import Connector, api_keys
+from fencepost.harness.real.kafka.connection.failures import FAILURES, name_of
+from fencepost.harness.real.kafka.existing.cleanup import clean_up, may_have_acls
+from fencepost.harness.real.kafka.existing.commands import COMMANDS_OF, CommandFailed, Commands
+from fencepost.harness.real.kafka.observation.cluster import ObservedCluster, Operators
+from fencepost.harness.real.kafka.observation.figures import figures
+from fencepost.harness.real.kafka.observation.observer import OBSERVATIONS, Observer
+from fencepost.harness.real.kafka.schedule import random_kafka_schedule
+from fencepost.harness.real.run.spec import RealRunSpec
+from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.harness.real.system.deadlines import within
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.simulation.workload import PARTITIONS, TOPICS
+from fencepost.harness.text.words import count
+from fencepost.histories.errors import InputError
+from fencepost.histories.event import OK, Event
+from fencepost.model.configuration.effective import AS_CONFIGURED
+from fencepost.model.configuration.known import client_fields
+from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.core.faults import Fault
+
+_REPLICAS = 3
+_PREFIX = "fencepost-"
+#: Shorter than Kafka's defaults, so that a run does not spend its time waiting for dead brokers.
+_CLIENTS = {
+    "request.timeout.ms": "5000", "default.api.timeout.ms": "15000", "session.timeout.ms": "10000",
+    "heartbeat.interval.ms": "1000", "max.poll.interval.ms": "60000", "delivery.timeout.ms": "15000"}
+#: The topic settings that decide whether an acknowledged record can be lost.
+_DURABILITY_SETTINGS = ("min.insync.replicas", "unclean.leader.election.enable")
+#: The mode of brokers that have neither a KRaft quorum nor ZooKeeper, such as other implementations of the protocol.
+OTHER_MODE = "kafka-compatible"
+_LEADER_AND_ISR, _DESCRIBE_QUORUM = 4, 55
+#: The time limit for the first few requests together.
+_INSPECTION_LIMIT_S = 60
+#: A fault had no effect if the broker answered this often during it, and never failed to answer.
+_UNAFFECTED_ANSWERS = 4
+_STATE_BEFORE = {"start": "down", "resume": "paused"}
+
+
+class ClusterInfo(NamedTuple):
+    """What was found at the address. mode: `kraft`, `zk` or `OTHER_MODE`. settings: a new topic's, if known."""
+
+    mode: str
+    brokers: tuple[int, ...]
+    settings: dict[str, Any]
+
+
+class _Pending(NamedTuple):
+    """A fault that must be undone: its command, its event's index, and the observer's counts after the command."""
+
+    command: str
+    fault: int | None
+    answered: int
+    missed: int
+
+
+class NoSandbox(Sandbox):
+    """The sandbox of an existing cluster: it has no hosts."""
+
+    def __init__(self) -> None:
+        self.network = self.link_control = self.why_no_network = None
+        self.hosts = {}
+
+    def __exit__(self, *_: object) -> None:
+        pass
+
+
+class ExistingCluster(ObservedCluster):
+    """The brokers of an existing cluster. Only faults for which the user gave commands can be injected."""
+
+    NOT_APPLICABLE = "on an existing cluster, only faults with a command (--kill, --stop, --pause) can be injected"
+
+    def __init__(
+        self, sandbox: Sandbox, clock: WallClock, found: ClusterInfo, clients: int, connector: Connector,
+        commands: Commands, prefix: str,
+    ) -> None:
+        recorder = WallRecorder(clock)
+        super().__init__(sandbox, clock, recorder)
+        self.brokers = found.brokers
+        first = max(Shape().client_ids()[0], found.brokers[-1] + 1)
+        self.client_ids = tuple(range(first, first + clients))
+        self.connector = connector
+        self.prefix = prefix
+        self.observer = Observer(connector, recorder, [prefix + topic for topic in TOPICS], found.mode != "kraft")
+        self.operators = Operators(connector, clock, recorder)
+        self._commands = commands
+        #: (broker, undo command) -> the fault.
+        self._pending: dict[tuple[int, str], _Pending] = {}
+
+    def start(self) -> None:
+        """Do nothing: the cluster is running."""
+
+    def cannot(self, kind: str, node_id: int | None) -> str | None:
+        if kind not in COMMANDS_OF:
+            return self.NOT_APPLICABLE
+        if node_id is not None and node_id not in self.brokers:
+            return f"node {node_id} is not a broker of this cluster"
+        return self._commands.cannot(kind)
+
+    def is_running(self, node_id: int) -> bool:
+        return (node_id, "start") not in self._pending
+
+    def kill(self, node_id: int) -> None:
+        self._inject(node_id, "kill", "start")
+
+    def shut_down(self, node_id: int) -> None:
+        """Stop the broker. It is resumed first, because a paused process cannot shut down."""
+        self._undo(node_id, "resume")
+        self._inject(node_id, "stop", "start")
+
+    def pause(self, node_id: int) -> None:
+        self._inject(node_id, "pause", "resume")
+
+    def start_node(self, node_id: int) -> None:
+        self._undo(node_id, "start")
+
+    def resume(self, node_id: int) -> None:
+        self._undo(node_id, "resume")
+
+    def _inject(self, node_id: int, name: str, undo: str) -> None:
+        if (node_id, undo) in self._pending:
+            return
+        fault = self.recorder.fault_under_way
+        # A command that fails may still have had an effect, so its undo command runs in any case.
+        self._pending[node_id, undo] = _Pending(name, None, 0, 0)
+        failure = self._run(name, node_id)
+        if failure is not None:
+            self.gaps.append(failure)
+            if fault is not None:
+                self.recorder.amend_fault(fault, failure)
+            return
+        self._pending[node_id, undo] = _Pending(
+            name, fault, self.observer.answered[node_id], self.observer.missed[node_id])
+        if name == "pause":
+            self.observe("node-paused", node_id)
+        else:
+            self._pending.pop((node_id, "resume"), None)
+            self.observe("node-stopped", node_id, {"how": "kill" if name == "kill" else "shutdown"})
+
+    def _undo(self, node_id: int, undo: str) -> None:
+        pending = self._pending.get((node_id, undo))
+        if pending is None:
+            return
+        if pending.fault is not None and self.observer.missed[node_id] == pending.missed and (
+                self.observer.answered[node_id] - pending.answered >= _UNAFFECTED_ANSWERS):
+            self.recorder.amend_fault(pending.fault, f"node {node_id} kept answering after --{pending.command}")
+        failure = self._run(undo, node_id)
+        if failure is not None:
+            self.give_up(failure)
+            return
+        del self._pending[node_id, undo]
+        self.observe("node-resumed" if undo == "resume" else "node-started", node_id)
+
+    def _run(self, name: str, node_id: int) -> str | None:
+        """Run one of the user's commands. Return how it failed, or None."""
+        try:
+            self._commands.run(name, node_id)
+        except CommandFailed as failure:
+            self.warnings.append(str(failure))
+            return failure.summary
+        return None
+
+    def restore(self) -> None:
+        """Resume and start every broker, even if the command fails for another one."""
+        super().restore()
+        for node_id, undo in sorted(self._pending):
+            self._undo(node_id, undo)
+
+    def clean_up(self) -> list[str]:
+        brokers = [f"broker {node_id} may still be {_STATE_BEFORE[undo]}, because --{undo} failed"
+                   for node_id, undo in sorted(self._pending)]
+        return brokers + clean_up(self.connector, self.prefix, may_have_acls(self.recorder.events))
+
+
+class ExistingTarget:
+    """Implements `one_real_run.Target`. Raises InputError, in one line, if the cluster cannot be used.
+
+    bootstrap: HOST:PORT of each server. security: from `connection.security`.
+    producer: the user's settings, by Kafka's names. per_second: the rate of the extra load.
+    """
+
+    name = "kafka"
+    sandbox = NoSandbox
+    recovery_us = 120_000_000
+    #: No server logs or server settings are stored, so there is nothing to hide.
+    secrets: Sequence[str] = ()
+
+    def __init__(
+        self, bootstrap: Sequence[str], security: Mapping[str, Any], commands: Commands, clients: int,
+        producer: Mapping[str, str], per_second: int, setup: dict[str, Any],
+    ) -> None:
+        self.setup = setup
+        self.place = f"at {', '.join(bootstrap)}"
+        self._commands = commands
+        self._producer = producer
+        self._per_second = per_second
+        self._config = self._configured(Shape(clients=clients))
+        self._connector = Connector(bootstrap, security, self._config.client, self._config.producer, producer)
+        self._prefix = f"{_PREFIX}{token_hex(4)}-"
+        self._found = _inspect(self._connector, self._prefix + TOPICS[0])
+        require_codec(self._found.settings.get("compression.type"), "the cluster's default for topics")
+        brokers = self._found.brokers
+        self._shape = Shape(brokers=len(brokers), clients=clients, own_broker_ids=brokers)
+        self._config = self._configured(self._shape)
+        self.mode = self._found.mode
+        self.kinds_mode = "zk" if self.mode == "zk" else "kraft"
+        self.nodes = f"{count(len(brokers), 'broker')}, {clients} clients"
+        self._load: dict[str, Any] = {}
+
+    def _configured(self, shape: Shape) -> Any:
+        own = {name: value for name, value in self._producer.items() if name in client_fields()}
+        return config_of(RunSpec(
+            seed=0, profile=AS_CONFIGURED, shape=shape, consumer_properties=_CLIENTS,
+            properties={"default.replication.factor": str(min(_REPLICAS, shape.brokers))},
+            producer_properties={**_CLIENTS, **own}))
+
+    def cluster(self, sandbox: Sandbox, clock: WallClock) -> ExistingCluster:
+        return ExistingCluster(
+            sandbox, clock, self._found, self._shape.clients, self._connector, self._commands, self._prefix)
+
+    def clients(self, cluster: ExistingCluster, spec: RealRunSpec) -> KafkaClients:
+        work = WorkloadPlan(spec, self._shape, self._config, {}, self._per_second, self._prefix, bool(self._producer))
+        self._load = work.load_header
+        return KafkaClients(
+            work, self._connector, cluster.clock, cluster.recorder, [_start_thread] * self._shape.clients)
+
+    def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
+        return random_kafka_schedule(seed, duration_us, kinds, self._config, self.mode == "zk")
+
+    def header(self, cluster: ExistingCluster) -> dict[str, Any]:
+        acks = {"producer_properties": {"acks": self._config.producer.acks}} if self._producer else {}
+        described = (event.value["entries"] for event in reversed(cluster.recorder.events)
+                     if event.f == "describe-config" and event.type == OK and event.key == self._prefix + TOPICS[0])
+        settings = next(described, self._found.settings)
+        return {"release": "", "observations": list(OBSERVATIONS), "excuses": True,
+                "topic_config": {name: settings[name] for name in _DURABILITY_SETTINGS if name in settings},
+                **self._load, **acks}
+
+    def figures(self, header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[str]]:
+        return figures(header, events)
+
+
+def _start_thread(target: Any, *arguments: Any) -> threading.Thread:
+    thread = threading.Thread(target=target, args=arguments, name="client", daemon=True)
+    thread.start()
+    return thread
+
+
+def _inspect(connector: Connector, topic: str) -> ClusterInfo:
+    """Find the brokers and the mode, and check that a topic of that name could be created.
+
+    Raises InputError, in one line.
+    """
+    client = connect(connector)
+
+    def ask() -> ClusterInfo:
+        with closing(client):
+            brokers = tuple(sorted(broker["broker_id"] for broker in client.describe_cluster()["brokers"]))
+            keys = api_keys(client)
+            mode = "kraft" if _DESCRIBE_QUORUM in keys else "zk" if _LEADER_AND_ISR in keys else OTHER_MODE
+            return ClusterInfo(mode, brokers, _would_create(client, topic, min(_REPLICAS, len(brokers))))
+
+    try:
+        return within(_INSPECTION_LIMIT_S, ask)
+    except FAILURES as failure:
+        raise InputError(
+            f"{', '.join(connector.bootstrap)}: the broker answers, but the cluster cannot be described "
+            f"({name_of(failure)}); can this machine reach the addresses in its advertised.listeners?") from None
+
+
+def _would_create(client: KafkaAdminClient, topic: str, replicas: int) -> dict[str, Any]:
+    """Return the settings that the topic would get, without creating it. Raises InputError if it would be refused."""
+    (answer,) = client.create_topics(
+        {topic: {"num_partitions": PARTITIONS, "replication_factor": replicas}}, validate_only=True,
+        raise_errors=False)["topics"]
+    error = name_of(for_code(answer["error_code"]))
+    # Without the right Describe, the run's topics would seem to be gone, and the cleanup could not find them.
+    (described,) = client.describe_topics([topic])
+    for right, refusal in (("Create", error), ("Describe", name_of(for_code(described["error_code"])))):
+        if is_denied(refusal):
+            raise InputError(f"the user lacks the right {right} on topics with the prefix {_PREFIX} ({refusal}); "
+                             "grant All on topics and groups with this prefix")
+    if is_refusal(error):
+        raise InputError(f"the cluster refuses a topic with {PARTITIONS} partitions and {count(replicas, 'replica')} "
+                         f"({error}): {answer.get('error_message') or 'no reason given'}")
+    return {name: entry["value"] for name, entry in (answer.get("configs") or {}).items()}

@@ -1,0 +1,1 @@
+"""Kafka clusters that Fencepost starts itself."""

@@ -1,0 +1,188 @@
+"""A KRaft cluster that Fencepost starts. Each node is a process on its own host."""
+
+import re
+import shutil
+import subprocess
+import uuid
+from base64 import urlsafe_b64encode
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import ClassVar
+
+from fencepost.harness.real.hosts.host import START_S, await_all
+from fencepost.harness.real.hosts.sandbox import Sandbox
+from fencepost.harness.real.java.distributions import java_command
+from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.kafka.observation.cluster import ObservedCluster, Operators
+from fencepost.harness.real.kafka.observation.metadata_log import MetadataLog
+from fencepost.harness.real.kafka.observation.observer import Observer
+from fencepost.harness.real.run.cluster import RealCluster
+from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.harness.simulation.workload import TOPICS
+from fencepost.histories.errors import FencepostError, InputError
+from fencepost.histories.fault_traits import Trait, kinds_with
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.kinds import KINDS
+
+BROKER_PORT, CONTROLLER_PORT = 9092, 9093
+#: Defaults for a small cluster with quick failover. The user's server.properties overrides them.
+_SETTINGS = {
+    "offsets.topic.num.partitions": "3",
+    "controller.quorum.election.timeout.ms": "500", "controller.quorum.fetch.timeout.ms": "1000",
+    "controller.quorum.election.backoff.max.ms": "300", "controller.quorum.request.timeout.ms": "1000",
+    "broker.heartbeat.interval.ms": "500", "broker.session.timeout.ms": "3000",
+    "replica.lag.time.max.ms": "5000", "replica.socket.timeout.ms": "3000", "controller.socket.timeout.ms": "3000",
+    "group.min.session.timeout.ms": "1000", "group.initial.rebalance.delay.ms": "0",
+    "zookeeper.session.timeout.ms": "3000", "zookeeper.connection.timeout.ms": "18000",
+    "num.network.threads": "1", "num.io.threads": "2", "log.cleaner.dedupe.buffer.size": "2097152",
+    "auto.create.topics.enable": "false",
+}
+#: Properties that describe the user's own hosts. They are ignored, and Fencepost sets those that it needs.
+_HOST_SPECIFIC = re.compile(
+    r"(process\.roles|node\.id|broker\.id|controller\.quorum\.(voters|bootstrap\.servers)|log\.dirs?"
+    r"|metadata\.log\.dir|zookeeper\.connect|controller\.listener\.names|.*listeners?(\..*)?"
+    r"|security\.inter\.broker\.protocol|inter\.broker\.listener\.name|(sasl|ssl)\..*)")
+#: Log warnings, changes of leaders and ISRs, and truncations to standard output.
+LOGGING = """log4j.rootLogger=WARN, stdout
+log4j.appender.stdout=org.apache.log4j.ConsoleAppender
+log4j.appender.stdout.layout=org.apache.log4j.PatternLayout
+log4j.appender.stdout.layout.ConversionPattern=[%d] %p %m (%c)%n
+log4j.logger.kafka.cluster.Partition=INFO
+log4j.logger.org.apache.kafka.storage.internals.log.UnifiedLog=INFO
+log4j.logger.kafka.log.UnifiedLog=INFO
+"""
+#: Any 16 bytes, in Kafka's base64.
+_CLUSTER_ID = "ZmVuY2Vwb3N0LXJlYWwtIQ"
+
+
+def settings_for(shape: Shape, own: Mapping[str, str]) -> dict[str, str]:
+    """Return the settings that all nodes share: the user's (`own`) on top of Fencepost's defaults."""
+    replicas = str(min(3, shape.brokers))
+    min_isr = str(min(2, shape.brokers))
+    return {
+        **_SETTINGS, "default.replication.factor": replicas, "offsets.topic.replication.factor": replicas,
+        "transaction.state.log.replication.factor": replicas, "min.insync.replicas": min_isr,
+        "transaction.state.log.min.isr": min_isr,
+        **{name: value for name, value in own.items() if not _HOST_SPECIFIC.fullmatch(name)}}
+
+
+class KafkaCluster(ObservedCluster):
+    """Controllers 101, 102, ... and brokers 1, 2, ..., or nodes that are both. settings: what all nodes share."""
+
+    UNSUPPORTED: ClassVar[dict[str, str]] = {
+        **RealCluster.UNSUPPORTED,
+        **{name: RealCluster.NOT_APPLICABLE for name, kind in KINDS.items() if kind.modes == ("zk",)},
+        "power-loss": "Kafka may lose unsynced data, and real brokers do not report which",
+        **dict.fromkeys(kinds_with(Trait.CHANGES_BROKERS), "brokers are neither added nor removed here"),
+        **dict.fromkeys(kinds_with(Trait.CHANGES_VOTERS), "the voters do not change here"),
+    }
+
+    on_zookeeper = False
+
+    def __init__(
+        self, sandbox: Sandbox, clock: WallClock, shape: Shape, class_path: str, settings: Mapping[str, str],
+        config: EffectiveConfig, producer: Mapping[str, str],
+    ) -> None:
+        super().__init__(sandbox, clock, WallRecorder(clock))
+        self.brokers, self.controllers = shape.broker_ids(), shape.controller_ids()
+        self.client_ids = shape.client_ids()
+        self._class_path = class_path
+        self._settings = settings
+        self._metadata: MetadataLog | None = None
+        self.connector = Connector(
+            [f"{self.host(broker).address}:{BROKER_PORT}" for broker in self.brokers], {}, config.client,
+            config.producer, producer)
+        self.observer = Observer(self.connector, self.recorder, (*TOPICS, OFFSETS_TOPIC), self.on_zookeeper)
+        self.operators = Operators(self.connector, clock, self.recorder)
+
+    @property
+    def servers(self) -> tuple[int, ...]:
+        """The ids of all controllers and brokers, without duplicates."""
+        return tuple(dict.fromkeys((*self.controllers, *self.brokers)))
+
+    def start(self) -> None:
+        self.prepare()
+        for node in self.servers:
+            self.start_node(node)
+        await_all([self.host(node) for node in self.brokers], lambda host: host.listens(BROKER_PORT))
+
+    def prepare(self) -> None:
+        """Write the servers' files."""
+        (self.sandbox.work / "log4j.properties").write_text(LOGGING, encoding="ascii")
+        storage = self._formatted()
+        for node in self.servers:
+            self._prepare(node, storage)
+
+    def command(self, node_id: int) -> Sequence[str]:
+        return java_command(
+            self._class_path, "kafka.Kafka", "server.properties",
+            options=[f"-Dlog4j.configuration=file:{self.sandbox.work / 'log4j.properties'}"])
+
+    def poll_state(self) -> None:
+        """Also record the metadata that was committed since the last call."""
+        super().poll_state()
+        controller = self.observer.controller
+        if self.on_zookeeper or controller is None:
+            return
+        if self._metadata is None:
+            jars = Path(self._class_path.removesuffix("*"))
+            self._metadata = MetadataLog(jars, _CLUSTER_ID, CONTROLLER_PORT)
+        records = self._metadata.read_new(self.host(controller).address)
+        if records:
+            value = {"end_offset": self._metadata.next_offset, "digest": "", "role": "controller", "records": records}
+            self.recorder.observe(0, "metadata-applied", controller, None, value, None, None)
+
+    # --- a node's files -----------------------------------------------------------------------------------------------
+
+    def _prepare(self, node: int, storage: Path) -> None:
+        folder = self.host(node).folder
+        shutil.copytree(storage, folder / "data")
+        meta = folder / "data" / "meta.properties"
+        known = dict(line.split("=", 1) for line in meta.read_text(encoding="utf-8").splitlines() if "=" in line)
+        directory = urlsafe_b64encode(uuid.uuid4().bytes).decode().rstrip("=")
+        write_properties(meta, {**known, "node.id": str(node), "directory.id": directory})
+        self.configure(node)
+
+    def configure(self, node: int) -> None:
+        """Write the node's server.properties."""
+        folder = self.host(node).folder
+        write_properties(folder / "server.properties", {
+            **self._settings, **self.identity(node), "log.dirs": str(folder / "data")})
+
+    def identity(self, node: int) -> dict[str, str]:
+        """Return the properties with the node's id, roles and listeners, and the addresses of the voters."""
+        address = self.host(node).address
+        voters = ",".join(f"{voter}@{self.host(voter).address}:{CONTROLLER_PORT}" for voter in self.controllers)
+        listeners = {
+            "broker": f"PLAINTEXT://{address}:{BROKER_PORT}", "controller": f"CONTROLLER://{address}:{CONTROLLER_PORT}"}
+        roles = [role for role, nodes in (("broker", self.brokers), ("controller", self.controllers)) if node in nodes]
+        return {
+            "process.roles": ",".join(roles), "node.id": str(node), "controller.quorum.voters": voters,
+            "listeners": ",".join(listeners[role] for role in roles), "controller.listener.names": "CONTROLLER",
+            "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT"}
+
+    def _formatted(self) -> Path:
+        """Format one log directory and return it. All nodes get a copy, because starting Java for each is slow."""
+        folder, settings = self.sandbox.work / "storage", self.sandbox.work / "format.properties"
+        write_properties(settings, {
+            **self._settings, "process.roles": "controller", "node.id": "1",
+            "controller.quorum.voters": "1@127.0.0.1:1", "listeners": "CONTROLLER://127.0.0.1:1",
+            "controller.listener.names": "CONTROLLER", "log.dirs": str(folder)})
+        command = java_command(
+            self._class_path, "kafka.tools.StorageTool", "format", "-t", _CLUSTER_ID, "-c", str(settings))
+        try:
+            done = subprocess.run(command, capture_output=True, text=True, timeout=START_S)
+        except subprocess.TimeoutExpired:
+            raise FencepostError(f"Kafka has not formatted its storage after {START_S} s") from None
+        if done.returncode:
+            output = [line for line in (done.stdout + done.stderr).splitlines() if line.strip()]
+            raise InputError(f"Kafka refuses these settings: {output[-1] if output else 'it does not say why'}")
+        return folder
+
+
+def write_properties(file: Path, properties: Mapping[str, str]) -> None:
+    """Write a Java properties file."""
+    file.write_text("".join(
+        f"{name}={value.replace(chr(92), chr(92) * 2)}\n" for name, value in properties.items()), encoding="utf-8")

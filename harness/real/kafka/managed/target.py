@@ -1,0 +1,100 @@
+"""A run on a Kafka cluster that Fencepost starts: its servers, clients, schedule and header."""
+
+import re
+from collections.abc import Collection, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from fencepost.harness.real.hosts.sandbox import Sandbox
+from fencepost.harness.real.kafka.clients.pool import KafkaClients, WorkloadPlan
+from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster, settings_for
+from fencepost.harness.real.kafka.managed.stale_requests import send_stale_requests
+from fencepost.harness.real.kafka.managed.zk_cluster import KafkaOnZooKeeper
+from fencepost.harness.real.kafka.observation.figures import figures
+from fencepost.harness.real.kafka.observation.observer import OBSERVATIONS
+from fencepost.harness.real.kafka.schedule import random_kafka_schedule
+from fencepost.harness.real.run.redaction import public, secrets_in
+from fencepost.harness.real.run.spec import RealRunSpec
+from fencepost.harness.real.run.wall_clock import WallClock
+from fencepost.harness.simulation.spec import RunSpec, config_of
+from fencepost.harness.text.words import shape_words
+from fencepost.histories.event import Event
+from fencepost.model.configuration.effective import AS_CONFIGURED
+from fencepost.model.configuration.known import client_fields, modelled_fields
+from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.core.faults import Fault
+
+#: Shorter than Kafka's defaults, so that clients notice a failover within seconds. The user's files override them.
+CLIENTS = {
+    "request.timeout.ms": "3000", "default.api.timeout.ms": "10000", "session.timeout.ms": "4000",
+    "heartbeat.interval.ms": "500", "max.poll.interval.ms": "20000", "delivery.timeout.ms": "10000"}
+
+
+class KafkaTarget:
+    """Implements `one_real_run.Target`. own, producer: the user's server and producer settings, by Kafka's names."""
+
+    name = "kafka"
+    place = "on this machine"
+    sandbox = Sandbox
+    #: Long enough for a busy machine.
+    recovery_us = 120_000_000
+
+    def __init__(
+        self, mode: str, shape: Shape, class_path: str, own: Mapping[str, str], topic_config: dict[str, str],
+        producer: Mapping[str, str], per_second: int, setup: dict[str, Any],
+    ) -> None:
+        self.mode = self.kinds_mode = mode
+        self.setup = setup
+        self.nodes = f"{shape_words(mode, shape)}, {shape.clients} clients"
+        self._shape = shape
+        self._class_path = class_path
+        self._topic_config = topic_config
+        self._producer = producer
+        self._per_second = per_second
+        self._settings = settings_for(shape, own)
+        self.secrets = [*secrets_in(own), *secrets_in(producer)]
+        self._load: dict[str, Any] = {}
+        self._config = config_of(RunSpec(
+            seed=0, mode=mode, profile=AS_CONFIGURED, shape=shape, topic_config=topic_config,
+            properties=known(self._settings, modelled_fields()), consumer_properties=CLIENTS,
+            producer_properties={**CLIENTS, **known(producer, client_fields())}))
+
+    def cluster(self, sandbox: Sandbox, clock: WallClock) -> KafkaCluster:
+        make = KafkaOnZooKeeper if self.mode == "zk" else KafkaCluster
+        return make(sandbox, clock, self._shape, self._class_path, self._settings, self._config, self._producer)
+
+    def clients(self, cluster: KafkaCluster, spec: RealRunSpec) -> KafkaClients:
+        work = WorkloadPlan(spec, self._shape, self._config, self._topic_config, self._per_second,
+                    as_configured=bool(self._producer))
+        self._load = work.load_header
+        return KafkaClients(
+            work, cluster.connector, cluster.clock, cluster.recorder,
+            [cluster.host(client).start_thread for client in cluster.client_ids],
+            lambda: send_stale_requests(cluster))
+
+    def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
+        return random_kafka_schedule(seed, duration_us, kinds, self._config, self.mode == "zk")
+
+    def header(self, cluster: KafkaCluster) -> dict[str, Any]:
+        producer = {**public(known(self._producer, client_fields())), "acks": self._config.producer.acks}
+        return {
+            "release": release_of(self._class_path), "excuses": True,
+            "observations": [*OBSERVATIONS, "stale-request", "node-started", "metadata-applied"],
+            "voters": list(cluster.controllers), "properties": public(self._settings),
+            "topic_config": self._topic_config, **self._load,
+            **({"producer_properties": producer} if self._producer else {})}
+
+    def figures(self, header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[str]]:
+        return figures(header, events)
+
+
+def known(properties: Mapping[str, str], fields: Collection[str]) -> dict[str, str]:
+    """Return the properties whose names are among `fields`."""
+    return {name: value for name, value in properties.items() if name in fields}
+
+
+def release_of(class_path: str) -> str:
+    """Return Kafka's version, from the names of the jars."""
+    names = (jar.name for jar in Path(class_path.removesuffix("*")).glob("kafka-clients-*.jar"))
+    found = (re.fullmatch(r"kafka-clients-(.+)\.jar", name) for name in names)
+    return next((match[1] for match in found if match), "unknown")

@@ -1,0 +1,106 @@
+"""A Kafka cluster in ZooKeeper mode (up to 3.9) that Fencepost starts."""
+
+import json
+from collections.abc import Mapping, Sequence
+from typing import Any, ClassVar
+
+from kazoo.client import KazooClient
+from kazoo.exceptions import KazooException
+
+from fencepost.harness.real.hosts.host import await_all
+from fencepost.harness.real.hosts.sandbox import Sandbox
+from fencepost.harness.real.kafka.managed.kraft_cluster import BROKER_PORT, LOGGING, KafkaCluster
+from fencepost.harness.real.kafka.observation.metadata_znodes import metadata_records
+from fencepost.harness.real.run.cluster import RealCluster
+from fencepost.harness.real.run.wall_clock import WallClock
+from fencepost.harness.real.zookeeper.ensemble import Ensemble
+from fencepost.harness.real.zookeeper.session import QUIET
+from fencepost.harness.real.zookeeper.transaction_log import committed_changes
+from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.kinds import KINDS
+
+_ANSWER_S = 2.0
+
+
+class KafkaOnZooKeeper(KafkaCluster):
+    """Brokers 1, 2, ..., each of which may be the controller, and ZooKeeper servers 201, 202, ..."""
+
+    UNSUPPORTED: ClassVar[dict[str, str]] = {
+        **{kind: why for kind, why in KafkaCluster.UNSUPPORTED.items() if kind != "delete-controller"},
+        "expire-session": "ending a broker's session needs the session's password",
+        **{name: RealCluster.NOT_APPLICABLE for name, kind in KINDS.items()
+           if kind.plane == "administration" and kind.modes == ("kraft",)}}
+    on_zookeeper = True
+
+    def __init__(
+        self, sandbox: Sandbox, clock: WallClock, shape: Shape, class_path: str, settings: Mapping[str, str],
+        config: EffectiveConfig, producer: Mapping[str, str],
+    ) -> None:
+        super().__init__(sandbox, clock, shape, class_path, settings, config, producer)
+        self.controllers = ()
+        self.zookeepers = shape.zookeeper_ids()
+        self._ensemble = Ensemble(sandbox, clock, shape, class_path, {})
+        self._ensemble.recorder = self.recorder
+        self._reader: Any = None
+        self._controller_epoch = 0
+
+    def start(self) -> None:
+        (self.sandbox.work / "log4j.properties").write_text(LOGGING, encoding="ascii")
+        self._ensemble.prepare()
+        for node in self.zookeepers:
+            self.start_node(node)
+        self._ensemble.await_quorum()
+        for node in self.brokers:
+            self.configure(node)
+            self.start_node(node)
+        await_all([self.host(node) for node in self.brokers], lambda host: host.listens(BROKER_PORT))
+
+    def command(self, node_id: int) -> Sequence[str]:
+        return self._ensemble.command(node_id) if node_id in self.zookeepers else super().command(node_id)
+
+    def identity(self, node: int) -> dict[str, str]:
+        """Return the properties with the broker's id and listener, and the addresses of the ensemble."""
+        return {"broker.id": str(node), "zookeeper.connect": self._ensemble.connect_string,
+                "listeners": f"PLAINTEXT://{self.host(node).address}:{BROKER_PORT}"}
+
+    def poll_state(self) -> None:
+        super().poll_state()
+        self._ensemble.poll_state()
+        self._poll_controller()
+
+    def read_final_state(self) -> None:
+        """Record the committed metadata, from the ensemble's transaction logs."""
+        records = metadata_records(committed_changes([self.host(node).folder for node in self.zookeepers]))
+        self.observe("metadata-applied", self.zookeepers[0], {
+            "end_offset": len(records), "digest": "", "role": "controller", "records": records})
+
+    def _poll_controller(self) -> None:
+        """Record which broker has claimed /controller, and its epoch. One transaction writes both znodes."""
+        if self._reader is None:
+            self._reader = KazooClient(self._ensemble.connect_string, logger=QUIET)
+            self._reader.start_async()
+        try:
+            (claim, its), (epoch, epochs) = (
+                self._reader.get_async(path).get(timeout=_ANSWER_S) for path in ("/controller", "/controller_epoch"))
+        except (KazooException, self._reader.handler.timeout_exception):
+            return
+        if its.czxid == epochs.mzxid and int(epoch) != self._controller_epoch:
+            self._controller_epoch = int(epoch)
+            self.observe("controller-claimed", json.loads(claim)["brokerid"], epochs={"controller_epoch": int(epoch)})
+
+    def roles(self) -> dict[str, list[int]]:
+        active = super().roles()["active-controller"]
+        return {"active-controller": active, "zookeeper-leader": self._ensemble.roles()["zookeeper-leader"]}
+
+    def delete_controller(self) -> bool:
+        client: Any = KazooClient(self._ensemble.connect_string, timeout=_ANSWER_S, logger=QUIET)
+        try:
+            client.start(timeout=_ANSWER_S)
+            client.delete_async("/controller").get(timeout=_ANSWER_S)
+        except (KazooException, client.handler.timeout_exception):
+            return False
+        finally:
+            client.stop()
+            client.close()
+        return True

@@ -1,0 +1,1 @@
+"""What can be observed of a real Kafka cluster from outside: leaders, committed metadata and figures."""

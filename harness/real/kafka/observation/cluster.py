@@ -1,0 +1,96 @@
+"""The base class of real Kafka clusters, whose roles are observed from outside, and the client for admin faults."""
+
+import queue
+import threading
+from typing import Any
+
+from fencepost.harness.real.kafka.clients.application import Application
+from fencepost.harness.real.kafka.clients.workload import renamed
+from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.kafka.observation.observer import Observer
+from fencepost.harness.real.run.cluster import RealCluster
+from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
+
+
+class Operators:
+    """Sends the admin requests of a schedule, one at a time, in its own thread.
+
+    Such a fault counts as injected only once the cluster has answered it without an error.
+    """
+
+    def __init__(self, connector: Connector, clock: WallClock, recorder: WallRecorder) -> None:
+        self._stopping = threading.Event()
+        self._application = Application(OPERATORS_PROCESS, 1, connector.patient(), clock, recorder, self._stopping)
+        self._recorder = recorder
+        #: Operations, each with the index of its fault's event. None ends the thread.
+        self._queue: queue.SimpleQueue[tuple[dict[str, Any], int | None] | None] = queue.SimpleQueue()
+        self._thread = threading.Thread(target=self._work, name="operators", daemon=True)
+        self._failure: Exception | None = None
+
+    def do(self, operation: dict[str, Any]) -> None:
+        """Queue the operation. One that undoes a fault is repeated until it is answered."""
+        fault = self._recorder.fault_under_way
+        if fault is not None:
+            self._recorder.amend_fault(fault, "the request was not answered before the run ended")
+        self._queue.put(({**operation, "insist": True} if operation.get("retry") else operation, fault))
+        if self._thread.ident is None:
+            self._thread.start()
+
+    def stop(self) -> list[str]:
+        """Begin no further operation. Return a sentence if the thread has failed."""
+        self._stopping.set()
+        self._queue.put(None)
+        return [] if self._failure is None else [
+            f"the client that injects faults failed: {type(self._failure).__name__}: {self._failure}"]
+
+    def _work(self) -> None:
+        try:
+            while (entry := self._queue.get()) is not None and not self._stopping.is_set():
+                operation, fault = entry
+                error = self._application.do(operation)
+                if fault is not None:
+                    self._recorder.amend_fault(fault, error and f"the request ended with {error}")
+        except Exception as failure:
+            self._failure = failure
+
+
+class ObservedCluster(RealCluster):
+    """A Kafka cluster whose roles come from an `Observer`. The subclass sets `observer` and `operators`.
+
+    prefix: of the run's topics. Schedules name topics without it.
+    """
+
+    observer: Observer
+    operators: Operators
+    prefix = ""
+
+    def poll_state(self) -> None:
+        super().poll_state()
+        self.observer.poll_state()
+
+    def roles(self) -> dict[str, list[int]]:
+        """Return the active controller that the brokers report. Deposed controllers are not known."""
+        active = [] if self.observer.controller is None else [self.observer.controller]
+        return {"active-controller": active, "raft-leader": active}
+
+    def leaders_of(self, partition: str) -> list[int]:
+        leader = self.observer.leaders.get(self._name(partition))
+        return [] if leader is None else [leader]
+
+    def replicas_of(self, partition: str) -> list[int]:
+        return self.observer.replicas.get(self._name(partition), [])
+
+    def _name(self, partition: str) -> str:
+        return partition if partition.startswith("__") else self.prefix + partition
+
+    def administer(self, operation: dict[str, Any]) -> None:
+        for one in renamed([operation], self.prefix) if self.prefix else [operation]:
+            self.operators.do(one)
+
+    def restore(self) -> None:
+        self.give_up(*self.operators.stop())
+
+    def describe(self) -> dict[str, Any]:
+        """Return no state, because only the clients' view is known."""
+        return {"nodes": {}}

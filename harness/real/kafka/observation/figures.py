@@ -1,0 +1,40 @@
+"""The figures that are printed with the verdict, counted from the history."""
+
+from collections import Counter
+from collections.abc import Sequence
+from typing import Any
+
+from fencepost.checkers.kafka.black_box.refusals import is_denied
+from fencepost.harness.text.words import count
+from fencepost.histories.event import INFO, INVOKE, OK, Event
+
+#: The operations that `--rate` counts.
+_LOAD = ("produce", "poll", "commit-offsets")
+
+
+def figures(header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[str]]:
+    """Return lines by label: Kafka's release, the outcomes of the writes, and what slowed the clients down."""
+    written = Counter(event.type for event in events if event.f == "produce")
+    unknown = f"; {written[INFO]:,} indeterminate" if INFO in written else ""
+    denied = sorted({event.f for event in events if is_denied(event.error)})
+    notes = {"rate": _low_rate(header, events),
+             "denied": [f"the user lacks the rights for {', '.join(denied)}"] if denied else []}
+    return {
+        "release": [f"Kafka {header['release']}"] if header["release"] else [],
+        "written": [f"{written[OK]:,} of {count(written[INVOKE], 'record')} acknowledged{unknown}"],
+        **{label: lines for label, lines in notes.items() if lines}}
+
+
+def _low_rate(header: dict[str, Any], events: Sequence[Event]) -> list[str]:
+    """Return a warning if the clients began less than half of the requested operations."""
+    load = header.get("load")
+    end_us = min(load["end_us"], events[-1].time_us) if load and events else 0
+    if not load or end_us <= load["begin_us"]:
+        return []
+    begun = sum(
+        event.type == INVOKE and event.f in _LOAD and load["begin_us"] <= event.time_us < end_us for event in events)
+    per_second = begun * 1_000_000 / (end_us - load["begin_us"])
+    if 2 * per_second >= load["rate"]:
+        return []
+    return [f"only {per_second:.1f} writes and reads a second, of --rate {load['rate']}: each client waits for its "
+            "answer, so faults or a busy machine slow it down; --clients adds more"]

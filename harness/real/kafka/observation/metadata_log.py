@@ -1,0 +1,96 @@
+"""Reads the committed metadata of a managed cluster from the active controller, as an observer of the quorum does."""
+
+import uuid
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+from kio.records.readers import read_batch
+
+from fencepost.harness.real.kafka.connection.wire import Connection, schema
+from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
+
+#: Uuid.METADATA_TOPIC_ID.
+_TOPIC_ID = uuid.UUID(int=1)
+_TIMEOUT_S = 0.5
+_CONTROL = 0x20
+_RESOURCES = {2: "topic", 4: "broker"}
+#: The records that clients cause, with Kafka's field names -> those of histories.
+_FIELDS = {
+    "TopicRecord": {"Name": "name", "TopicId": "topic_id"}, "RemoveTopicRecord": {"TopicId": "topic_id"},
+    "ConfigRecord": {"ResourceType": "resource_type", "ResourceName": "resource_name", "Name": "name",
+                     "Value": "value"}}
+
+
+class MetadataLog:
+    """Reads `__cluster_metadata` incrementally. jars: the release's folder, which has the records' schemas.
+
+    next_offset: all committed records before it have been read.
+    """
+
+    def __init__(self, jars: Path, cluster_id: str, port: int) -> None:
+        self.next_offset = 0
+        self._schemas = MetadataSchemas(jars)
+        self._cluster_id = cluster_id
+        self._port = port
+        self._epoch = self._last_epoch = 0
+        self._address = ""
+        self._connection: Connection | None = None
+
+    def read_new(self, address: str) -> list[list[Any]]:
+        """Return [offset, type, fields] of each newly committed record of a topic or setting.
+
+        The list is empty if the controller at that address does not answer or is not active.
+        """
+        try:
+            if self._connection is None or address != self._address:
+                self.close()
+                self._connection, self._address = Connection(self._port, _TIMEOUT_S, address), address
+            return self._committed(self._fetch(self._connection))
+        except OSError:
+            self.close()
+            return []
+
+    def close(self) -> None:
+        if self._connection is not None:
+            self._connection.close()
+            self._connection = None
+
+    def _fetch(self, connection: Connection) -> Any:
+        api = schema("fetch", 13)
+        partition = api.FetchPartition(
+            partition=0, current_leader_epoch=self._epoch, fetch_offset=self.next_offset,
+            last_fetched_epoch=self._last_epoch, log_start_offset=0, partition_max_bytes=1 << 20)
+        answer = connection.ask(api.FetchRequest(
+            cluster_id=self._cluster_id, replica_id=-1, max_wait=timedelta(0), min_bytes=0,
+            topics=(api.FetchTopic(topic_id=_TOPIC_ID, partitions=(partition,)),), forgotten_topics_data=()))
+        return answer.responses[0].partitions[0] if answer.responses else None
+
+    def _committed(self, answer: Any) -> list[list[Any]]:
+        if answer is None or answer.error_code:
+            # The response to a fetch with an old epoch names the current one.
+            self._epoch = max(self._epoch, answer.current_leader.leader_epoch if answer is not None else 0)
+            return []
+        content, at, found = answer.records or b"", 0, []
+        while at < len(content):
+            batch, size = read_batch(content, at)
+            at += size
+            end_offset = batch.base_offset + batch.last_offset_delta + 1
+            if end_offset > answer.high_watermark:
+                break
+            if not batch.attributes & _CONTROL:
+                for index, record in enumerate(batch.records):
+                    found += self._decoded(batch.base_offset + index, record.value or b"")
+            self.next_offset, self._last_epoch = end_offset, batch.partition_leader_epoch
+        return found
+
+    def _decoded(self, offset: int, value: bytes) -> list[list[Any]]:
+        kind, fields = self._schemas.decode(value)
+        if kind not in _FIELDS:
+            return []
+        named = {name: fields[theirs] for theirs, name in _FIELDS[kind].items()}
+        if "topic_id" in named:
+            named["topic_id"] = str(named["topic_id"])
+        if "resource_type" in named:
+            named["resource_type"] = _RESOURCES.get(named["resource_type"], "other")
+        return [[offset, kind, named]]

@@ -1,0 +1,128 @@
+"""Polls a real cluster for the quorum's leader and epoch, and for each partition's leader and ISR.
+
+Every broker is polled, so that one with stale metadata is noticed. Observations are late, and miss all but the last of
+several quick changes.
+"""
+
+from collections import Counter
+from collections.abc import Iterable
+from typing import Any
+
+from kafka.net.compat import KafkaNetClient
+from kafka.protocol.admin import DescribeQuorumRequest
+from kafka.protocol.metadata import MetadataRequest
+
+from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.kafka.connection.failures import FAILURES
+from fencepost.harness.real.run.wall_clock import WallRecorder
+
+#: The observations that this module records.
+OBSERVATIONS = ("leader-seen", "raft-state")
+_TIMEOUT_MS = 500
+_QUORUM = "__cluster_metadata"
+
+
+class Observer:
+    """Polls the metadata of some topics on each call of `poll_state`. Not thread-safe.
+
+    controller: the last one reported, or None. leaders, replicas: by partition, in the newest known epoch.
+    answered, missed: by broker, how often it answered, and how often it did not or was not listed.
+    """
+
+    def __init__(
+        self, connector: Connector, recorder: WallRecorder, topics: Iterable[str], without_quorum: bool = False
+    ) -> None:
+        self.controller: int | None = None
+        self.leaders: dict[str, int] = {}
+        self.replicas: dict[str, list[int]] = {}
+        self.answered: Counter[int] = Counter()
+        self.missed: Counter[int] = Counter()
+        self._connector = connector
+        self._recorder = recorder
+        self._topics = tuple(topics)
+        self._without_quorum = without_quorum
+        self._client: KafkaNetClient | None = None
+        self._epochs: dict[str, int] = {}
+        self._quorum: dict[int, tuple[str, int]] = {}
+        #: voter -> the epoch of the leader that reported it, and the time of the voter's last fetch
+        self._fetched: dict[int, tuple[int, int]] = {}
+        #: (broker, partition) -> the broker's last report
+        self._last_reports: dict[tuple[int, str], Any] = {}
+
+    def poll_state(self) -> None:
+        """Poll every broker. One that does not answer is polled again in the next call."""
+        try:
+            self._client = self._client or self._connector.plain()
+            brokers = sorted(broker.node_id for broker in self._client.cluster.brokers())
+            self.missed.update(self.answered.keys() - brokers)
+            for broker in brokers:
+                self._ask(self._client, broker)
+        except FAILURES:
+            return
+
+    def close(self) -> None:
+        if self._client is not None:
+            self._client.close()
+
+    def _ask(self, client: KafkaNetClient, broker: int) -> None:
+        try:
+            topics = [MetadataRequest.MetadataRequestTopic(name=topic) for topic in self._topics]
+            request = MetadataRequest(topics=topics, allow_auto_topic_creation=False)
+            answer = client.send_and_receive(broker, request, _TIMEOUT_MS)
+            self.answered[broker] += 1
+            self._take_metadata(broker, answer)
+            if self._without_quorum:
+                return
+            partition = DescribeQuorumRequest.TopicData.PartitionData(partition_index=0)
+            quorum = DescribeQuorumRequest(topics=[
+                DescribeQuorumRequest.TopicData(topic_name=_QUORUM, partitions=[partition])])
+            self._take_quorum(client.send_and_receive(broker, quorum, _TIMEOUT_MS))
+        except FAILURES:
+            self.missed[broker] += 1
+            # Record all of its partitions again when it answers, so that the history shows its return.
+            self._last_reports = {place: report for place, report in self._last_reports.items() if place[0] != broker}
+
+    # --- partitions -------------------------------------------------------------------------------------------------
+
+    def _take_metadata(self, broker: int, answer: Any) -> None:
+        if self._without_quorum and answer.controller_id >= 0:  # in KRaft mode this is a random broker
+            self.controller = answer.controller_id
+        for topic in answer.topics:
+            for partition in topic.partitions:
+                if partition.leader_id >= 0:
+                    self._take_partition(broker, topic, partition, f"{topic.name}-{partition.partition_index}")
+
+    def _take_partition(self, broker: int, topic: Any, partition: Any, key: str) -> None:
+        epoch, isr, replicas = partition.leader_epoch, sorted(partition.isr_nodes), list(partition.replica_nodes)
+        if epoch >= self._epochs.get(key, -1):
+            self._epochs[key], self.leaders[key], self.replicas[key] = epoch, partition.leader_id, replicas
+        report = (str(topic.topic_id), partition.leader_id, epoch, isr)
+        if self._last_reports.get((broker, key)) != report:
+            self._last_reports[broker, key] = report
+            value = {"topic_id": report[0], "isr": isr, "replicas": replicas, "told_by": broker}
+            self._recorder.observe(
+                0, "leader-seen", partition.leader_id, key, value, None, {"leader_epoch": epoch})
+
+    # --- the quorum -------------------------------------------------------------------------------------------------
+
+    def _take_quorum(self, answer: Any) -> None:
+        """Record the quorum's leader, and as its follower each voter that has fetched since the last response."""
+        for topic in answer.topics:
+            for partition in topic.partitions:
+                epoch = partition.leader_epoch
+                if partition.error_code or epoch < 0:
+                    continue
+                self.controller = partition.leader_id
+                self._enters(partition.leader_id, "leader", partition.leader_id, epoch)
+                for voter in partition.current_voters:
+                    fetched = (epoch, voter.last_fetch_timestamp)
+                    before = self._fetched.get(voter.replica_id, fetched)
+                    self._fetched[voter.replica_id] = fetched
+                    if voter.replica_id != partition.leader_id and before[0] == epoch and before != fetched:
+                        self._enters(voter.replica_id, "follower", partition.leader_id, epoch)
+
+    def _enters(self, node: int, state: str, leader: int, epoch: int) -> None:
+        if self._quorum.get(node) != (state, epoch):
+            self._quorum[node] = (state, epoch)
+            value = {"state": state, "leader": leader, "voted": None, "voter": True}
+            self._recorder.observe(0, "raft-state", node, None, value, None, {"leader_epoch": epoch})

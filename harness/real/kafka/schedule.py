@@ -1,0 +1,24 @@
+"""Random schedules for a real Kafka cluster, timed to fit its timeouts."""
+
+from collections.abc import Sequence
+
+from fencepost.harness.real.kafka.clients.pool import WARM_UP_US
+from fencepost.harness.real.run.schedule import random_schedule
+from fencepost.harness.simulation.workload import PARTITIONS, TOPICS
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.faults import Fault
+
+
+def random_kafka_schedule(
+    seed: int, duration_us: int, kinds: Sequence[str], config: EffectiveConfig, on_zookeeper: bool
+) -> list[Fault]:
+    """Return a schedule with these kinds of fault; it is empty if there are none."""
+    kafka = config.kafka
+    partitions = tuple(f"{topic}-{index}" for topic in TOPICS for index in range(PARTITIONS))
+    timing = FaultTiming(
+        min(WARM_UP_US, duration_us // 2), duration_us, kafka.controller_quorum_fetch_timeout_us,
+        kafka.broker_session_timeout_us, kafka.replica_lag_time_max_us, config.client.session_timeout_us,
+        (*partitions, f"{OFFSETS_TOPIC}-0"), "zookeepers" if on_zookeeper else "controllers")
+    return random_schedule(seed, timing, kinds) if kinds else []

@@ -1,0 +1,1 @@
+"""The network between real servers, with links that can be cut, delayed, held and reset."""

@@ -1,0 +1,1 @@
+"""One run on real servers, of either system: its spec, schedule, cluster, clock and execution."""

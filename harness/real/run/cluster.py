@@ -1,0 +1,308 @@
+"""The base class of real clusters: `fencepost.nemesis.core.cluster.Cluster`, implemented on the hosts of a sandbox.
+
+A subclass defines the nodes, their command lines (`command`), their roles, and what can be observed from outside
+(`poll_state`). `cannot` names the faults that real servers do not support; these are recorded as skipped.
+"""
+
+import errno
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from types import MappingProxyType
+from typing import Any, ClassVar
+
+from fencepost.harness.real.hosts.host import Host
+from fencepost.harness.real.hosts.preload import library
+from fencepost.harness.real.hosts.sandbox import Sandbox
+from fencepost.harness.real.network import packet_delay, resets
+from fencepost.harness.real.network.links import Links
+from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.histories.fault_traits import Trait, has_trait, kinds_with
+
+_LINKS = Trait.CUTS_LINKS | Trait.LOSES_PACKETS
+_SLOW = Trait.DELAYS_MESSAGES | Trait.HOLDS_MESSAGES
+_NETWORK = _LINKS | _SLOW | Trait.RESETS_CONNECTIONS
+_SIMULATION_ONLY = "only the simulation can inject this fault"
+
+
+class RealCluster:
+    """Controllers, brokers, ZooKeeper servers and clients, each on its own host.
+
+    controllers, brokers, zookeepers, client_ids: node ids, set by the subclass.
+    clock, recorder: of the run; they use real time.
+    gaps: one sentence for each thing that did not go as planned. With a gap, the verdict cannot be VALID.
+    recovery_checked: false once clients may go unserved for a reason other than the servers.
+    warnings: lines for the user that are not stored.
+    """
+
+    controllers: Sequence[int] = ()
+    brokers: Sequence[int] = ()
+    zookeepers: Sequence[int] = ()
+    client_ids: Sequence[int] = ()
+    racks: Mapping[int, str] = MappingProxyType({})
+    #: The reason for faults that make no sense on this cluster. It is not printed before a run.
+    NOT_APPLICABLE: ClassVar[str] = "there is no Kafka here"
+    #: Kind of fault -> why it is not supported. A subclass may add and remove entries.
+    UNSUPPORTED: ClassVar[dict[str, str]] = {
+        **dict.fromkeys(kinds_with(Trait.SIMULATION_ONLY), _SIMULATION_ONLY),
+        **dict.fromkeys(kinds_with(Trait.FAILS_LOG_DIRECTORY), "real brokers run with one log directory"),
+    }
+
+    def __init__(self, sandbox: Sandbox, clock: WallClock, recorder: WallRecorder) -> None:
+        self.sandbox = sandbox
+        self.clock = clock
+        self.recorder = recorder
+        self.gaps: list[str] = []
+        self.recovery_checked = True
+        self.warnings: list[str] = []
+        self._links = None if sandbox.link_control is None else Links(sandbox.link_control)
+        #: The nodes that run according to the history -> how often each was started.
+        self._running: dict[int, int] = {}
+        self._starts: Counter[int] = Counter()
+
+    def host(self, node_id: int) -> Host:
+        """Return the node's host, creating it on first use."""
+        return self.sandbox.hosts.get(node_id) or self.sandbox.add_host(node_id)
+
+    def give_up(self, *reasons: str) -> None:
+        """Record gaps after which the clients' recovery can no longer be checked."""
+        self.gaps += reasons
+        self.recovery_checked = self.recovery_checked and not reasons
+
+    # --- defined by the subclass --------------------------------------------------------------------------------------
+
+    def start(self) -> None:
+        """Start all servers for the first time and wait until they serve. Raises ServerError."""
+        raise NotImplementedError
+
+    def describe(self) -> dict[str, Any]:
+        """Return the final state of every server as plain data: {nodes: {id: {...}}}."""
+        raise NotImplementedError
+
+    def command(self, node_id: int) -> Sequence[str]:
+        """Return the command line that starts or restarts a server."""
+        raise NotImplementedError
+
+    def poll_state(self) -> None:
+        """Record what has changed; the observer thread calls this repeatedly. The base class records exited processes.
+        """
+        for node_id in list(self._running):
+            if not self.host(node_id).is_running:
+                self._ended(node_id, "shutdown")
+
+    def read_final_state(self) -> None:
+        """Record what can be read only after the run."""
+
+    def restore(self) -> None:
+        """Undo the faults that must not outlast the run. Called when the nemesis has stopped, for any reason."""
+
+    def clean_up(self) -> list[str]:
+        """Remove what the clients created, after they have stopped. Return one line for each leftover."""
+        return []
+
+    def roles(self) -> dict[str, list[int]]:
+        raise NotImplementedError
+
+    def leaders_of(self, partition: str) -> list[int]:
+        return []
+
+    def replicas_of(self, partition: str) -> list[int]:
+        return []
+
+    def last_copy_on(self, node_id: int, log: str | None) -> str | None:
+        return "it cannot be seen from outside whether other replicas have all committed data"
+
+    def administer(self, operation: dict[str, Any]) -> None:
+        raise NotImplementedError
+
+    def withdraw(self, operation: dict[str, Any]) -> None:
+        """Do nothing: a request that was sent to real servers cannot be withdrawn."""
+
+    def add_broker(self) -> int:
+        raise NotImplementedError
+
+    def voters(self) -> dict[int, str]:
+        """Return no voters, because changes of a real quorum are not supported."""
+        return {}
+
+    def directory_of(self, node_id: int) -> str:
+        raise NotImplementedError
+
+    def is_found(self, node_id: int) -> bool:
+        raise NotImplementedError
+
+    def add_controller(self) -> int:
+        raise NotImplementedError
+
+    def move_controller(self, node_id: int) -> None:
+        raise NotImplementedError
+
+    def expire_session(self, node_id: int) -> bool:
+        return False
+
+    def delete_controller(self) -> bool:
+        return False
+
+    def hold_migration(self, node_id: int | None, held: bool) -> bool:
+        return False
+
+    def rush_migration(self, broker_id: int, rushed: bool) -> str | None:
+        return "this cluster is not being migrated"
+
+    def roll_back_migration(self, is_hasty: bool = False) -> str | None:
+        return "this cluster is not being migrated"
+
+    # --- time ---------------------------------------------------------------------------------------------------------
+
+    @property
+    def now_us(self) -> int:
+        """Microseconds since the start of the run."""
+        return self.clock.now_us
+
+    def schedule(self, delay_us: int, callback: Callable[..., None], *args: Any) -> None:
+        self.clock.schedule(delay_us, callback, *args)
+
+    def on_point(self, hook: Callable[[str, int], None] | None) -> None:
+        """Do nothing: real servers have no failpoints."""
+
+    # --- supported faults ---------------------------------------------------------------------------------------------
+
+    def cannot(self, kind: str, node_id: int | None) -> str | None:
+        if kind in self.UNSUPPORTED:
+            return self.UNSUPPORTED[kind]
+        if has_trait(kind, _NETWORK | Trait.FILLS_DISK) and self.sandbox.why_no_network is not None:
+            by_proxies = self._links is not None and has_trait(kind, _NETWORK) and node_id not in self.client_ids
+            return None if by_proxies else self.sandbox.why_no_network
+        if has_trait(kind, _SLOW):
+            return packet_delay.why_not()
+        if has_trait(kind, Trait.RESETS_CONNECTIONS):
+            return resets.why_not()
+        if has_trait(kind, _LINKS):
+            return None
+        if node_id in self.client_ids:
+            return "clients are threads of Fencepost, not processes"
+        if has_trait(kind, Trait.NEEDS_PRELOAD) and library() is None:
+            return "the preload library is missing; install a C compiler, then reinstall Fencepost"
+        return None
+
+    # --- processes ----------------------------------------------------------------------------------------------------
+
+    def is_running(self, node_id: int) -> bool:
+        """Return whether the node's process is alive. Clients always are."""
+        return node_id in self.client_ids or self.host(node_id).is_running
+
+    def start_node(self, node_id: int) -> None:
+        if node_id in self.client_ids or self.host(node_id).is_running:
+            return
+        self._ended(node_id, "shutdown")
+        self.host(node_id).start(self.command(node_id))
+        self._starts[node_id] += 1
+        self._running[node_id] = self._starts[node_id]
+        self.observe("node-started", node_id, epochs={"incarnation": self._starts[node_id]})
+
+    def kill(self, node_id: int) -> None:
+        self.host(node_id).kill()
+        self._ended(node_id, "kill")
+
+    def power_off(self, node_id: int) -> None:
+        self.host(node_id).cut_power()
+        self._ended(node_id, "power-loss")
+
+    def _ended(self, node_id: int, how: str) -> None:
+        if self._running.pop(node_id, None) is not None:
+            self.observe("node-stopped", node_id, {"how": how})
+
+    def pause(self, node_id: int) -> None:
+        self.host(node_id).pause()
+        self.observe("node-paused", node_id)
+
+    def resume(self, node_id: int) -> None:
+        if node_id not in self.client_ids and self.host(node_id).resume():
+            self.observe("node-resumed", node_id)
+
+    def observe(self, f: str, node_id: int, value: Any = None, epochs: dict[str, int] | None = None) -> None:
+        """Record an observation about a server (see `fencepost.histories.vocabulary`)."""
+        self.recorder.observe(0, f, node_id, None, {} if value is None else value, None, epochs)
+
+    def shut_down(self, node_id: int) -> None:
+        self.host(node_id).terminate()
+
+    # --- links --------------------------------------------------------------------------------------------------------
+
+    @property
+    def _network(self) -> Links:
+        assert self._links is not None, "see `cannot`"
+        return self._links
+
+    def cut(self, source: int, destination: int) -> None:
+        self._network.cut(source, destination)
+
+    def uncut(self, source: int, destination: int) -> None:
+        self._network.cut(source, destination, -1)
+
+    def lose(self, source: int, destination: int, per_mille: int) -> None:
+        self._network.lose(source, destination, per_mille)
+
+    def slow_down(self, source: int, destination: int, latency_us: int) -> None:
+        self._network.slow_down(source, destination, latency_us)
+
+    def hold(self, source: int, destination: int) -> None:
+        self._network.hold(source, destination)
+
+    def release(self, source: int, destination: int) -> None:
+        self._network.hold(source, destination, -1)
+
+    def reset_connections(self, one: int, other: int) -> None:
+        assert self.sandbox.link_control is not None, "see `cannot`"
+        self.sandbox.link_control.reset((one, other))
+
+    def heal_network(self, isolated: Sequence[int] = ()) -> None:
+        if self._links is not None:
+            self._links.heal(isolated)
+
+    # --- clocks and disks ---------------------------------------------------------------------------------------------
+
+    def move_clock(self, node_id: int, by_us: int) -> None:
+        self._adjust_preload(node_id, clock_us=by_us)
+
+    def slow_disk(self, node_id: int, delay_us: int) -> None:
+        self._adjust_preload(node_id, fsync_us=delay_us)
+
+    def stall_disk(self, node_id: int) -> None:
+        self._adjust_preload(node_id, stalls=1)
+
+    def release_disk(self, node_id: int) -> None:
+        self._adjust_preload(node_id, stalls=-1)
+
+    def _adjust_preload(self, node_id: int, **more: int) -> None:
+        preload = self.host(node_id).preload
+        for name, number in more.items():
+            setattr(preload, name, getattr(preload, name) + number)
+        preload.apply()
+
+    def fail_disk(self, node_id: int, failure: str) -> None:
+        if failure == "full":
+            self.host(node_id).disk.fill()
+        else:
+            self._adjust_preload(node_id, error=errno.EIO)
+
+    def repair_disk(self, node_id: int) -> None:
+        host = self.host(node_id)
+        host.disk.repair()
+        self._adjust_preload(node_id, error=-host.preload.error)
+
+    def lose_log_directory(self, node_id: int) -> None:
+        self.kill(node_id)
+        self.host(node_id).disk.hide()
+
+    def wipe_disk(self, node_id: int) -> None:
+        self.kill(node_id)
+        self.host(node_id).disk.wipe()
+
+    # --- unsupported faults -------------------------------------------------------------------------------------------
+
+    def _refused(self, *_: Any, **__: Any) -> Any:
+        raise AssertionError("`cannot` refuses this fault")
+
+    power_off_in_write = slow_node = slow_controller = fail_controller = stall_threads = _refused
+    logs_on = corrupt_record = repair_last_copies = _refused
+    log_directories = fail_log_directory = repair_log_directory = _refused

@@ -1,0 +1,187 @@
+"""One run on real servers: clients work while faults are injected, the cluster recovers, and the history is checked."""
+
+import threading
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Protocol
+
+from fencepost.checkers.suite.conclusion import conclude
+from fencepost.harness.analysis.coverage import coverage
+from fencepost.harness.real.run.cluster import RealCluster
+from fencepost.harness.real.run.redaction import redacted
+from fencepost.harness.real.run.spec import RealRunSpec
+from fencepost.harness.real.system.deadlines import still_running
+from fencepost.harness.runs.run import RunResult, check_events
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.simulation.spec import asked_in_header
+from fencepost.histories.durations import seconds
+from fencepost.histories.errors import StoreError
+from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.kinds.kind import servers
+from fencepost.nemesis.schedule.injector import Injector
+from fencepost.nemesis.schedule.reading import fault_from_data
+
+_POLL_INTERVAL_S = 0.25
+#: How long clients get to finish their current operation. It exceeds all their timeouts.
+STOP_S = 60.0
+_OBSERVER_STOP_S = 10.0
+#: How late the heal may come: faults are injected one at a time, and a user's command may take a minute.
+_LATE_HEAL_US = 600_000_000
+#: Clients keep trying a little longer than the recovery period, so that their last failure lies after its end.
+_BEYOND_RECOVERY_US = 1_000_000
+
+
+@dataclass
+class RealRunResult(RunResult):
+    """The result of a run on real servers."""
+
+    spec: RealRunSpec  # type: ignore[assignment]  # it has the fields that the store and the reports use
+
+    def under_test(self) -> dict[str, Any]:
+        return {"release": self.header["release"], "times_divided_by": 1}
+
+
+class Clients(Protocol):
+    """The clients of a run. Each runs on its own host and records its operations."""
+
+    def prepare(self) -> None:
+        """Create what the clients need, before the clock starts."""
+
+    def start(self) -> None:
+        """Start the clients, each in its own thread."""
+
+    def begin_recovery(self) -> None:
+        """Let each client do its final operations and end. Called when the faults are over."""
+
+    @property
+    def have_ended(self) -> bool:
+        """Whether all clients have finished or failed."""
+
+    def stop(self, limit_s: float) -> list[str]:
+        """Stop the clients, waiting at most `limit_s`. Return one sentence for each that failed or is stuck."""
+
+    def afterwards(self) -> None:
+        """Send the last requests of a run that was not cut short."""
+
+
+def execute(
+    cluster: RealCluster, clients: Clients, spec: RealRunSpec, recovery_us: int, watch: ProgressListener,
+    interrupted: threading.Event,
+) -> None:
+    """Run the faults and the clients on started servers. The history goes to the cluster's recorder.
+
+    recovery_us: the time within which all clients must be served after the faults. interrupted: ends the run early.
+    However the run ends, the nemesis and the clients are stopped and the cluster is restored. An exception of the
+    nemesis is raised again.
+    """
+    clock = cluster.clock
+    faults = [fault_from_data(fault, f"fault {index}") for index, fault in enumerate(spec.faults)]
+    injector = Injector(cluster, faults, lambda index: Stream(spec.seed, f"fault {index}"))
+    _skip_missing_nodes(cluster, faults, injector)
+    healed = threading.Event()
+
+    def heal() -> None:
+        injector.heal(recovery_us)
+        healed.set()
+
+    def wait(is_over: Callable[[], bool], until_us: int) -> None:
+        while not (is_over() or clients.have_ended or interrupted.is_set()) and clock.now_us < until_us:
+            if clock.failure is not None:
+                raise clock.failure
+            if not healed.is_set():
+                watch.at(min(clock.now_us, spec.duration_us) / 1_000_000, f"{len(cluster.recorder.events):,} events")
+            time.sleep(_POLL_INTERVAL_S)
+
+    observer = threading.Thread(target=_poll_loop, args=(cluster,), name="observer", daemon=True)
+    clock.schedule(0, injector.start)
+    clock.schedule(spec.duration_us, heal)
+    clock.begin()
+    try:
+        observer.start()
+        clients.start()
+        watch.begin("injecting faults", "seconds", spec.duration_us / 1_000_000)
+        wait(healed.is_set, spec.duration_us + _LATE_HEAL_US)
+        if healed.is_set():
+            watch.begin("recovering", limit_s=recovery_us / 1_000_000)
+            clients.begin_recovery()
+            wait(lambda: False, clock.now_us + recovery_us + _BEYOND_RECOVERY_US)
+        if interrupted.is_set():
+            cluster.give_up(f"it was interrupted at {seconds(clock.now_us)}")
+        elif not healed.is_set():
+            cluster.give_up(f"it was ended at {seconds(clock.now_us)}, before all faults were over")
+    finally:
+        watch.begin("stopping the clients")
+        _stop(cluster, clients, observer)
+    if cluster.recovery_checked:
+        clients.afterwards()
+    cluster.read_final_state()
+    cluster.recorder.fault(0, "quiet-end", None, cluster.describe())
+
+
+def _skip_missing_nodes(cluster: RealCluster, faults: Sequence[Fault], injector: Injector) -> None:
+    """Skip faults that name an unknown node. They would hit an empty host and count as injected."""
+    nodes = {*servers(cluster), *cluster.client_ids}
+    for index, fault in enumerate(faults):
+        missing = [target["id"] for target in (fault.target, fault.other or {})
+                   if target.get("role") == "node" and target["id"] not in nodes]
+        if missing:
+            injector.leave_out(index)
+            cluster.recorder.fault(
+                0, fault.kind, None, {"fault": index, "nodes": []}, f"the cluster has no node {missing[0]}")
+
+
+def _stop(cluster: RealCluster, clients: Clients, observer: threading.Thread) -> None:
+    """Stop the nemesis, the clients and the observer. The user's brokers are restored first, in case time is short."""
+    if not cluster.clock.stop():
+        cluster.give_up("the injection of a fault did not end")
+    cluster.restore()
+    cluster.give_up(*clients.stop(STOP_S))
+    # The observer may hang on a broker that stays paused, and nothing depends on it.
+    still_running([observer], _OBSERVER_STOP_S)
+
+
+def _poll_loop(cluster: RealCluster) -> None:
+    try:
+        while not cluster.clock.stopped:
+            cluster.poll_state()
+            time.sleep(_POLL_INTERVAL_S)
+    except Exception as error:
+        cluster.gaps.append(f"the observer of the servers failed: {type(error).__name__}: {error}")
+
+
+def check_run(
+    cluster: RealCluster, spec: RealRunSpec, header: dict[str, Any], watch: ProgressListener
+) -> RealRunResult:
+    """Check the run's history. header: the target's entries for the history's header.
+
+    The servers are killed first, so that the checkers have the whole machine.
+    """
+    for host in cluster.sandbox.hosts.values():
+        host.kill()
+    events = list(cluster.recorder.events)  # a client that did not stop may still write
+    whole = {
+        "mode": spec.mode, "seed": spec.seed, "target": spec.target, "controllers": list(cluster.controllers),
+        "brokers": list(cluster.brokers), "zookeepers": list(cluster.zookeepers), "clients": list(cluster.client_ids),
+        **asked_in_header(spec.faults), **header}
+    if cluster.gaps:
+        whole |= {"gaps": list(dict.fromkeys(cluster.gaps)), "recovery_checked": cluster.recovery_checked}
+    results = check_events(whole, events, watch)
+    verdict, evidence = conclude(whole, events, results)
+    return RealRunResult(
+        spec, whole, events, results, verdict, coverage(events), 0, round(events[-1].time_us, -5), evidence=evidence)
+
+
+def store_logs(cluster: RealCluster, run_directory: Path, secrets: Sequence[str]) -> None:
+    """Copy the servers' logs into the stored run, without the secrets. Raises StoreError."""
+    folder = run_directory / "logs"
+    try:
+        folder.mkdir(exist_ok=True)
+        for node_id, host in cluster.sandbox.hosts.items():
+            if host.log.exists():
+                text = redacted(host.log.read_text(encoding="utf-8", errors="replace"), secrets)
+                (folder / f"{node_id}.log").write_text(text, encoding="utf-8")
+    except OSError as error:
+        raise StoreError(f"{folder}: the servers' logs cannot be stored: {error.strerror}") from None

@@ -1,0 +1,52 @@
+"""Random schedules for real servers. Faults are injected at fixed times, because real servers have no failpoints."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from fencepost.harness.real.run.cluster import RealCluster
+from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.fields import FaultError
+from fencepost.nemesis.generators.core_faults import sorted_by_time
+from fencepost.nemesis.generators.selection import ExtraFaultGenerator, selected_kinds
+from fencepost.nemesis.sequences.beyond import BEYOND
+
+#: One episode of faults begins in each interval of this length.
+_EPISODE_US = 6_000_000
+
+
+def kinds_for(cluster: RealCluster, selection: str, mode: str) -> tuple[str, ...]:
+    """Return the selected kinds that the cluster supports, or all of them if they were named one by one.
+
+    `hold` must be named, because no release of Kafka withstands late requests.
+    Raises FaultError for an unknown kind, and for `beyond`.
+    """
+    if BEYOND in selection.split(","):
+        raise FaultError(f"{BEYOND} is for the simulation only")
+    selected = selected_kinds(selection, mode)
+    if selection not in ("all", "core"):
+        return selected
+    server = (*cluster.brokers, *cluster.zookeepers)[0]
+    return tuple(
+        kind for kind in selected if cluster.cannot(kind, server) is None and not has_trait(kind, Trait.HOLDS_MESSAGES)
+        and not (has_trait(kind, Trait.WIPES_DISK) and cluster.last_copy_on(server, None)))
+
+
+def random_schedule(seed: int, timing: FaultTiming, kinds: Sequence[str]) -> list[Fault]:
+    """Return episodes of these kinds for the whole fault period. Each fault has its own random stream."""
+    rng = Stream(seed, "schedule")
+    generator = ExtraFaultGenerator(rng, timing.normalized(), kinds)
+    for begin_us in range(timing.begin_us, timing.end_us, _EPISODE_US):
+        generator.episode(rng.between(begin_us, min(begin_us + _EPISODE_US, timing.end_us) - 1))
+    return sorted_by_time([replace(_timed(fault), draws=index) for index, fault in enumerate(generator.faults)
+                     if fault.begin_us < timing.end_us])
+
+
+def _timed(fault: Fault) -> Fault:
+    """Return the fault with a fixed time in place of its failpoint: the time from which it would have waited."""
+    if fault.at_point is None:
+        return fault
+    target = {"role": "active-controller"} if fault.target.get("role") == "here" else fault.target
+    return replace(fault, at_us=fault.at_point.from_us, at_point=None, target=target)

@@ -1,0 +1,45 @@
+"""The spec of a run on real servers, as plain data. It fixes the faults, but not what the servers do."""
+
+import shlex
+from dataclasses import dataclass, field
+from typing import Any
+
+VERSION = 1
+
+
+@dataclass(frozen=True, slots=True)
+class RealRunSpec:
+    """One run on real servers. It has the fields of `RunSpec` that the store and the reports use.
+
+    target: `zookeeper` or `kafka`. mode: as in the history's header. nodes: a description of the cluster.
+    duration_us: the length of the fault period. setup: the target's options that were given, by name.
+    faults: as stored in `spec.json`.
+    """
+
+    target: str
+    mode: str
+    nodes: str
+    seed: int
+    duration_us: int
+    faults: list[dict[str, Any]]
+    setup: dict[str, Any] = field(default_factory=dict)
+    bugs: tuple[str, ...] = ()
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the content of `spec.json`."""
+        return {
+            "version": VERSION, "target": self.target, "mode": self.mode, "seed": self.seed,
+            "duration_us": self.duration_us, "setup": self.setup, "faults": self.faults}
+
+    @property
+    def name(self) -> str:
+        """The run's name in the store."""
+        return f"real-{self.target}-{self.seed}"
+
+    @property
+    def replay_command(self) -> str:
+        """The command that injects the same faults again; the run's directory must be appended."""
+        options = [word for name, value in self.setup.items() if value is not None
+                   for one in (value if isinstance(value, list) else [value])
+                   for word in (f"--{name.replace('_', '-')}", *([] if one is True else [str(one)]))]
+        return shlex.join(["fencepost", "real", self.target, *options, "--schedule"])

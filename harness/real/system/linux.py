@@ -1,0 +1,44 @@
+"""Linux system calls that Python 3.11 lacks. Each raises OSError if the kernel refuses.
+
+This module and its users must be importable on any system, because an existing cluster can be tested from anywhere.
+"""
+
+import ctypes
+import os
+
+NEW_MOUNTS, NEW_PROCESSES, NEW_USERS, NEW_NETWORK = 0x20000, 0x20000000, 0x10000000, 0x40000000
+REMOUNT, RECURSIVE, PRIVATE = 0x20, 0x4000, 0x40000
+_DETACH = 2
+_SET_PARENT_DEATH_SIGNAL = 1
+
+
+def _call(name: str, *arguments: int | bytes | None) -> None:
+    if getattr(ctypes.CDLL(None, use_errno=True), name)(*arguments) < 0:
+        code = ctypes.get_errno()
+        raise OSError(code, f"{name}: {os.strerror(code)}")
+
+
+def unshare(namespaces: int) -> None:
+    """Give the calling thread new namespaces. A new user namespace needs a process with a single thread."""
+    _call("unshare", namespaces)
+
+
+def enter(namespace: int) -> None:
+    """Move the calling thread, and all that it starts later, into the namespace of a file descriptor."""
+    _call("setns", namespace, 0)
+
+
+def mount(kind: str | None, folder: str, flags: int = 0, options: str = "") -> None:
+    """Mount a file system of that kind, or change an existing mount."""
+    source = None if kind is None else kind.encode()
+    _call("mount", source, os.fsencode(folder), source, flags, options.encode() or None)
+
+
+def unmount(folder: str) -> None:
+    """Detach a mount at once, even if it is in use."""
+    _call("umount2", os.fsencode(folder), _DETACH)
+
+
+def die_with_parent(signal: int) -> None:
+    """Ask the kernel to send the signal to this process when its parent exits."""
+    _call("prctl", _SET_PARENT_DEATH_SIGNAL, signal, 0, 0, 0)
