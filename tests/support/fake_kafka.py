@@ -23,7 +23,7 @@ _DENIED = library.TopicAuthorizationFailedError.errno
 
 
 class FakeKafka:
-    """denied: which of create, describe, write and delete the user may not. defaults: the settings of a new topic."""
+    """denied: the rights that the user lacks (create, describe, write, delete). defaults: a new topic's settings."""
 
     def __init__(self, patch: Callable[[Any, str, Any], None]) -> None:
         self.settings: dict[str, dict[str, Any]] = {FOREIGN: {}}

@@ -1,4 +1,4 @@
-"""`fencepost real zookeeper`: one short run of real servers under faults, judged, and nothing left behind."""
+"""`fencepost real zookeeper`: one short run of real servers under faults is checked and leaves nothing behind."""
 
 import json
 import os
@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from real_site import why_not
+from real_sandbox import why_not
 
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.harness.real.java.distributions import java_command, zookeeper_class_path
@@ -19,7 +19,7 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.event import OK
 from fencepost.histories.history import read_history
 
-#: Longer than anything takes on a machine that is busy with something else.
+#: Long enough for a busy machine.
 _PATIENCE_S = 120
 #: A run that takes longer has failed.
 _LIMIT_S = 600
@@ -35,11 +35,11 @@ _SCHEDULE = [
 
 def _missing() -> str | None:
     if find_spec("kazoo") is None:
-        return "no real ZooKeeper can be asked: kazoo is not installed (it comes with the extra `dev`)"
+        return "real ZooKeeper cannot be tested: kazoo is not installed (it comes with the extra `dev`)"
     try:
         java_command(zookeeper_class_path(), "")
     except InputError as error:
-        return f"no real ZooKeeper can be tried: {error}"
+        return f"real ZooKeeper cannot be tested: {error}"
     return why_not()
 
 
@@ -70,9 +70,9 @@ def _traces(folder: Path) -> tuple[str, list[str], list[Path]]:
 
 
 @pytest.fixture(scope="module")
-def trial(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, dict[str, Any]]:
-    """A run under the schedule above, of somebody's own configuration: its folder, and what was printed."""
-    folder = tmp_path_factory.mktemp("trial")
+def real_run(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, dict[str, Any]]:
+    """A run with `_SCHEDULE` and a user's zoo.cfg: its folder and its JSON report."""
+    folder = tmp_path_factory.mktemp("real_run")
     (folder / "schedule.json").write_text(json.dumps(_SCHEDULE))
     (folder / "zoo.cfg").write_text(f"tickTime=400\ndataLogDir={folder}/log\nserver.1=elsewhere:2888:3888\n")
     before = _traces(folder)
@@ -89,33 +89,33 @@ def trial(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, dict[str, Any
 
 
 def test_a_sound_ensemble_keeps_every_rule_and_faults_that_did_not_happen_make_the_run_unknown(
-    trial: tuple[Path, dict[str, Any]]
+    real_run: tuple[Path, dict[str, Any]]
 ) -> None:
-    _, told = trial
-    assert told["verdict"] == "unknown"
-    assert {checker["checker"]: checker["verdict"] for checker in told["checkers"]} == dict.fromkeys(
+    _, report = real_run
+    assert report["verdict"] == "unknown"
+    assert {checker["checker"]: checker["verdict"] for checker in report["checkers"]} == dict.fromkeys(
         ("znode-losses", "znode-writes", "session-order", "znode-locks", "service-after-heal", "evidence"), "valid"
     ) | {"asked-faults": "unknown"}
-    assert told["coverage"]["faults"] == {
+    assert report["coverage"]["faults"] == {
         "expire-session": 1, "isolate": 1, "kill": 1, "power-loss": 1}
-    assert told["coverage"]["operations"]["close ok"] >= 1
-    assert [(skip["kind"], skip["why"]) for skip in told["skipped"]] == [
+    assert report["coverage"]["operations"]["close ok"] >= 1
+    assert [(skip["kind"], skip["why"]) for skip in report["skipped"]] == [
         ("torn-tail", "only the simulation can inject this fault"),
         ("pause", "no node fits the target")]
 
 
-def test_the_run_is_stored_with_what_the_servers_said(trial: tuple[Path, dict[str, Any]]) -> None:
-    folder, told = trial
-    run = folder / told["run_directory"]
+def test_the_run_is_stored_with_the_servers_logs(real_run: tuple[Path, dict[str, Any]]) -> None:
+    folder, report = real_run
+    run = folder / report["run_directory"]
     assert sorted(log.name for log in (run / "logs").iterdir()) == ["201.log", "202.log", "203.log"]
     assert "LEADING" in "".join(log.read_text() for log in (run / "logs").iterdir())
-    assert told["replay"].endswith("--schedule store/real-zookeeper-1")
+    assert report["replay"].endswith("--schedule store/real-zookeeper-1")
 
 
-def test_one_answer_that_cannot_be_is_found(trial: tuple[Path, dict[str, Any]]) -> None:
-    """The real history, in which somebody is told at the end that a znode is as it was at the beginning."""
-    folder, told = trial
-    history = read_history(folder / told["run_directory"] / "history.jsonl")
+def test_one_impossible_read_is_found(real_run: tuple[Path, dict[str, Any]]) -> None:
+    """The real history is edited so that its last read returns a znode's initial version."""
+    folder, report = real_run
+    history = read_history(folder / report["run_directory"] / "history.jsonl")
     last = max(event.index for event in history.events
                if event.type == OK and event.f == "read" and (event.epochs or {})["version"] > 0)
     lie = history.events[last]

@@ -1,4 +1,4 @@
-"""The races at the end of a session of real ZooKeeper, which real servers show once in some hundred times."""
+"""Races at the end of a ZooKeeper session. Real servers show them only once in several hundred sessions."""
 
 from collections.abc import Callable
 from typing import Any
@@ -50,7 +50,7 @@ def test_a_session_is_closed_until_another_one_is_given_for_it(
 
 
 @pytest.mark.parametrize(("error", "is_over"), [(SessionExpiredError, True), (ConnectionLoss, False)])
-def test_an_answer_can_tell_that_the_session_is_over(
+def test_an_error_can_show_that_the_session_has_expired(
     monkeypatch: pytest.MonkeyPatch, error: type[Exception], is_over: bool
 ) -> None:
     give(monkeypatch, [OWN], error)

@@ -3,13 +3,13 @@
 from pathlib import Path
 
 import pytest
-from real_site import run
+from real_sandbox import run
 
 from fencepost.harness.real.hosts.preload import library
 
 pytestmark = pytest.mark.skipif(library() is None, reason="the library for real servers was not compiled")
 
-#: Host 1 is a process that says what it is told to the ear of host 2, over the connection of that name.
+#: Host 1 is a process that reads "NAME WORD" lines, and sends each word to host 2 over the named connection.
 _TWO_HOSTS = """
 import os, subprocess, time
 from fencepost.harness.real.system import namespaces
@@ -56,7 +56,7 @@ def test_a_cut_stops_one_direction_until_it_is_healed(tmp_path: Path) -> None:
     assert not list(tmp_path.iterdir())
 
 
-def test_what_was_held_arrives_after_its_repetition(tmp_path: Path) -> None:
+def test_held_data_arrives_after_its_retry(tmp_path: Path) -> None:
     assert run(_TWO_HOSTS + """
     links.hold(1, 2)
     say("old", "first"), say("old", "bye"), say("new", "again")

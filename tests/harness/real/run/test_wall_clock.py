@@ -6,7 +6,7 @@ import time
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 
 
-def test_what_is_due_at_one_moment_comes_in_its_order() -> None:
+def test_callbacks_for_the_same_moment_keep_their_order() -> None:
     clock, order, done = WallClock(), [], threading.Event()
 
     def schedule() -> None:
@@ -21,7 +21,7 @@ def test_what_is_due_at_one_moment_comes_in_its_order() -> None:
     assert order == list(range(200))
 
 
-def test_a_callback_that_fails_is_the_last_and_is_told() -> None:
+def test_a_failing_callback_stops_the_clock_and_is_reported() -> None:
     clock, after = WallClock(), []
     clock.schedule(0, lambda: 1 // 0)
     clock.schedule(0, after.append, 1)

@@ -1,11 +1,11 @@
-"""Programs that make hosts in namespaces: they need a process of their own, for it does not come back from there."""
+"""Runs programs that use a `Sandbox`. Each needs its own process, because a process cannot leave its namespaces."""
 
 import subprocess
 import sys
 from pathlib import Path
 
-#: What a program can use: a sandbox, a server that answers with its own address and can stand for Java, and a question.
-_BEGINNING = """
+#: The prelude of every program: imports, a server that returns its client's address, and a client for it.
+_PRELUDE = """
 import os, signal, socket, sys, time
 from pathlib import Path
 from fencepost.harness.real.hosts.host import await_all
@@ -23,28 +23,28 @@ while True:
 ''']
 
 def asked(host, other):
-    "What a client on the host is told by the other's server: its own address, or nothing."
-    told = []
+    "Connect from the host to the other's server. Return the address that it reports, or None."
+    answers = []
     def ask():
         try:
             with socket.create_connection((other.address, 7), timeout=1) as connection:
-                told.append(connection.recv(100).decode())
+                answers.append(connection.recv(100).decode())
         except OSError:
-            told.append(None)
+            answers.append(None)
     host.start_thread(ask).join()
-    return told[0]
+    return answers[0]
 """
 
 
 def start(program: str, temporary: Path) -> subprocess.Popen[str]:
-    """Start a program that begins so; its temporary folder is the one given."""
+    """Start the program after the prelude, with the given temporary folder."""
     return subprocess.Popen(
-        [sys.executable, "-c", _BEGINNING + program], text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+        [sys.executable, "-c", _PRELUDE + program], text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
         env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "TMPDIR": str(temporary), "PYTHONPATH": ":".join(sys.path)})
 
 
 def run(program: str, temporary: Path) -> str:
-    """What the program prints; it must end well."""
+    """Run the program, which must succeed, and return its output."""
     with start(program, temporary) as process:
         out, err = process.communicate()
     assert process.returncode == 0, err
@@ -52,9 +52,9 @@ def run(program: str, temporary: Path) -> str:
 
 
 def why_not() -> str | None:
-    """Why there can be no hosts in namespaces here, in one line."""
+    """Return why a sandbox cannot have namespaces here, in one line, or None."""
     program = "from fencepost.harness.real.system import namespaces; " \
               "from fencepost.harness.real.network import switch; " \
               "print(switch.why_not() or namespaces.why_not() or '', end='')"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
-    return f"hosts with links that can be cut cannot be made: {done.stdout}" if done.stdout else None
+    return f"the sandbox has no network: {done.stdout}" if done.stdout else None

@@ -1,10 +1,10 @@
-"""Schedules that are drawn for real servers."""
+"""Random schedules for real servers."""
 
 from fencepost.harness.real.run.schedule import random_schedule
 from fencepost.nemesis.core.fault_timing import FaultTiming
 
 
-def test_every_drawn_fault_is_due_at_a_time_before_the_heal() -> None:
+def test_every_generated_fault_has_a_fixed_time_before_the_heal() -> None:
     timing = FaultTiming(
         begin_us=0, end_us=15_000_000, fetch_timeout_us=2_000_000, session_timeout_us=4_000_000,
         replica_lag_us=6_000_000, client_session_us=6_000_000, partitions=("orders-0",))

@@ -1,4 +1,4 @@
-"""What clients of a real Kafka write down, and what is drawn from it."""
+"""What the clients of a real Kafka cluster record, and the reports that are made from it."""
 
 import threading
 from typing import Any
@@ -33,7 +33,7 @@ _PRODUCE = {"at_us": 0, "f": "produce", "topic": "orders", "partition": 0, "acks
 
 
 class Answering:
-    """Stands for one side of an application: answers or refuses in turn."""
+    """A fake producer or admin client that returns or raises the given answers in order."""
 
     def __init__(self, *answers: dict[str, Any] | RequestFailed) -> None:
         self.answers = list(answers)
@@ -45,7 +45,7 @@ class Answering:
         return self._next()
 
     def forget(self, _operation: dict[str, Any]) -> None:
-        """Nothing is kept."""
+        """There is no producer to close."""
 
     def _next(self) -> dict[str, Any]:
         answer = self.answers.pop(0)
@@ -56,7 +56,7 @@ class Answering:
 
 @pytest.fixture
 def application() -> Application:
-    """Client 1 of 3, which nobody answers yet."""
+    """Client 1 of 3, without a cluster."""
     clock = WallClock()
     clients = ClientConfig(default_api_timeout_us=5_000_000)
     return Application(
@@ -86,7 +86,7 @@ def test_a_producer_with_a_record_under_way_is_ended_without_an_error(applicatio
 
 
 class Member:
-    """Stands for the library's consumer: what a commit returns says that a coordinator was found, and no more."""
+    """A fake consumer. Like the library's, it passes a commit's response to the callback during the next call."""
 
     def __init__(self, answer: BaseException | None) -> None:
         self._answer = answer
@@ -138,7 +138,7 @@ def test_a_consumer_that_cannot_decode_a_batch_is_not_polled_again(
     assert (consuming._member, member.close.call_count) == (None, 1)
 
 
-def test_a_write_that_is_tried_again_and_finds_its_work_done_is_in_doubt(application: Application) -> None:
+def test_a_retried_write_that_finds_its_work_done_is_indeterminate(application: Application) -> None:
     application._admin = Answering(RequestFailed("TIMED_OUT"), RequestFailed("TOPIC_ALREADY_EXISTS"))  # type: ignore[assignment]
     application.do({"at_us": 0, "f": "create-topic", "key": "orders", "partitions": 1, "retry": True})
     assert _written(application)[-1] == ("info", 1, "TOPIC_ALREADY_EXISTS")
@@ -146,7 +146,7 @@ def test_a_write_that_is_tried_again_and_finds_its_work_done_is_in_doubt(applica
 
 @pytest.mark.parametrize(("refused", "written"), [
     ("INVALID_REPLICATION_FACTOR", ("ok", 1, None)), ("REQUEST_TIMED_OUT", ("info", 1, "REQUEST_TIMED_OUT"))])
-def test_who_creates_a_topic_waits_for_brokers_however_long_they_are_away(
+def test_topic_creation_waits_for_missing_brokers_without_a_time_limit(
     refused: str, written: tuple[str, int, str | None]
 ) -> None:
     clock, clients = WallClock(), ClientConfig(default_api_timeout_us=0)
@@ -157,23 +157,23 @@ def test_who_creates_a_topic_waits_for_brokers_however_long_they_are_away(
     assert _written(application)[-1] == written
 
 
-def test_who_insists_asks_until_it_is_answered(application: Application) -> None:
+def test_an_operation_with_insist_is_repeated_until_it_succeeds(application: Application) -> None:
     application._producer_operations = Answering(RequestFailed("TIMED_OUT"), {"base_offset": 0})  # type: ignore[assignment]
     application.run_all([{**_PRODUCE, "insist": True}])
     assert [type_ for type_, _, _ in _written(application)] == ["invoke", "info", "invoke", "ok"]
 
 
-def _trial(seed: int, *faults: dict[str, Any]) -> RealRunSpec:
+def _spec(seed: int, *faults: dict[str, Any]) -> RealRunSpec:
     return RealRunSpec("kafka", "kraft", "", seed, 20_000_000, list(faults))
 
 
-def test_clients_leave_administration_to_operators_where_the_schedule_says_what_these_do() -> None:
+def test_clients_do_no_administration_if_the_schedule_has_admin_faults() -> None:
     shape = Shape()
     config = config_of(RunSpec(seed=0, shape=shape))
 
     def done(*faults: dict[str, Any]) -> set[str]:
         return {operation["f"] for seed in range(4) for own in WorkloadPlan(
-            _trial(seed, *faults), shape, config, {}, 0).operations() for operation in own
+            _spec(seed, *faults), shape, config, {}, 0).operations() for operation in own
             if 5_000_000 <= operation["at_us"] < 20_000_000}
 
     move = {"kind": "reassign-partition", "at_us": 0, "duration_us": 0, "partition": "orders-0"}
@@ -181,10 +181,10 @@ def test_clients_leave_administration_to_operators_where_the_schedule_says_what_
     assert {"produce", "poll"} < done({**move, "asked": True}) < done() - {"reassign", "elect-leader", "create-topic"}
 
 
-def test_the_load_is_drawn_from_the_seed_for_each_client() -> None:
+def test_the_load_is_generated_from_the_seed_for_each_client() -> None:
     shape = Shape(clients=3)
     config = config_of(RunSpec(seed=0, shape=shape))
-    works = [WorkloadPlan(_trial(seed), shape, config, {}, per_second).operations()
+    works = [WorkloadPlan(_spec(seed), shape, config, {}, per_second).operations()
              for seed, per_second in ((1, 30), (1, 30), (2, 30), (1, 0))]
     assert works[0] == works[1] != works[2]
     assert sum(map(len, works[0])) - sum(map(len, works[3])) == pytest.approx(30 * 15, abs=3)
@@ -197,7 +197,7 @@ def _seen(index: int, leader: int, epoch: int, told_by: int, isr: list[int]) -> 
                  {"leader_epoch": epoch})
 
 
-def test_what_brokers_say_of_leaders_is_drawn_and_told_once() -> None:
+def test_a_leader_that_several_brokers_report_appears_once() -> None:
     events = [_seen(0, 1, 0, 1, [1, 2]), _seen(1, 1, 0, 2, [1, 2]), _seen(2, 2, 1, 2, [2]), _seen(3, 1, 0, 1, [1, 2])]
     (lane,) = partition_lanes(events, 5_000_000)
     assert lane["roles"] == [
@@ -209,14 +209,14 @@ def test_what_brokers_say_of_leaders_is_drawn_and_told_once() -> None:
         "broker 2 was reported as the leader of orders-0 (leader epoch 1, ISR [2]) by broker 2 at 2.000 s"]
 
 
-def test_figures_tell_what_became_of_the_writes() -> None:
+def test_figures_count_the_outcomes_of_the_writes() -> None:
     events = [Event(index, 0, type_, "produce", 0) for index, type_ in enumerate(("invoke", "ok", "invoke", "info"))]
     assert figures({"release": "4.1.0"}, events) == {
         "release": ["Kafka 4.1.0"], "written": ["1 of 2 records acknowledged; 1 indeterminate"]}
 
 
-@pytest.mark.parametrize(("rate", "said"), [(20, ""), (100, "only 10.0 writes and reads a second, of --rate 100")])
-def test_a_run_far_below_its_rate_says_so(rate: int, said: str) -> None:
+@pytest.mark.parametrize(("rate", "message"), [(20, ""), (100, "only 10.0 writes and reads a second, of --rate 100")])
+def test_a_run_far_below_its_rate_says_so(rate: int, message: str) -> None:
     events = [Event(index, index * 100_000, "invoke", "produce", 0) for index in range(40)]
     header = {"release": "", "load": {"rate": rate, "begin_us": 1_000_000, "end_us": 3_000_000}}
-    assert "".join(figures(header, events).get("rate", ())).partition(":")[0] == said
+    assert "".join(figures(header, events).get("rate", ())).partition(":")[0] == message

@@ -1,25 +1,13 @@
-"""How a real Kafka is reached and struck: the files and commands of users, and the names of a run's own topics."""
+"""The security settings of --command-config: SASL, TLS and config providers."""
 
-import os
-import signal
 import ssl
 import subprocess
 from pathlib import Path
-from unittest.mock import Mock
 
 import pytest
-from kafka import errors as library
 
 from fencepost.harness.cluster_files.command_config import read_command_config
-from fencepost.harness.real.java.distributions import kafka_artifacts
-from fencepost.harness.real.kafka.clients.workload import renamed
-from fencepost.harness.real.kafka.connection.failures import name_of
-from fencepost.harness.real.kafka.existing.commands import Commands
-from fencepost.harness.real.kafka.managed.target import KafkaTarget
-from fencepost.harness.real.run.execution import store_logs
-from fencepost.harness.real.run.redaction import RedactedError
 from fencepost.histories.errors import InputError
-from fencepost.model.configuration.shape import Shape
 
 _JAAS = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="se\\\\"cret;";'
 _LOGIN = ("security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN")
@@ -48,7 +36,7 @@ def test_without_a_protocol_connections_are_plain(tmp_path: Path) -> None:
     assert read_command_config(_config(tmp_path, "client.id=x")) == {"security_protocol": "PLAINTEXT"}
 
 
-def test_an_empty_file_is_taken_and_one_of_another_form_is_not(tmp_path: Path) -> None:
+def test_an_empty_file_is_accepted_and_one_of_another_form_is_not(tmp_path: Path) -> None:
     assert read_command_config(_config(tmp_path, "# nothing")) == {"security_protocol": "PLAINTEXT"}
     with pytest.raises(InputError, match="give a client's properties"):
         read_command_config(_config(tmp_path, "tickTime=2000", "dataDir=/data", "clientPort=2181"))
@@ -62,7 +50,7 @@ def test_user_and_password_are_those_of_the_login_module(tmp_path: Path) -> None
         "sasl_plain_password": _SECRET}
 
 
-def test_certificates_in_pem_are_trusted_and_shown(tmp_path: Path, certificate: Path) -> None:
+def test_certificates_in_pem_are_loaded_as_truststore_and_keystore(tmp_path: Path, certificate: Path) -> None:
     context = read_command_config(_config(
         tmp_path, "security.protocol=SSL", "ssl.truststore.type=PEM", f"ssl.truststore.location={certificate}",
         "ssl.keystore.type=PEM", f"ssl.keystore.location={certificate}"))["ssl_context"]
@@ -128,7 +116,7 @@ def test_an_empty_algorithm_switches_the_check_of_the_name_off(tmp_path: Path) -
     assert not context.check_hostname
 
 
-@pytest.mark.parametrize(("lines", "said"), [
+@pytest.mark.parametrize(("lines", "message"), [
     (("security.protocol=TLS",), "line 1: security.protocol must be one of"),
     (("security.protocol=SASL_SSL", "sasl.mechanism=OAUTHBEARER"), "line 2: OAUTHBEARER is not supported"),
     (("security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN"), "needs sasl.jaas.config"),
@@ -152,102 +140,9 @@ def test_an_empty_algorithm_switches_the_check_of_the_name_off(tmp_path: Path) -
     (("security.protocol=SSL", "ssl.engine.factory.class=x.Y"), "has no counterpart"),
 ])
 def test_what_cannot_be_translated_is_refused_in_one_line_without_its_secrets(
-    tmp_path: Path, lines: tuple[str, ...], said: str
+    tmp_path: Path, lines: tuple[str, ...], message: str
 ) -> None:
-    with pytest.raises(InputError, match=said) as refused:
+    with pytest.raises(InputError, match=message) as refused:
         read_command_config(_config(tmp_path, *lines))
     assert len(refused.value.lines()) == 1
     assert "hidden" not in str(refused.value)
-
-
-def test_errors_have_kafkas_names() -> None:
-    named = {
-        library.NotLeaderForPartitionError: "NOT_LEADER_OR_FOLLOWER",
-        library.NotEnoughReplicasError: "NOT_ENOUGH_REPLICAS", library.KafkaTimeoutError: "TIMED_OUT",
-        library.KafkaConnectionError: "DISCONNECTED",
-        library.TopicAlreadyExistsError: "TOPIC_ALREADY_EXISTS"}
-    assert {kind: name_of(kind()) for kind in named} == named
-
-
-# --- commands of the user's own ---------------------------------------------------------------------------------------
-
-
-def test_a_command_runs_with_the_brokers_id_and_without_a_shell(tmp_path: Path) -> None:
-    commands = Commands({"pause": f"touch {tmp_path}/paused-{{node}}", "resume": f"echo {{node}} > {tmp_path}/resumed"})
-    commands.run("pause", 3)
-    commands.run("resume", 3)
-    assert (tmp_path / "paused-3").exists()
-    assert (tmp_path / "resumed").read_text() == "3\n"
-    assert (commands.cannot("pause"), commands.cannot("kill")) == (None, "it needs --kill and --start")
-
-
-@pytest.mark.parametrize(("given", "said"), [
-    ({"kill": "docker kill kafka-{node}"}, "--kill: needs --start too"),
-    ({"start": "docker start kafka"}, "must contain {node} for the broker's id"),
-    ({"start": "docker start 'kafka-{node}"}, "a quotation mark is not closed"),
-])
-def test_a_command_that_cannot_work_is_refused_at_once(given: dict[str, str], said: str) -> None:
-    with pytest.raises(InputError, match=said):
-        Commands(given)
-
-
-def test_a_command_that_fails_says_why() -> None:
-    commands = Commands({"start": "sh -c 'echo no such container: {node} >&2; exit 3'", "resume": "/nowhere {node}"})
-    with pytest.raises(InputError, match="exited with code 3: no such container: 2"):
-        commands.run("start", 2)
-    with pytest.raises(InputError, match="cannot be run: No such file"):
-        commands.run("resume", 2)
-
-
-def test_what_a_command_puts_in_the_background_is_not_waited_for(tmp_path: Path) -> None:
-    Commands({"start": f"sleep 600 & echo $! > {tmp_path}/{{node}}"}).run("start", 1)
-    os.kill(int((tmp_path / "1").read_text()), signal.SIGKILL)
-
-
-def test_a_command_that_does_not_end_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fencepost.harness.real.kafka.existing.commands.LIMIT_S", 0.05)
-    with pytest.raises(InputError, match="did not end within"):
-        Commands({"start": "sleep 60{node}"}).run("start", 0)
-
-
-# --- secrets ----------------------------------------------------------------------------------------------------------
-
-_OWN = {
-    "delegation.token.secret.key": "marked-1", "rsm.config.storage.aws.secret.access.key": "marked-2",
-    "confluent.metrics.reporter.sasl.jaas.config": 'M required username="alice" password="marked-3";',
-    "plugin.url": "https://marked-4@host", "plugin.enable": "true", "min.insync.replicas": "1"}
-
-
-def test_neither_header_nor_logs_hold_the_secrets_of_a_servers_file(tmp_path: Path) -> None:
-    target = KafkaTarget("kraft", Shape(), f"{tmp_path}/*", _OWN, {}, {}, 0, {})
-    log = tmp_path / "1.log"
-    log.write_text(f"true {_OWN}\nthe password marked-3 is wrong\n")
-    cluster = Mock(controllers=(101,), **{"sandbox.hosts": {1: Mock(log=log)}})
-    header = target.header(cluster)
-    store_logs(cluster, tmp_path, target.secrets)
-    kept = (tmp_path / "logs" / "1.log").read_text()
-    assert "marked" not in f"{header}{kept}"
-    assert (header["properties"]["min.insync.replicas"], kept[:4]) == ("1", "true")
-    error = RedactedError(InputError("Invalid value marked-1"), target.secrets)
-    assert (error.lines(), error.exit_code) == (["Invalid value [hidden]"], 254)
-
-
-def test_maven_is_asked_to_refuse_a_wrong_checksum(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    run = Mock(return_value=Mock(returncode=0))
-    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    monkeypatch.setattr(subprocess, "run", run)
-    monkeypatch.setattr("shutil.which", lambda name, **_: name)
-    kafka_artifacts("1.0.0")
-    assert "--strict-checksums" in run.call_args.args[0]
-
-
-def test_on_somebody_elses_cluster_only_own_names_are_touched() -> None:
-    workload = [
-        {"f": "produce", "topic": "orders", "partition": 0}, {"f": "poll", "group": "billing", "topics": ["orders"]},
-        {"f": "create-acl", "key": "topic:clicks"}, {"f": "create-acl", "key": "topic:*"},
-        {"f": "create-acl", "key": "cluster:kafka-cluster"}, {"f": "unregister-broker", "key": "1"},
-        {"f": "final-offsets", "group": "billing", "partitions": [["orders", 0]]}, {"f": "describe-topics"}]
-    assert renamed(workload, "own-") == [
-        {"f": "produce", "topic": "own-orders", "partition": 0},
-        {"f": "poll", "group": "own-billing", "topics": ["own-orders"]}, {"f": "create-acl", "key": "topic:own-clicks"},
-        {"f": "final-offsets", "group": "own-billing", "partitions": [["own-orders", 0]]}, {"f": "describe-topics"}]

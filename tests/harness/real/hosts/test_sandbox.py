@@ -1,4 +1,4 @@
-"""Hosts for real servers: what can be done to them, and that nothing is left of them, however their owner ends."""
+"""The faults that the hosts of a sandbox support, and their cleanup however the process ends."""
 
 import os
 import signal
@@ -8,14 +8,14 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from real_site import run, start, why_not
+from real_sandbox import run, start, why_not
 
 from fencepost.harness.real.hosts.preload import library
 from fencepost.harness.real.network import packet_delay
 
 _reason = why_not()
 pytestmark = pytest.mark.skipif(_reason is not None, reason=_reason or "")
-#: Longer than anything takes on a machine that is busy with something else.
+#: Long enough for a busy machine.
 _PATIENCE_S = 120
 
 
@@ -45,7 +45,7 @@ with Sandbox() as sandbox:
 
 
 def test_links_are_slow_in_one_direction(tmp_path: Path) -> None:
-    """At least as slow as they were told to be: how much slower a busy machine makes them is not asked."""
+    """Only the lower bound is checked, because a busy machine adds latency."""
     if (why := packet_delay.why_not()) is not None:
         pytest.skip(why)
     assert run("""
@@ -71,8 +71,8 @@ with Sandbox() as sandbox:
 """, tmp_path).splitlines() == ["True True", "True", "None", "True"]
 
 
-def test_what_was_sent_over_an_open_connection_arrives_when_it_is_released(tmp_path: Path) -> None:
-    """Its sender has closed it by then, and has sent the same over a new one."""
+def test_held_data_arrives_when_the_link_is_released(tmp_path: Path) -> None:
+    """By then the sender has closed the connection and used a new one."""
     if (why := packet_delay.why_not()) is not None:
         pytest.skip(why)
     assert run("""
@@ -87,7 +87,7 @@ while True:
     threading.Thread(target=read, args=server.accept()[:1]).start()
 ''']
 
-def said(text):
+def await_logged(text):
     while text not in other.log.read_text().split():
         time.sleep(0.01)
 
@@ -99,22 +99,22 @@ with Sandbox() as sandbox:
     def send():
         old = socket.create_connection((other.address, 7))
         old.sendall(b"open")
-        said("open")
+        await_logged("open")
         links.hold(1, 2)
         old.sendall(b"first")
         old.close()
         with socket.create_connection((other.address, 7)) as new:
             new.sendall(b"second")
-            said("second")
+            await_logged("second")
         links.hold(1, 2, -1)
-        said("first")
+        await_logged("first")
     one.start_thread(send).join()
     print(*(word for word in other.log.read_text().split() if word != "end"))
 """, tmp_path) == "open second first\n"
 
 
-def test_connections_are_broken(tmp_path: Path) -> None:
-    said = run("""
+def test_connections_are_reset(tmp_path: Path) -> None:
+    output = run("""
 from fencepost.harness.real.network import resets
 with Sandbox() as sandbox:
     one, other = [sandbox.add_host(node) for node in (1, 2)]
@@ -136,12 +136,12 @@ with Sandbox() as sandbox:
         resets.reset(sandbox.network.endpoints[1], sandbox.network.endpoints[2])
         thread.join()
 """, tmp_path)
-    if said.startswith("connections cannot be broken"):
-        pytest.skip(said)
-    assert said == "broken\n"
+    if output.startswith("connections cannot be reset"):
+        pytest.skip(output)
+    assert output == "broken\n"
 
 
-def test_a_disk_is_full_gone_and_mended(tmp_path: Path) -> None:
+def test_a_disk_is_filled_hidden_and_repaired(tmp_path: Path) -> None:
     assert run("""
 def writes(host):
     try:
@@ -164,7 +164,7 @@ with Sandbox() as sandbox:
 """, tmp_path).splitlines() == ["No space left on device kept", "True", "[]", "['new', 'old']"]
 
 
-def test_a_new_disk_has_what_the_server_first_started_with(tmp_path: Path) -> None:
+def test_a_wiped_disk_has_only_the_initial_files(tmp_path: Path) -> None:
     assert run("""
 with Sandbox() as sandbox:
     host = sandbox.add_host(1)
@@ -181,11 +181,11 @@ with Sandbox() as sandbox:
 
 
 needs_library = pytest.mark.skipif(
-    library() is None, reason="there was no C compiler when Fencepost was installed, so servers cannot be hindered")
+    library() is None, reason="there was no C compiler when Fencepost was installed, so preload is missing")
 
 
 @needs_library
-def test_a_power_cut_takes_what_was_not_synced(tmp_path: Path) -> None:
+def test_a_power_loss_drops_unsynced_writes(tmp_path: Path) -> None:
     assert run("""
 PROGRAM = '''
 import os, time
@@ -222,16 +222,16 @@ with open("file", "ab", 0) as file:
         begin = time.monotonic()
         try:
             file.write(b"x")
-            said = "written"
+            output = "written"
         except OSError as error:
-            said = error.strerror
+            output = error.strerror
         os.fsync(file.fileno())
-        print(time.time() - time.monotonic(), time.monotonic() - begin > 3, said, flush=True)
+        print(time.time() - time.monotonic(), time.monotonic() - begin > 3, output, flush=True)
         time.sleep(0.01)
 '''
 
-def said(host):
-    "Its third line from now on: by then it goes by what it was told now. The clock in hours off."
+def next_report(host):
+    "Return its third line from now, when the current faults apply. The clock's offset is in hours."
     lines = len(host.log.read_text().splitlines()) if host.log.exists() else 0
     while len(host.log.read_text().splitlines()) < lines + 3:
         time.sleep(0.01)
@@ -241,14 +241,14 @@ def said(host):
 with Sandbox() as sandbox:
     host = sandbox.add_host(1)
     host.start([sys.executable, "-c", PROGRAM])
-    print(*said(host))
+    print(*next_report(host))
     host.preload.clock_us, host.preload.fsync_us, host.preload.error = -7_200_000_000, 3_000_000, 5
     host.preload.apply()
-    print(*said(host))
+    print(*next_report(host))
 """, tmp_path).splitlines() == ["0 False written", "-2 True Input/output error"]
 
 
-#: No answer while it is paused; it was paused, is no longer, and runs; then it does not.
+#: No answer while paused; resume() is true, then false; it runs; after the kill it does not.
 _PAUSED = ("None", "True", "False", "True", "False")
 
 
@@ -267,7 +267,7 @@ with Sandbox() as sandbox:
 """, tmp_path).split() == [*_PAUSED, "serves", *_PAUSED, "serves", "serves"]
 
 
-def test_a_server_that_ends_is_told_with_its_last_words(tmp_path: Path) -> None:
+def test_a_server_that_exits_is_reported(tmp_path: Path) -> None:
     with start("""
 with Sandbox() as sandbox:
     host = sandbox.add_host(1)
@@ -279,7 +279,7 @@ with Sandbox() as sandbox:
     assert "server 1 has exited" in err
 
 
-#: Nobody else's sleep, nor that of the same test in another run.
+#: A duration that identifies this test's `sleep` among all processes.
 _SECONDS = str(100_000 + os.getpid())
 _LASTING = f"""
 with Sandbox() as sandbox:
@@ -296,14 +296,14 @@ def test_nothing_is_left_behind(tmp_path: Path, how: signal.Signals) -> None:
     with start(_LASTING, tmp_path) as process:
         assert process.stdout is not None
         assert process.stdout.readline() == "there\n"
-        # Its process is there at once, and becomes this program a moment later.
+        # The process exists at once, but runs exec a moment later.
         _until(lambda: bool(_sleepers()), "the server never ran")
         process.send_signal(how)
         process.wait()
     _until(lambda: not _sleepers(), "the server is still there")
     assert _interfaces() == before
     if how == signal.SIGKILL:
-        # An empty folder, which goes with the next start.
+        # An empty folder remains until the next start.
         assert [list(folder.iterdir()) for folder in tmp_path.iterdir()] == [[]]
         run("with Sandbox(): pass", tmp_path)
     assert list(tmp_path.iterdir()) == []

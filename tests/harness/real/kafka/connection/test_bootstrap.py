@@ -1,4 +1,4 @@
-"""Why the first connection fails, told apart by small servers on loopback."""
+"""The messages for a failed first connection, tested with small servers on loopback."""
 
 import gc
 import socket
@@ -33,7 +33,7 @@ def _collected(caplog: pytest.LogCaptureFixture) -> Iterator[None]:
 
 
 def _broker(handshake_error: int, hangs_up: bool = False) -> Callable[[int, int], bytes]:
-    """An old broker that refuses every login; takes a request's key and version, and gives the response's body."""
+    """Return an old broker that refuses every login: a function from API key and version to a response body."""
     def answer(key: int, version: int) -> bytes:
         if key == _API_VERSIONS:
             known = ((3, 0, 5), (_HANDSHAKE, 0, 1), (_API_VERSIONS, 0, 0), (_AUTHENTICATE, 0, 0))
@@ -50,7 +50,7 @@ def _broker(handshake_error: int, hangs_up: bool = False) -> Callable[[int, int]
 
 @contextmanager
 def _server(answer: Callable[[int, int], bytes]) -> Iterator[str]:
-    """It serves one connection."""
+    """Serve one connection, and yield the address."""
     def serve() -> None:
         with suppress(OSError), listening.accept()[0] as connection:
             while request := connection.recv(65_536):
@@ -71,7 +71,7 @@ def _refusal(address: str, properties: str, **times: Any) -> InputError:
     return type(refused.value)(str(refused.value))  # without the traceback, which holds the connection
 
 
-@pytest.mark.parametrize(("answer", "properties", "kind", "said"), [
+@pytest.mark.parametrize(("answer", "properties", "kind", "message"), [
     (_broker(0), _LOGIN, LoginRefused, "the login was refused (SASL_AUTHENTICATION_FAILED)"),
     (_broker(0, hangs_up=True), _LOGIN, LoginRefused, "the login was refused"),
     (_broker(33), _LOGIN, LoginRefused, "the login was refused (UNSUPPORTED_SASL_MECHANISM)"),
@@ -79,10 +79,12 @@ def _refusal(address: str, properties: str, **times: Any) -> InputError:
     (_broker(0), "security.protocol=SSL", InputError, "the TLS handshake failed"),
     (lambda *_: b"\x00\x23\x7f", "", InputError, "cannot decode the answer"),
 ], ids=["password", "closed", "mechanism", "no SASL", "no TLS", "garbage"])
-def test_what_fails_is_named(answer: Callable[[int, int], bytes], properties: str, kind: type, said: str) -> None:
+def test_the_cause_of_the_failure_is_named(
+    answer: Callable[[int, int], bytes], properties: str, kind: type, message: str
+) -> None:
     with _server(answer) as address:
         refusal = _refusal(address, properties)
-    assert (type(refusal), said in str(refusal)) == (kind, True), refusal
+    assert (type(refusal), message in str(refusal)) == (kind, True), refusal
 
 
 def test_a_server_that_never_ends_the_tls_handshake_is_not_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -53,11 +53,11 @@ def _stored() -> str:
 
 
 def _unknown(command: Command, *arguments: str) -> tuple[dict[str, Any], str, str]:
-    """The report, the gaps and stderr of a run that is UNKNOWN, also when it is checked again."""
+    """Return the report, gaps and stderr of a run that must be UNKNOWN, also when it is checked again."""
     code, out, err = command(*_RUN, "--json", *arguments)
-    told = json.loads(out)
-    assert (code, told["violations"], command("check", told["run_directory"])[0]) == (2, [], 2)
-    return told, "\n".join(told["evidence"]["gaps"]), err
+    report = json.loads(out)
+    assert (code, report["violations"], command("check", report["run_directory"])[0]) == (2, [], 2)
+    return report, "\n".join(report["evidence"]["gaps"]), err
 
 
 def test_a_broker_without_acls_is_valid_and_no_secret_or_foreign_name_is_stored(
@@ -84,11 +84,11 @@ def test_the_verdict_stands_if_neither_clean_up_nor_store_work(command: Command,
 
 
 def test_a_fault_whose_command_fails_or_whose_node_is_missing_is_not_reached(command: Command) -> None:
-    told, gaps, err = _unknown(
+    report, gaps, err = _unknown(
         command, *_schedule(("kill", 1), ("pause", 7)), "--kill", f"echo bad --token {_TOKEN} {{node}}; exit 3",
         "--start", "true {node}", "--pause", "true {node}", "--resume", "true {node}")
-    assert told["coverage"]["faults"] == {}
-    assert [skip["why"] for skip in told["skipped"]] == [
+    assert report["coverage"]["faults"] == {}
+    assert [skip["why"] for skip in report["skipped"]] == [
         "the cluster has no node 7", "--kill for broker 1 exited with code 3"]
     assert "a fault of the schedule was not injected" in gaps
     assert "exited with code 3: bad --token [hidden] 1" in err
@@ -99,12 +99,12 @@ def test_a_kind_that_was_named_and_never_injected_is_unknown(command: Command) -
     assert "--faults names" in _unknown(command, "--faults", "kill")[1]
 
 
-def test_one_failing_remedy_keeps_no_other_broker_down(command: Command, kafka: FakeKafka) -> None:
-    told, gaps, _ = _unknown(command, *_schedule(("pause", 1), ("pause", 2)), "--pause", "touch paused-{node}",
+def test_one_failing_undo_command_keeps_no_other_broker_down(command: Command, kafka: FakeKafka) -> None:
+    report, gaps, _ = _unknown(command, *_schedule(("pause", 1), ("pause", 2)), "--pause", "touch paused-{node}",
                              "--resume", "test {node} = 2 && rm paused-{node}")
     assert [file.name for file in Path().glob("paused-*")] == ["paused-1"]
     assert "--resume for broker 1 exited with code 1" in gaps
-    assert told["left_behind"] == ["broker 1 may still be paused, because --resume failed"]
+    assert report["left_behind"] == ["broker 1 may still be paused, because --resume failed"]
     assert list(kafka.settings) == [FOREIGN]
 
 
@@ -115,11 +115,11 @@ def test_a_missing_right_on_topics_is_refused_at_once(command: Command, kafka: F
     assert (code, f"the user lacks the right {right} on topics" in err) == (254, True)
 
 
-def test_a_right_that_shows_later_is_named_and_is_no_violation(command: Command, kafka: FakeKafka) -> None:
+def test_a_right_that_is_missed_later_is_named_and_is_no_violation(command: Command, kafka: FakeKafka) -> None:
     kafka.denied.add("write")
-    told, gaps, _ = _unknown(command)
+    report, gaps, _ = _unknown(command)
     assert "TOPIC_AUTHORIZATION_FAILED: the user lacks the right Write on the topic" in gaps
-    assert told["figures"]["denied"] == ["the user lacks the rights for produce"]
+    assert report["figures"]["denied"] == ["the user lacks the rights for produce"]
 
 
 @pytest.mark.parametrize(("name", "package"), [("lz4", "lz4"), ("snappy", "python-snappy"), ("zstd", "zstandard")])
@@ -147,7 +147,7 @@ def test_settings_that_the_library_refuses_are_no_fault_of_the_cluster(
     assert "linger_ms is too long" in _unknown(command)[1]
 
 
-def test_a_client_that_hangs_is_given_up(command: Command, kafka: FakeKafka, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_client_that_hangs_is_abandoned(command: Command, kafka: FakeKafka, monkeypatch: pytest.MonkeyPatch) -> None:
     released = threading.Event()
     monkeypatch.setattr(AdminOperations, "_create_topic", lambda *_: released.wait() and {})
     monkeypatch.setattr(execution, "STOP_S", 0.5)
@@ -227,7 +227,7 @@ def test_a_fault_of_administration_counts_once_it_is_answered_ok(kafka: FakeKafk
     released.set()
 
 
-def test_a_setting_is_deleted_and_an_error_of_describing_is_no_empty_answer(kafka: FakeKafka) -> None:
+def test_a_setting_is_deleted_and_a_failed_describe_is_not_an_empty_answer(kafka: FakeKafka) -> None:
     administering = AdminOperations(_CONNECTOR)
     for value in ("3", None):
         administering.run({"f": "alter-config", "key": FOREIGN, "name": "min.insync.replicas", "value": value})

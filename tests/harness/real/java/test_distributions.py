@@ -1,0 +1,18 @@
+"""Fetching releases with Maven."""
+
+import subprocess
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+
+from fencepost.harness.real.java.distributions import kafka_artifacts
+
+
+def test_maven_is_asked_to_refuse_a_wrong_checksum(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    run = Mock(return_value=Mock(returncode=0))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    monkeypatch.setattr(subprocess, "run", run)
+    monkeypatch.setattr("shutil.which", lambda name, **_: name)
+    kafka_artifacts("1.0.0")
+    assert "--strict-checksums" in run.call_args.args[0]

@@ -1,0 +1,48 @@
+"""The user's commands that inject faults into an existing cluster."""
+
+import os
+import signal
+from pathlib import Path
+
+import pytest
+
+from fencepost.harness.real.kafka.existing.commands import Commands
+from fencepost.histories.errors import InputError
+
+
+def test_a_command_runs_with_the_brokers_id_and_without_a_shell(tmp_path: Path) -> None:
+    commands = Commands({"pause": f"touch {tmp_path}/paused-{{node}}", "resume": f"echo {{node}} > {tmp_path}/resumed"})
+    commands.run("pause", 3)
+    commands.run("resume", 3)
+    assert (tmp_path / "paused-3").exists()
+    assert (tmp_path / "resumed").read_text() == "3\n"
+    assert (commands.cannot("pause"), commands.cannot("kill")) == (None, "it needs --kill and --start")
+
+
+@pytest.mark.parametrize(("given", "message"), [
+    ({"kill": "docker kill kafka-{node}"}, "--kill: needs --start too"),
+    ({"start": "docker start kafka"}, "must contain {node} for the broker's id"),
+    ({"start": "docker start 'kafka-{node}"}, "a quotation mark is not closed"),
+])
+def test_a_command_that_cannot_work_is_refused_at_once(given: dict[str, str], message: str) -> None:
+    with pytest.raises(InputError, match=message):
+        Commands(given)
+
+
+def test_a_command_that_fails_says_why() -> None:
+    commands = Commands({"start": "sh -c 'echo no such container: {node} >&2; exit 3'", "resume": "/nowhere {node}"})
+    with pytest.raises(InputError, match="exited with code 3: no such container: 2"):
+        commands.run("start", 2)
+    with pytest.raises(InputError, match="cannot be run: No such file"):
+        commands.run("resume", 2)
+
+
+def test_what_a_command_puts_in_the_background_is_not_waited_for(tmp_path: Path) -> None:
+    Commands({"start": f"sleep 600 & echo $! > {tmp_path}/{{node}}"}).run("start", 1)
+    os.kill(int((tmp_path / "1").read_text()), signal.SIGKILL)
+
+
+def test_a_command_that_does_not_end_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("fencepost.harness.real.kafka.existing.commands.LIMIT_S", 0.05)
+    with pytest.raises(InputError, match="did not end within"):
+        Commands({"start": "sleep 60{node}"}).run("start", 0)

@@ -1,0 +1,29 @@
+"""Secrets of the user's files stay out of stored runs and messages."""
+
+from pathlib import Path
+from unittest.mock import Mock
+
+from fencepost.harness.real.kafka.managed.target import KafkaTarget
+from fencepost.harness.real.run.execution import store_logs
+from fencepost.harness.real.run.redaction import RedactedError
+from fencepost.histories.errors import InputError
+from fencepost.model.configuration.shape import Shape
+
+_OWN = {
+    "delegation.token.secret.key": "marked-1", "rsm.config.storage.aws.secret.access.key": "marked-2",
+    "confluent.metrics.reporter.sasl.jaas.config": 'M required username="alice" password="marked-3";',
+    "plugin.url": "https://marked-4@host", "plugin.enable": "true", "min.insync.replicas": "1"}
+
+
+def test_neither_header_nor_logs_hold_the_secrets_of_a_servers_file(tmp_path: Path) -> None:
+    target = KafkaTarget("kraft", Shape(), f"{tmp_path}/*", _OWN, {}, {}, 0, {})
+    log = tmp_path / "1.log"
+    log.write_text(f"true {_OWN}\nthe password marked-3 is wrong\n")
+    cluster = Mock(controllers=(101,), **{"sandbox.hosts": {1: Mock(log=log)}})
+    header = target.header(cluster)
+    store_logs(cluster, tmp_path, target.secrets)
+    kept = (tmp_path / "logs" / "1.log").read_text()
+    assert "marked" not in f"{header}{kept}"
+    assert (header["properties"]["min.insync.replicas"], kept[:4]) == ("1", "true")
+    error = RedactedError(InputError("Invalid value marked-1"), target.secrets)
+    assert (error.lines(), error.exit_code) == (["Invalid value [hidden]"], 254)
