@@ -23,7 +23,7 @@ def restarted_leader_votes(patches):
     """KAFKA-10661: a leader restarts before anybody knows of it, while the other candidate still asks."""
     cluster = RaftCluster(3, seed=5, patches=patches)
     struck = []
-    cluster.strike_at("raft.became-leader", None, struck.append, None)
+    cluster.inject_at("raft.became-leader", None, struck.append, None)
     first, second = two_candidates(cluster)
     cluster.run_until(lambda: struck, step_us=1)
     elected = cluster.leaders()[0]
@@ -42,7 +42,7 @@ def restarted_leader_resumes(patches):
     cluster.commit(leader, "kept")
     cluster.run(10 * MS)
     offset = cluster.append(leader, "lost by its leader")
-    cluster.strike_at("raft.leader-appended", leader.node_id, leader.power_off)
+    cluster.inject_at("raft.leader-appended", leader.node_id, leader.power_off)
     cluster.run_until(lambda: not leader.running, step_us=1)
     assert leader.raft.log_end_offset == offset
     cluster.run(5 * MS)
@@ -73,10 +73,10 @@ def forgotten_vote(patches):
     cluster.run(20 * MS)
     first, second, voter = cluster.nodes.values()
     cluster.cut_both(1, 2)
-    cluster.strike_at("raft.became-candidate", 2, cluster.network.links.cut, 2, 3)
+    cluster.inject_at("raft.became-candidate", 2, cluster.network.links.cut, 2, 3)
     cluster.expire(second)
     cluster.run_until(lambda: cluster.network.links.is_cut(2, 3), step_us=1)
-    cluster.strike_at("raft.vote-granted", 3, voter.power_off)
+    cluster.inject_at("raft.vote-granted", 3, voter.power_off)
     cluster.expire(first)
     cluster.run_until(lambda: not voter.running, step_us=1)
     assert first.raft.epoch == second.raft.epoch == 1
@@ -95,12 +95,12 @@ def committed_at_epoch_start(patches):
     cluster.isolate(first.node_id)
     cluster.append(first, "old")
     cluster.run(10 * MS)
-    cluster.strike_at("raft.became-leader", third.node_id, cluster.isolate, third.node_id)
+    cluster.inject_at("raft.became-leader", third.node_id, cluster.isolate, third.node_id)
     cluster.expire(third)
     cluster.run_until(lambda: third.raft.is_leader, step_us=1)
     cluster.run(5 * MS)
     cluster.uncut_both(first.node_id, second.node_id)
-    cluster.strike_at("raft.appended", second.node_id, cluster.network.links.cut, first.node_id, second.node_id)
+    cluster.inject_at("raft.appended", second.node_id, cluster.network.links.cut, first.node_id, second.node_id)
     cluster.run_until(lambda: cluster.network.links.is_cut(first.node_id, second.node_id), step_us=1)
     assert first.raft.is_leader
     assert second.raft.log_end_offset == first.raft.log_end_offset - 1

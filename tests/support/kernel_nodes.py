@@ -47,7 +47,7 @@ def two_nodes(seed: int = 1, **physics: int) -> tuple[Simulation, Network, EchoN
 
 
 def stall_disk(node: Node, duration_us: int) -> None:
-    """No fsync of the node that is called from now on is done before `duration_us` have passed."""
+    """Stall the node's new fsyncs for `duration_us`."""
     node.disk.stall()
     node.scheduler.schedule(duration_us, node.disk.end_stall)
 

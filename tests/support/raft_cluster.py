@@ -1,4 +1,4 @@
-"""A cluster of nodes that hold nothing but a Raft replica, and what must hold of its history whatever happens."""
+"""A cluster of nodes that run only a Raft replica, and the invariants of its history."""
 
 from collections.abc import Sequence
 from dataclasses import fields, replace
@@ -180,7 +180,7 @@ class RaftCluster:
         return offset
 
     def expire(self, node: RaftNode) -> None:
-        """The time-out of the node's state runs out now."""
+        """Make the timeout of the node's current state expire now."""
         node.raft._timer.reset(0)
 
     def cut_both(self, one: int, other: int) -> None:
@@ -203,28 +203,28 @@ class RaftCluster:
         self.run_until(lambda: answers)
         return answers[0]
 
-    def strike_at(self, point: str, node_id: int | None, fault: Any, *args: Any) -> None:
-        """Call `fault(*args)` right after the next passage of `point` (at a node)."""
+    def inject_at(self, point: str, node_id: int | None, fault: Any, *args: Any) -> None:
+        """Call `fault(*args)` right after the next hit of the failpoint, on this node or on any if it is None."""
 
-        def points(name: str, at_node: int) -> None:
+        def hook(name: str, at_node: int) -> None:
             if name == point and node_id in (None, at_node):
                 self.simulation.failpoint_hook = None
                 self.simulation.scheduler.schedule(0, fault, *args)
 
-        self.simulation.failpoint_hook = points
+        self.simulation.failpoint_hook = hook
 
     def events(self, f: str) -> list[Event]:
         return [event for event in self.recorder.events if event.f == f]
 
 
-# --- what must hold ---------------------------------------------------------------------------------------------------
+# --- invariants -------------------------------------------------------------------------------------------------------
 
 
 def violations(cluster: RaftCluster) -> list[str]:
-    """Every broken rule of the quorum, by its name, in words."""
+    """Return a message for every broken rule of the quorum, starting with the rule's name."""
     return [
-        *_two_leaders(cluster), *_double_votes(cluster), *_epochs_that_fall(cluster), *_unlike_records(cluster),
-        *_unlike_commits(cluster), *_watermarks_that_fall(cluster), *_incomplete_leaders(cluster),
+        *_two_leaders(cluster), *_double_votes(cluster), *_decreasing_epochs(cluster), *_conflicting_records(cluster),
+        *_conflicting_commits(cluster), *_decreasing_watermarks(cluster), *_incomplete_leaders(cluster),
     ]
 
 
@@ -254,7 +254,7 @@ def _double_votes(cluster: RaftCluster) -> list[str]:
     return found
 
 
-def _epochs_that_fall(cluster: RaftCluster) -> list[str]:
+def _decreasing_epochs(cluster: RaftCluster) -> list[str]:
     epochs: dict[int, int] = {}
     found = []
     for event in cluster.events("raft-state"):
@@ -265,7 +265,7 @@ def _epochs_that_fall(cluster: RaftCluster) -> list[str]:
     return found
 
 
-def _unlike_records(cluster: RaftCluster) -> list[str]:
+def _conflicting_records(cluster: RaftCluster) -> list[str]:
     """One batch for each (offset, epoch), ever."""
     batches: dict[tuple[int, int], tuple[str, int]] = {}
     found = []
@@ -305,7 +305,7 @@ def _cut(log: dict[int, str], end_offset: int) -> None:
         del log[offset]
 
 
-def _unlike_commits(cluster: RaftCluster) -> list[str]:
+def _conflicting_commits(cluster: RaftCluster) -> list[str]:
     found = []
     for event, log, committed in _logs(cluster):
         if event.f != "raft-high-watermark":
@@ -331,7 +331,7 @@ def _incomplete_leaders(cluster: RaftCluster) -> list[str]:
     return found
 
 
-def _watermarks_that_fall(cluster: RaftCluster) -> list[str]:
+def _decreasing_watermarks(cluster: RaftCluster) -> list[str]:
     """Along increasing leader epochs, the leaders' high watermarks never fall."""
     highest = (0, 0)
     found = []

@@ -1,4 +1,4 @@
-"""An ensemble on the bare kernel, clients that work on it, and faults drawn from a seed."""
+"""An ensemble without Kafka, and its clients."""
 
 from collections.abc import Sequence
 from dataclasses import fields, replace
@@ -33,7 +33,7 @@ def campaign_config(**changes: Any) -> ZooKeeperConfig:
 
 
 class ClientHost(Node):
-    """A process with one client at a time; `seen` is everything it is told, in order."""
+    """A process with one client at a time. `seen` has all of its notifications, in order."""
 
     client: ZooKeeperClient
 
@@ -126,7 +126,7 @@ class Ensemble:
         self, servers: tuple[int, ...] | None = None, chroot: str = "", identities: tuple[Identity, ...] = (),
         connected: bool = True,
     ) -> ClientHost:
-        """A new host with a client of these servers, connected unless told otherwise."""
+        """Return a new host with a client of these servers. By default the client is already connected."""
         node_id = 101 + len(self.hosts)
         host = ClientHost(node_id, self, servers or tuple(self.servers), chroot, identities)
         self.hosts.append(host)
@@ -147,26 +147,26 @@ class Ensemble:
         self.network.links.cut(other, one)
 
     def isolate(self, node_id: int) -> None:
-        """From the other servers; clients still reach it."""
+        """Cut the server off from the other servers. Clients can still reach it."""
         for other in self.servers:
             if other != node_id:
                 self.cut_both(node_id, other)
 
-    def strike_at(self, point: str, node_id: int | None, fault: Any, *args: Any) -> None:
-        """Call `fault(*args)` right after the next passage of `point` (at a node)."""
+    def inject_at(self, point: str, node_id: int | None, fault: Any, *args: Any) -> None:
+        """Call `fault(*args)` right after the next hit of the failpoint, on this node or on any if it is None."""
 
-        def points(name: str, at_node: int) -> None:
+        def hook(name: str, at_node: int) -> None:
             if name == point and node_id in (None, at_node):
                 self.simulation.failpoint_hook = None
                 self.simulation.scheduler.schedule(0, fault, *args)
 
-        self.simulation.failpoint_hook = points
+        self.simulation.failpoint_hook = hook
 
     def events(self, f: str) -> list[Event]:
         return [event for event in self.recorder.events if event.f == f]
 
     def violations(self) -> list[Violation]:
-        """What the checkers say of the history."""
+        """Return the violations that the checkers find in the history."""
         header = {"mode": "zk", "zookeepers": list(self.servers)}
         results = results_of(header, self.recorder.events, log.ZooKeeperLog, sessions.ZooKeeperSessions)
         assert {result.verdict for result in results} <= {"valid", "invalid"}, results

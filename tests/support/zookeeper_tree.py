@@ -1,4 +1,4 @@
-"""A data tree with its preparation, driven as a leader drives it; and a server that answers by a script."""
+"""A data tree that is driven like a leader's, and a scripted server."""
 
 from typing import Any
 
@@ -63,7 +63,7 @@ class Leader:
 
 
 class ScriptedServer(Node):
-    """Accepts sessions and keeps what it is asked; the test answers."""
+    """Accepts sessions and records requests. The test sends the responses."""
 
     def on_start(self) -> None:
         self.connects: list[ConnectRequest] = []
@@ -94,14 +94,14 @@ class ScriptedServer(Node):
         assert self.reply is not None
         self.reply.push(ClientReply(self.requests.pop(0).xid, zxid, result))
 
-    def tell(self, kind: str, path: str) -> None:
+    def send_event(self, kind: str, path: str) -> None:
         """Send a watch event."""
         assert self.reply is not None
         self.reply.push(WatchEvent(kind, path))
 
 
 class ClientHost(Node):
-    """A process with one client; `seen` is everything it is told, in order."""
+    """A process with one client. `seen` has all of its results and notifications, in order."""
 
     def on_start(self) -> None:
         self.seen: list[Any] = []

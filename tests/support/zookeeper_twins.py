@@ -1,7 +1,7 @@
-"""The model and a real ensemble under one interface, so that each can be asked the same and the answers compared.
+"""One interface for the model and for a real ensemble, to run the same operations on both and compare the results.
 
-An outcome is plain data: the error's name, what came back, and stats whose zxids count from the creation of the root
-below which a test works. Owners of ephemerals are told by the index of their session.
+A result is plain data: the error name, the returned value, and stats. Zxids count from the creation of the test's root
+znode. The owner of an ephemeral znode is given as the index of its session.
 """
 
 import queue
@@ -35,11 +35,11 @@ _ERRORS = {
 }
 _EVENTS = {"CREATED": "created", "DELETED": "deleted", "CHANGED": "changed", "CHILD": "child"}
 
-Outcome = tuple[Any, ...]
+TwinResult = tuple[Any, ...]
 
 
 def identity(user: str) -> tuple[str, str]:
-    """What a user is known as to both."""
+    """Return a user's identity, which is the same in both."""
     return ("digest", make_digest_acl_credential(user, "secret"))
 
 
@@ -64,20 +64,20 @@ class ModelTwin:
         self.sessions[index] = self._open(USERS[index])
 
     def events(self) -> list[list[tuple[str, str]]]:
-        """What each session was told by watches since the last call, once all servers have caught up."""
+        """Return each session's watch events since the last call, after all servers have caught up."""
         self.ensemble.run(10 * MS)
-        told = [[each for each in host.seen if isinstance(each, tuple)] for host in self.sessions]
+        events = [[each for each in host.seen if isinstance(each, tuple)] for host in self.sessions]
         for host in self.sessions:
             host.seen.clear()
-        return told
+        return events
 
-    def do(self, index: int, name: str, *arguments: Any, **options: Any) -> Outcome:
+    def do(self, index: int, name: str, *arguments: Any, **options: Any) -> TwinResult:
         """One operation, after a sync."""
         host = self.sessions[index]
         assert self.ensemble.ask(host, "sync", self.root).error is None
         return self._outcome(self.ensemble.ask(host, name, *arguments, **options))
 
-    def _outcome(self, result: ZkResult) -> Outcome:
+    def _outcome(self, result: ZkResult) -> TwinResult:
         if result.results is not None:
             return tuple((part.error, part.path, self._stat(part.stat)) for part in result.results)
         return (result.error, result.path, result.value, self._stat(result.stat))
@@ -94,7 +94,7 @@ class RealTwin:
 
     def __init__(self, hosts: str) -> None:
         self._hosts = hosts
-        self._told: list[list[tuple[str, str]]] = [[], []]
+        self._events: list[list[tuple[str, str]]] = [[], []]
         # One for each session: kazoo calls a function that watches a znode twice only once.
         self._watchers = [self._watcher(index) for index in range(len(USERS))]
         self.sessions = [self._open(user) for user in USERS]
@@ -105,7 +105,7 @@ class RealTwin:
         """A new example."""
         self.root = root
         self._base = self.sessions[0].create(root, b"", include_data=True)[1].czxid
-        self._told = [[], []]
+        self._events = [[], []]
 
     def _open(self, user: str) -> KazooClient:
         client = KazooClient(self._hosts, timeout=10, auth_data=[("digest", f"{user}:secret")])
@@ -126,27 +126,27 @@ class RealTwin:
         self.sessions[index] = self._open(USERS[index])
 
     def events(self) -> list[list[tuple[str, str]]]:
-        """What each session was told by watches since the last call, once its server has caught up."""
+        """Return each session's watch events since the last call, after its server has caught up."""
         for client in self.sessions:
             client.sync(self.root)
             reached: queue.Queue[None] = queue.Queue()
             client.handler.dispatch_callback(Callback("watch", reached.put, (None,)))
             reached.get(timeout=30)
-        told, self._told = self._told, [[], []]
-        return told
+        events, self._events = self._events, [[], []]
+        return events
 
     def _watcher(self, index: int) -> Any:
-        def tell(event: WatchedEvent) -> None:
+        def on_event(event: WatchedEvent) -> None:
             if event.path is None or not f"{event.path}/".startswith(f"{self.root}/"):
                 return  # of an earlier example
             seen = (_EVENTS[event.type], event.path[len(self.root):])
-            # kazoo tells of a deletion once for the data and once for the children.
-            if seen[0] != "deleted" or seen not in self._told[index]:
-                self._told[index].append(seen)
+            # kazoo reports a deletion twice: for the data watch and for the child watch.
+            if seen[0] != "deleted" or seen not in self._events[index]:
+                self._events[index].append(seen)
 
-        return tell
+        return on_event
 
-    def do(self, index: int, name: str, *arguments: Any, **options: Any) -> Outcome:
+    def do(self, index: int, name: str, *arguments: Any, **options: Any) -> TwinResult:
         """One operation, after a sync."""
         self.sessions[index].sync(self.root)
         try:
@@ -156,39 +156,39 @@ class RealTwin:
 
     def _create(
         self, index: int, path: str, data: str, ephemeral: bool, sequential: bool, acl: Acls
-    ) -> Outcome:
+    ) -> TwinResult:
         created, stat = self.sessions[index].create(
             path, data.encode(), _acls(acl), ephemeral=ephemeral, sequence=sequential, include_data=True)
         return (None, created, None, self._stat(stat))
 
-    def _delete(self, index: int, path: str, version: int) -> Outcome:
+    def _delete(self, index: int, path: str, version: int) -> TwinResult:
         self.sessions[index].delete(path, version)
         return (None, None, None, None)
 
-    def _set_data(self, index: int, path: str, data: str, version: int) -> Outcome:
+    def _set_data(self, index: int, path: str, data: str, version: int) -> TwinResult:
         return (None, None, None, self._stat(self.sessions[index].set(path, data.encode(), version)))
 
-    def _get_data(self, index: int, path: str, watch: bool) -> Outcome:
+    def _get_data(self, index: int, path: str, watch: bool) -> TwinResult:
         data, stat = self.sessions[index].get(path, self._watchers[index] if watch else None)
         return (None, None, data.decode(), self._stat(stat))
 
-    def _exists(self, index: int, path: str, watch: bool) -> Outcome:
+    def _exists(self, index: int, path: str, watch: bool) -> TwinResult:
         stat = self.sessions[index].exists(path, self._watchers[index] if watch else None)
         return ("NONODE" if stat is None else None, None, None, self._stat(stat))
 
-    def _get_children(self, index: int, path: str, watch: bool) -> Outcome:
+    def _get_children(self, index: int, path: str, watch: bool) -> TwinResult:
         watcher = self._watchers[index] if watch else None
         names, stat = self.sessions[index].get_children(path, watcher, include_data=True)
         return (None, None, tuple(sorted(names)), self._stat(stat))
 
-    def _get_acl(self, index: int, path: str) -> Outcome:
+    def _get_acl(self, index: int, path: str) -> TwinResult:
         acls, stat = self.sessions[index].get_acls(path)
         return (None, None, tuple(Acl(acl.perms, acl.id.scheme, acl.id.id) for acl in acls), self._stat(stat))
 
-    def _set_acl(self, index: int, path: str, acl: Acls, version: int) -> Outcome:
+    def _set_acl(self, index: int, path: str, acl: Acls, version: int) -> TwinResult:
         return (None, None, None, self._stat(self.sessions[index].set_acls(path, _acls(acl), version)))
 
-    def _multi(self, index: int, operations: tuple[Any, ...]) -> Outcome:
+    def _multi(self, index: int, operations: tuple[Any, ...]) -> TwinResult:
         transaction = self.sessions[index].transaction()
         for each in operations:
             if isinstance(each, CreateOp):
@@ -203,7 +203,7 @@ class RealTwin:
                 transaction.check(each.path, each.version)
         return tuple(self._part(part) for part in transaction.commit())
 
-    def _part(self, part: Any) -> Outcome:
+    def _part(self, part: Any) -> TwinResult:
         if isinstance(part, KazooException):
             return (_ERRORS[type(part)], None, None)
         if isinstance(part, str):

@@ -1,4 +1,4 @@
-"""Clients that write, read, watch and hold ephemerals on an ensemble while servers fail, all drawn from a seed."""
+"""A seeded random workload: clients write, read, watch and hold ephemeral znodes while servers fail."""
 
 from dataclasses import dataclass, field
 from typing import Any
@@ -93,7 +93,7 @@ class Worker:
 
 
 class Faults:
-    """Strikes servers at random and undoes it a little later."""
+    """Injects random faults into servers and heals them a little later."""
 
     def __init__(self, ensemble: Ensemble, seed_name: str = "faults") -> None:
         self.ensemble = ensemble
@@ -101,7 +101,7 @@ class Faults:
         self.undo: list[Any] = []
         self.kinds: list[str] = []
 
-    def strike(self) -> None:
+    def inject(self) -> None:
         kind = self.stream.choice(("kill", "power", "pause", "isolate", "one-way", "client", "power-all", "leader"))
         self.kinds.append(kind)
         servers = list(self.ensemble.servers.values())
@@ -119,7 +119,7 @@ class Faults:
             for each in servers:
                 each.power_off()
         elif kind == "leader":
-            self.ensemble.strike_at(
+            self.ensemble.inject_at(
                 self.stream.choice(("zookeeper.leading", "zookeeper.proposed", "zookeeper.committed",
                                     "zookeeper.new-leader-acknowledged", "zookeeper.proposal-acknowledged")),
                 None, node.power_off)
@@ -143,19 +143,19 @@ class Faults:
             node.start()
 
     def run(self, duration_us: int) -> None:
-        """Alternate strikes and heals, healed at the end."""
+        """Alternate between injecting and healing. End healed."""
         end_us = self.ensemble.now_us + duration_us
         while self.ensemble.now_us < end_us:
             for _ in range(1 + self.stream.below(2)):
-                self.strike()
+                self.inject()
                 self.ensemble.run(self.stream.below(700 * MS))
             self.heal()
             self.ensemble.run(self.stream.below(900 * MS))
 
 
 @dataclass(slots=True)
-class Outcome:
-    """What a run left behind."""
+class WorkloadResult:
+    """The result of a run."""
 
     ensemble: Ensemble
     writes: list[Operation]
@@ -163,8 +163,8 @@ class Outcome:
 
 
 def run_with_faults(seed: int, servers: int = 3, clients: int = 3, duration_us: int = 8 * SECOND, **options: Any
-                    ) -> Outcome:
-    """A run under faults, healed and quiet at its end; everybody has had the time to come back."""
+                    ) -> WorkloadResult:
+    """Run with faults, then heal them and leave time for all nodes to recover."""
     ensemble = Ensemble(servers, seed, **{"snap_count": 20, **options})
     ensemble.settle()
     setter = ensemble.client()
@@ -180,4 +180,4 @@ def run_with_faults(seed: int, servers: int = 3, clients: int = 3, duration_us: 
     for worker in workers:
         worker.stopped = True
     ensemble.run(3 * SECOND)
-    return Outcome(ensemble, writes, workers)
+    return WorkloadResult(ensemble, writes, workers)

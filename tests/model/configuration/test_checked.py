@@ -1,4 +1,4 @@
-"""Reading real properties files: what is modelled, what is only known, what is refused and in which words."""
+"""Reading real properties files: which properties are modelled, ignored or rejected, and the messages."""
 
 import contextlib
 
@@ -17,7 +17,7 @@ from fencepost.model.configuration.properties_file import (
     read_properties_file,
 )
 
-#: As Kafka ships it for one combined node, in short.
+#: A shortened version of Kafka's example file for one combined node.
 COMBINED = """\
 # The role of this server.
 process.roles=broker,controller
@@ -36,14 +36,14 @@ def read(text: str, mode: str = "kraft"):
 
 
 def typed(text: str) -> str:
-    """The line with which a property is refused that somebody typed."""
+    """Return the error for a property that is given on the command line."""
     with pytest.raises(PropertyError) as caught:
         read_server_properties(parse_properties(text, "option"))
     return str(caught.value)
 
 
 def refusal(text: str, brokers: int = 3, profile: str = "campaign") -> str:
-    """The lines with which a text is refused."""
+    """Return the errors for a file with this text."""
     def use() -> None:
         effective_config(profile, read(text).modelled, brokers)
 
@@ -138,7 +138,7 @@ def test_names_that_kafka_does_not_know_are_for_its_plug_ins():
         "f.properties line 3: retention.ms: brokers ignore this name; it is a property of topics"]
 
 
-def test_names_that_kafka_dropped_are_told_with_the_release():
+def test_dropped_names_are_reported_with_their_release():
     text = "port=9092\nzookeeper.connect=a:1\nlog.message.format.version=2.8\nnum.partitions=2"
     assert read(text, "zk").remarks == ["f.properties: Kafka 3.9 ignores port (dropped in 3.0)"]
     # 4.0 does not even look at their values.
@@ -147,7 +147,7 @@ def test_names_that_kafka_dropped_are_told_with_the_release():
     assert "log.message.format.version (dropped in 4.0)" in found.remarks[0]
 
 
-def test_all_that_is_wrong_is_told_at_once_and_no_secret_with_it():
+def test_all_errors_are_reported_at_once_without_secrets():
     with pytest.raises(PropertyError) as caught:
         read("num.partitions=none\nlog.roll.ms=0\nssl.keystore.password=hunter2\nssl.client.auth=hunter3\n"
              "process.roles=broker\nsasl.login.refresh.buffer.seconds=many")
@@ -166,7 +166,7 @@ def test_all_that_is_wrong_is_told_at_once_and_no_secret_with_it():
     "ssl.keystore.password=hunter2", "ssl.keystore.pasword=hunter2", "my.plugin=hunter2",
     "listener.name.a.plain.sasl.jaas.config=hunter2", "sasl.jaas.config=hunter2", "password.encoder.secret=hunter2",
 ])
-def test_what_may_be_a_secret_is_never_shown(text):
+def test_possible_secrets_are_never_shown(text):
     item, = parse_properties(text, "f")
     assert shown(item) == item.name
     assert "hunter2" not in repr(read(text))
@@ -225,7 +225,7 @@ def test_good_values_pass(text):
     read(text)
 
 
-def test_what_nobody_fills_in_is_taken_as_it_stands():
+def test_a_variable_without_a_provider_is_plain_text():
     assert refusal("num.partitions=${env:PARTITIONS}").endswith(
         "Kafka reads ${...} as plain text unless config.providers names its provider; "
         "use --env-file to give it a value")
@@ -237,14 +237,14 @@ def test_what_nobody_fills_in_is_taken_as_it_stands():
 
 @pytest.mark.parametrize("text", [
     "controller.quorum.election.timeout.ms=0", "broker.session.timeout.ms=-1", "replica.fetch.wait.max.ms=0"])
-def test_what_the_model_cannot_run_is_no_reason_to_refuse_a_file(text):
+def test_a_value_that_is_too_low_for_the_model_only_gets_a_warning(text):
     given = read(text)
     assert (given.modelled, given.not_modelled) == ({}, [text.partition("=")[0]])
     assert given.remarks == [
         f"f.properties line 1: {text}: Kafka accepts this, but the model cannot run it; the run uses Kafka's default"]
 
 
-def test_a_default_for_topics_must_be_one_that_they_can_have():
+def test_a_topic_default_must_be_valid_for_topics():
     assert "must be a whole number from 0" in refusal("log.flush.interval.ms=-1")
     assert read("log.flush.interval.ms=0").modelled == {"log.flush.interval.ms": "0"}
 
@@ -315,7 +315,7 @@ def test_contradictions_about_the_node(text, words):
                    "listener.name.sasl_ssl.sasl.enabled.mechanisms=PLAIN",
      "GSSAPI must be one of listener.name.sasl_ssl.sasl.enabled.mechanisms (PLAIN)"),
 ])
-def test_where_controllers_listen_and_what_they_know_of_brokers(roles, listeners, words):
+def test_listeners_of_controllers(roles, listeners, words):
     text = (f"process.roles={roles}\nnode.id=1\ncontroller.quorum.voters=1@a:9093\n"
             f"controller.listener.names=CONTROLLER\n{listeners}")
     if words is None:
@@ -330,7 +330,7 @@ def test_where_controllers_listen_and_what_they_know_of_brokers(roles, listeners
     ("offsets.topic.compression.codec=4", "offsets.topic.compression.codec=5"),
     ("max.connections.per.ip.overrides=a:1,::1:2", "max.connections.per.ip.overrides=a"),
 ])
-def test_what_kafka_reads_after_its_configdef(good, bad):
+def test_values_that_kafka_checks_after_its_configdef(good, bad):
     node = "process.roles=broker\nnode.id=4\ncontroller.quorum.voters=1@a:9093\ncontroller.listener.names=CONTROLLER\n"
     read(f"{node}{good}")
     assert bad in refusal(f"{node}{bad}")

@@ -1,4 +1,4 @@
-"""Reading a ZooKeeper server's properties: what is modelled, what is only known, what is refused and in which words."""
+"""Reading a ZooKeeper server's properties: which are modelled, ignored or rejected, and the messages."""
 
 from pathlib import Path
 
@@ -46,7 +46,7 @@ def read(text: str) -> GivenZooKeeper:
 
 
 def refusal(text: str) -> str:
-    """The one line with which a text is refused."""
+    """Return the single error line for a file with this text."""
     def use() -> None:
         effective_config("campaign", {}, 3, zookeeper=read(text).modelled)
 
@@ -64,7 +64,7 @@ def test_the_file_that_kafka_ships_is_read_as_it_is() -> None:
     assert given.servers is None
 
 
-def test_what_the_model_uses_takes_effect_and_the_rest_is_listed() -> None:
+def test_modelled_properties_take_effect_and_the_rest_is_listed() -> None:
     given = read(ENSEMBLE)
     config = effective_config("campaign", {}, 3, zookeeper=given.modelled)
     ensemble = config.zookeeper
@@ -140,7 +140,7 @@ def test_a_file_says_how_many_servers_there_are_and_is_not_contradicted(tmp_path
     assert "3 ZooKeeper servers, 3 brokers; all times divided by 10" in output, "the brokers' and the ensemble's alike"
 
 
-def test_a_spec_keeps_them_and_runs_by_them() -> None:
+def test_a_spec_keeps_and_applies_zookeeper_properties() -> None:
     spec = RunSpec(seed=1, mode="zk", shape=Shape(brokers=1, zookeepers=1, clients=1), duration_us=1_000_000,
                    faults=[], workload=[], zookeeper_properties={"tickTime": "1000", "maxSessionTimeout": "2500"})
     result = run(spec)

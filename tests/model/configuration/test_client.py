@@ -1,4 +1,4 @@
-"""Producers and consumers as the user configured them: what they do then, and what a loss is that acks permits."""
+"""Producers and consumers with the user's configuration: their behaviour, and the losses that `acks` permits."""
 
 from dataclasses import replace
 from typing import Any
@@ -29,7 +29,7 @@ def test_a_producer_is_idempotent_where_kafkas_is(given: dict[str, str], acks: i
     assert (producer.required_acks, producer.enable_idempotence) == (acks, idempotent)
 
 
-def test_what_a_producer_refuses_is_refused() -> None:
+def test_invalid_producer_settings_are_refused() -> None:
     for given in ({"acks": "1", "enable.idempotence": "true"}, {"retries": "0", "enable.idempotence": "true"},
                   {"request.timeout.ms": "20000", "delivery.timeout.ms": "10000"}):
         with pytest.raises(PropertyError):
@@ -43,18 +43,18 @@ def test_each_side_has_its_own_times_and_they_are_shortened_as_the_clusters_are(
     assert effective_config(AS_CONFIGURED, {}, 3, producers={"retry.backoff.ms": "7"}).producer.retry_backoff_us == 7000
 
 
-def test_a_spec_keeps_them_and_tells_acks() -> None:
+def test_a_spec_keeps_client_properties_and_reports_acks() -> None:
     spec = RunSpec(1, producer_properties={"acks": "1"}, consumer_properties={"max.poll.records": "9"},
                    sources={"acks": "producer.properties line 3"})
     assert spec_from_data(spec.to_data(), "f") == spec
     assert "producer.properties: acks=1" in cluster_under_test(spec).lines()
 
 
-# --- what they do -----------------------------------------------------------------------------------------------------
+# --- behaviour --------------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(("retries", "requests"), [(0, 1), (2, 3), (9, 6)])
-def test_an_idempotent_producer_sends_again_so_many_times(retries: int, requests: int) -> None:
+def test_an_idempotent_producer_retries_as_configured(retries: int, requests: int) -> None:
     scene = Scene([{"at_us": 0, "f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": -1,
                     "idempotent": True}])
     scene.client.producer_config = replace(scene.client.config, retries=retries)
@@ -64,46 +64,46 @@ def test_an_idempotent_producer_sends_again_so_many_times(retries: int, requests
 
 
 @pytest.mark.parametrize(("acks", "verdict"), [("1", "invalid"), ("all", "valid")])
-def test_a_leader_that_dies_costs_what_it_alone_had_to_have(acks: str, verdict: str) -> None:
+def test_a_leaders_death_can_lose_records_that_needed_only_its_ack(acks: str, verdict: str) -> None:
     result = run(RunSpec(4, duration_us=8 * SECOND, producer_properties={"acks": acks}))
     assert result.verdict == verdict
-    told = [violation.message for each in result.results for violation in each.violations]
-    assert all(message.startswith("The setting acks=1 permits this loss. ") for message in told)
+    messages = [violation.message for each in result.results for violation in each.violations]
+    assert all(message.startswith("The setting acks=1 permits this loss. ") for message in messages)
 
 
-# --- how it is judged -------------------------------------------------------------------------------------------------
+# --- the verdict ------------------------------------------------------------------------------------------------------
 
 
-def story(acks: str | None, *holders: int, committed: bool = False) -> Story:
-    """Leader 1 answers r0 with acks=1; the holders have it when it dies, and broker 2 leads on."""
+def leader_loss(acks: str | None, *holders: int, committed: bool = False) -> Story:
+    """Leader 1 acknowledges r0 with acks=1 and dies. The `holders` have r0, and broker 2 becomes the leader."""
     header: dict[str, Any] = {} if acks is None else {"producer_properties": {"acks": acks}}
-    told = Story(**header)
-    told.leads(1, 0, (1, 2, 3))
-    told.everyone_writes(0, "r0", nodes=(1, *holders))
-    told.asks("produce", KEY, {"records": ["r0"], "acks": 1}, result={"records": ["r0"], "base_offset": 0})
+    history = Story(**header)
+    history.leads(1, 0, (1, 2, 3))
+    history.everyone_writes(0, "r0", nodes=(1, *holders))
+    history.asks("produce", KEY, {"records": ["r0"], "acks": 1}, result={"records": ["r0"], "base_offset": 0})
     if committed:
-        told.reaches(1, 0, 1, (1, 2, 3))
-    told.dies(1)
-    told.commit(told.unfence(1, fenced=True), told.change((2, 3), 2))
-    told.leads(2, 1, (2, 3))
-    return told
+        history.reaches(1, 0, 1, (1, 2, 3))
+    history.dies(1)
+    history.commit(history.unfence(1, fenced=True), history.change((2, 3), 2))
+    history.leads(2, 1, (2, 3))
+    return history
 
 
 def test_a_record_that_only_the_dead_leader_had_is_lost_by_the_setting() -> None:
-    lost = story("1")
+    lost = leader_loss("1")
     assert lost.rules() == {"NoAckedRecordLost": 1}
     assert "The setting acks=1 permits this loss" in lost.words("NoAckedRecordLost")
 
 
-def test_what_the_next_leader_has_is_not_lost() -> None:
-    assert story("1", 2, 3).rules() == {}
+def test_a_record_on_the_next_leader_is_not_lost() -> None:
+    assert leader_loss("1", 2, 3).rules() == {}
 
 
-def test_nobody_is_blamed_for_acks_that_the_user_did_not_configure() -> None:
-    assert story(None).rules() == {}
-    assert story("all").rules() == {}
+def test_no_violation_for_acks_that_the_user_did_not_configure() -> None:
+    assert leader_loss(None).rules() == {}
+    assert leader_loss("all").rules() == {}
 
 
-def test_a_loss_that_another_rule_tells_is_not_told_again() -> None:
-    assert "acks=1" not in story("1", committed=True).words("LeaderCompleteness")
-    assert "NoAckedRecordLost" not in story("1", committed=True).rules()
+def test_a_loss_that_another_rule_reports_is_not_reported_twice() -> None:
+    assert "acks=1" not in leader_loss("1", committed=True).words("LeaderCompleteness")
+    assert "NoAckedRecordLost" not in leader_loss("1", committed=True).rules()

@@ -1,4 +1,4 @@
-"""A cluster by the user's own files: Kafka's defaults, all times shortened alike, and what is judged is said first."""
+"""A cluster from the user's files: Kafka's defaults, uniformly shortened times, and the printed key settings."""
 
 from dataclasses import fields, replace
 from pathlib import Path
@@ -28,7 +28,7 @@ num.io.threads=8
 
 @pytest.fixture
 def command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Command:
-    """The command, in a folder with a server.properties."""
+    """Return the `fencepost` command, run in a directory with a server.properties."""
     (tmp_path / "server.properties").write_text(FILE)
     monkeypatch.chdir(tmp_path)
     return in_process(monkeypatch, capsys)
@@ -38,8 +38,8 @@ def command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Capt
 
 
 @pytest.mark.parametrize(("profile", "replicas"), [("kafka-defaults", 2), (AS_CONFIGURED, 1), (SHORTENED, 1)])
-def test_what_a_file_leaves_out_is_kafkas_default(profile: str, replicas: int) -> None:
-    """Stored runs with the profile kafka-defaults keep what they ran with."""
+def test_missing_properties_get_kafkas_defaults(profile: str, replicas: int) -> None:
+    """Stored runs with the profile kafka-defaults must keep their values."""
     config = effective_config(profile, {"min.insync.replicas": "2"}, 3).kafka
     assert (config.default_replication_factor, config.min_insync_replicas) == (replicas, 2)
 
@@ -89,43 +89,43 @@ def test_the_one_replica_that_kafka_gives_a_topic_is_lost_with_its_power(profile
         "target": {"role": "leader", "partition": "orders-0"}}
     result = run(RunSpec(1, profile=profile, shape=Shape(3, 3, 6, True), duration_us=4_000_000, faults=[power_loss]))
     assert result.verdict == verdict
-    told = [violation.message for each in result.results for violation in each.violations]
-    assert all("default.replication.factor=1" in message for message in told)
+    messages = [violation.message for each in result.results for violation in each.violations]
+    assert all("default.replication.factor=1" in message for message in messages)
 
 
-# --- what is said -----------------------------------------------------------------------------------------------------
+# --- the output -------------------------------------------------------------------------------------------------------
 
 
-def test_each_setting_is_told_with_its_source() -> None:
+def test_each_setting_is_printed_with_its_source() -> None:
     spec = RunSpec(
         1, profile=SHORTENED, properties={"min.insync.replicas": "2"}, topic_config={"flush.messages": "1"},
         sources={"min.insync.replicas": "/etc/kafka/server.properties line 5"})
-    told = cluster_under_test(spec)
-    assert told.lines() == [
+    cluster = cluster_under_test(spec)
+    assert cluster.lines() == [
         "Kafka 4.0 (KRaft), 3 controllers, 3 brokers; all times divided by 10",
         "server.properties: min.insync.replicas=2",
         "topic config: flush.messages=1",
         "Kafka's defaults: default.replication.factor=1, offsets.topic.replication.factor=3, "
         "unclean.leader.election.enable=false", "Fencepost's producers: acks=all, sometimes 1 or 0"]
-    assert told.to_data()["settings"][2] == {
+    assert cluster.to_data()["settings"][2] == {
         "name": "min.insync.replicas", "value": "2", "source": "/etc/kafka/server.properties line 5"}
 
 
-def test_a_cluster_of_fenceposts_own_takes_a_line() -> None:
-    told = cluster_under_test(RunSpec(1, mode="zk"))
-    assert told.lines() == ["Kafka 3.9 (ZooKeeper), 3 replicas, min.insync.replicas=2"]
+def test_the_default_cluster_is_described_in_one_line() -> None:
+    cluster = cluster_under_test(RunSpec(1, mode="zk"))
+    assert cluster.lines() == ["Kafka 3.9 (ZooKeeper), 3 replicas, min.insync.replicas=2"]
 
 
-def test_an_option_that_changes_it_is_told_with_all_the_rest() -> None:
-    told = cluster_under_test(RunSpec(1, topic_config={"unclean.leader.election.enable": "true"}))
-    assert told.lines() == [
+def test_an_option_that_changes_a_key_setting_prints_all_of_them() -> None:
+    cluster = cluster_under_test(RunSpec(1, topic_config={"unclean.leader.election.enable": "true"}))
+    assert cluster.lines() == [
         "Kafka 4.0 (KRaft), 3 controllers, 3 brokers",
         "the campaign profile: default.replication.factor=3, offsets.topic.replication.factor=3, "
         "min.insync.replicas=2, log.flush.interval.messages=never",
         "topic config: unclean.leader.election.enable=true", "Fencepost's producers: acks=all, sometimes 1 or 0"]
 
 
-@pytest.mark.parametrize(("properties", "brokers", "told"), [
+@pytest.mark.parametrize(("properties", "brokers", "warning"), [
     ({}, 3, None), ({}, 1, "no consumer group can work"),
     ({"min.insync.replicas": "2"}, 3, "min.insync.replicas=2 does not help"),
     ({"min.insync.replicas": "2", "default.replication.factor": "3"}, 3, None),
@@ -134,16 +134,16 @@ def test_an_option_that_changes_it_is_told_with_all_the_rest() -> None:
     ({"broker.session.timeout.ms": "2000"}, 3, "brokers are fenced between two heartbeats"),
     ({"broker.session.timeout.ms": "2001"}, 3, None),
     ({"group.max.session.timeout.ms": "30000"}, 3, "no consumer can join a group")])
-def test_what_settings_do_together_is_pointed_out(properties: dict[str, str], brokers: int, told: str | None) -> None:
+def test_surprising_combinations_get_a_warning(properties: dict[str, str], brokers: int, warning: str | None) -> None:
     spec = RunSpec(1, profile=SHORTENED, shape=Shape(brokers=brokers), properties=properties)
     surprises = cluster_under_test(spec).surprises
-    assert [line.startswith(told or "?") for line in surprises] == ([] if told is None else [True])
+    assert [line.startswith(warning or "?") for line in surprises] == ([] if warning is None else [True])
 
 
 @pytest.mark.parametrize(("name", "value", "matters"), [
     ("group.max.size", "60", True), ("group.max.size", "2147483647", False),
     ("log.dirs", "/a,/b", False), ("broker.rack", "a", False), ("num.io.threads", "8", False)])
-def test_what_is_not_modelled_and_might_matter(name: str, value: str, matters: bool) -> None:
+def test_unmodelled_properties_that_might_change_the_verdict(name: str, value: str, matters: bool) -> None:
     assert list(unmodelled_risks([Property(name, value, "f")], "kraft")) == [name] * matters
 
 

@@ -1,4 +1,4 @@
-"""Connections are as TCP's: a handshake, order, retransmissions, and what outlives its sender."""
+"""Connections behave like TCP: handshake, ordering, retransmission, and data that outlives its sender."""
 
 import pytest
 from kernel_nodes import EchoNode, kinds, two_nodes
@@ -7,7 +7,7 @@ from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.simulation import Simulation
 
 MS = 1_000
-#: TCP's least retransmission time-out (the default), and when what was sent at 0 is sent again: 0.2, 0.6, 1.4 s...
+#: TCP's default minimum retransmission timeout. Data sent at 0 is retransmitted at 0.2, 0.6, 1.4 s and so on.
 AGAIN_MS = (200, 600, 1_400, 3_000, 6_200, 12_600, 25_400, 51_000)
 
 
@@ -22,7 +22,7 @@ def connected(seed: int = 1) -> tuple[Simulation, Network, EchoNode, EchoNode]:
 
 
 @pytest.mark.parametrize("link", [(1, 2), (2, 1)])
-def test_who_hears_nothing_or_is_not_heard_cannot_connect(link: tuple[int, int]) -> None:
+def test_a_cut_in_either_direction_prevents_the_handshake(link: tuple[int, int]) -> None:
     simulation, network, one, two = two_nodes()
     network.links.cut(*link)
     one.ping(2, 1, timeout_us=500 * MS)
@@ -77,7 +77,7 @@ def test_a_stopped_process_refuses_connections() -> None:
     assert kinds(one) == [("lost", 1)]
 
 
-def test_what_a_cut_held_back_arrives_with_the_next_retransmission() -> None:
+def test_blocked_data_arrives_with_the_next_retransmission() -> None:
     simulation, network, one, two = connected()
     network.links.cut(1, 2)
     one.ping(2, 1, timeout_us=1 << 40)
@@ -106,7 +106,7 @@ def test_a_link_that_is_cut_again_at_the_retransmission_holds_the_data_back_agai
     assert kinds(two) == [("ping", 1)]
 
 
-def test_what_was_sent_arrives_though_the_sender_is_killed() -> None:
+def test_sent_data_arrives_after_the_sender_is_killed() -> None:
     simulation, _, one, two = connected()
     one.ping(2, 1)
     one.kill()
@@ -114,7 +114,7 @@ def test_what_was_sent_arrives_though_the_sender_is_killed() -> None:
     assert kinds(two) == [("ping", 1)]
 
 
-def test_an_answer_arrives_though_its_sender_is_killed_and_the_end_behind_it() -> None:
+def test_a_killed_servers_response_arrives_before_the_close() -> None:
     simulation, _, one, two = connected()
     one.ping(2, 1)
     while not two.seen:
@@ -125,8 +125,8 @@ def test_an_answer_arrives_though_its_sender_is_killed_and_the_end_behind_it() -
     assert kinds(one) == [("answer", 1), ("lost", 2)]
 
 
-@pytest.mark.parametrize("how", ["kill", "time-out"])
-def test_what_a_dead_sender_sent_arrives_after_the_heal_and_behind_what_its_successor_sends(how: str) -> None:
+@pytest.mark.parametrize("how", ["kill", "timeout"])
+def test_a_dead_senders_data_can_arrive_after_its_successors(how: str) -> None:
     simulation, network, one, two = connected()
     network.links.cut(1, 2)
     one.ping(2, 1, timeout_us=1_000 * MS)
@@ -140,7 +140,7 @@ def test_what_a_dead_sender_sent_arrives_after_the_heal_and_behind_what_its_succ
     assert kinds(two) == [("ping", 2)]
     simulation.scheduler.run_until(4_000 * MS)
     assert kinds(two) == [("ping", 2), ("ping", 1)]
-    assert ("answer", 1) not in kinds(one), "nobody waits for it"
+    assert ("answer", 1) not in kinds(one), "the new process did not send that request"
 
 
 def test_a_closed_connection_is_given_up_sooner_than_an_open_one() -> None:
@@ -168,7 +168,7 @@ def test_a_host_that_loses_power_sends_nothing_again() -> None:
         assert two.seen == []
 
 
-def test_a_reset_loses_what_closed_connections_had_still_to_deliver() -> None:
+def test_a_reset_drops_undelivered_data_of_closed_connections() -> None:
     simulation, network, one, two = connected()
     network.links.cut(1, 2)
     one.ping(2, 1, timeout_us=100 * MS)
@@ -179,7 +179,7 @@ def test_a_reset_loses_what_closed_connections_had_still_to_deliver() -> None:
     assert two.seen == []
 
 
-def test_what_a_cut_held_back_arrives_before_what_was_sent_while_it_healed():
+def test_blocked_data_arrives_before_data_sent_during_the_heal():
     for seed in range(20):
         simulation, network, one, two = two_nodes(seed, retransmission_us=1_000)
         one.ping(2, 0)
@@ -194,7 +194,7 @@ def test_what_a_cut_held_back_arrives_before_what_was_sent_while_it_healed():
         assert [number for kind, number in kinds(two) if kind == "ping"] == list(range(9))
 
 
-def test_nothing_arrives_behind_what_a_dead_host_cannot_send_again():
+def test_no_data_arrives_after_a_gap_that_a_dead_host_cannot_retransmit():
     arrived = set()
     for seed in range(40):
         simulation, network, one, two = two_nodes(seed)

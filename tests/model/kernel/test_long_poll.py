@@ -1,4 +1,4 @@
-"""Long polls that rest: no event while nothing happens, and afterwards all is as if every round had been simulated."""
+"""Idle long polls cost no events, and have the same effect as if every round had been simulated."""
 
 from collections.abc import Callable
 from typing import Any
@@ -14,16 +14,16 @@ from fencepost.model.kernel.simulation import Physics, Simulation
 
 WAIT_US, TIMEOUT_US, LATENCY_US = 50_000, 300_000, 100
 ROUND_US = WAIT_US + 2 * LATENCY_US
-#: When the first request arrives, behind the handshake.
+#: The arrival time of the first request, after the handshake.
 FIRST_US = 3 * LATENCY_US
 
 
 class Poll:
-    """What a client asks for in every round."""
+    """The request that the client sends in every round."""
 
 
 class Poller(Node):
-    """Polls node 2, again and again."""
+    """Polls node 2 in a loop."""
 
     def on_start(self) -> None:
         self.answers: list[tuple[Any, int]] = []
@@ -40,12 +40,12 @@ class Poller(Node):
 
 
 class Polled(Node):
-    """Answers when there is news, or after a while that there is none."""
+    """Responds when it has data, or with an empty response after a wait."""
 
     def on_start(self) -> None:
         self.handlers[Poll] = self._handle
         self.idle_poll: IdlePoll | None = None
-        self.stirred: list[tuple[int, int]] = []
+        self.woken: list[tuple[int, int]] = []
 
     def _handle(self, request: Poll, reply: Reply) -> None:
         self.reply = reply
@@ -55,11 +55,11 @@ class Polled(Node):
 
     def _on_wake(self, arrived_us: int, left_us: int) -> None:
         self.idle_poll = None
-        self.stirred.append((arrived_us, left_us))
+        self.woken.append((arrived_us, left_us))
         self.schedule(left_us, self.reply.send, "nothing")
 
-    def tell(self) -> int:
-        """There is news; returns when the last request arrived."""
+    def publish(self) -> int:
+        """Respond with data. Return the arrival time of the last request."""
         assert self.idle_poll is not None
         arrived_us = self.idle_poll.end()
         self.idle_poll = None
@@ -76,13 +76,13 @@ def pair() -> tuple[Simulation, Network, Poller, Polled]:
     return simulation, network, poller, polled
 
 
-def test_a_poll_without_news_costs_no_event_and_news_are_told_at_once() -> None:
+def test_an_idle_poll_costs_no_event_and_new_data_is_sent_at_once() -> None:
     simulation, _, poller, polled = pair()
     simulation.scheduler.run_until(10_000)
     before = simulation.scheduler.events
     simulation.scheduler.run_until(60_000_000)
     assert simulation.scheduler.events == before
-    arrived_us = polled.tell()
+    arrived_us = polled.publish()
     assert 60_000_000 - ROUND_US < arrived_us <= 60_000_000
     assert (arrived_us - FIRST_US) % ROUND_US == 0
     simulation.scheduler.run_until(60_001_000)
@@ -99,11 +99,11 @@ def test_a_client_that_would_not_repeat_its_request_is_answered_in_time() -> Non
     assert poller.answers == [("nothing", FIRST_US + WAIT_US + LATENCY_US)]
 
 
-STRIKES: dict[str, Callable[[Network, Poller, Polled], None]] = {
+FAULTS: dict[str, Callable[[Network, Poller, Polled], None]] = {
     "a cut": lambda network, poller, polled: network.links.cut(1, 2),
     "a slow link": lambda network, poller, polled: network.links.slow_down(2, 1, 5_000),
     "a lossy link": lambda network, poller, polled: network.links.lose(1, 2, 100),
-    "a socket that nobody reads": lambda network, poller, polled: network.hold(1, 2),
+    "a stuck reader": lambda network, poller, polled: network.hold(1, 2),
     "a paused client": lambda network, poller, polled: poller.pause(),
     "a paused server": lambda network, poller, polled: polled.pause(),
     "a slow server": lambda network, poller, polled: polled.slow_down(5_000),
@@ -114,15 +114,15 @@ STRIKES: dict[str, Callable[[Network, Poller, Polled], None]] = {
 }
 
 
-@pytest.mark.parametrize("strike", STRIKES.values(), ids=STRIKES)
-def test_whatever_may_change_the_next_round_ends_the_rest_first(
-    strike: Callable[[Network, Poller, Polled], None]
+@pytest.mark.parametrize("fault", FAULTS.values(), ids=FAULTS)
+def test_any_change_first_wakes_the_idle_poll(
+    fault: Callable[[Network, Poller, Polled], None]
 ) -> None:
     simulation, network, poller, polled = pair()
     now_us = FIRST_US + 3 * ROUND_US + 20_000
     simulation.scheduler.run_until(now_us)
-    strike(network, poller, polled)
-    assert polled.stirred == [(now_us - 20_000, WAIT_US - 20_000)]
+    fault(network, poller, polled)
+    assert polled.woken == [(now_us - 20_000, WAIT_US - 20_000)]
     assert not network.links.idle_polls
 
 
@@ -135,7 +135,7 @@ def test_a_cut_is_noticed_by_the_client_when_its_request_has_had_no_answer_in_ti
     assert poller.answers == [(None, arrived_us - FIRST_US + TIMEOUT_US)], "as long after it as the first time"
 
 
-def test_no_poll_rests_while_a_link_or_a_process_is_struck() -> None:
+def test_no_poll_becomes_idle_during_a_link_or_process_fault() -> None:
     simulation, network, poller, polled = pair()
     network.links.slow_down(1, 2, 5_000)
     simulation.scheduler.run_until(1_000_000)

@@ -1,4 +1,4 @@
-"""The kernel: order of events, TCP-like connections under cuts, what a pause, a kill and a power cut leave behind."""
+"""The kernel: event order, connections under cuts, and the effects of a pause, a kill and a power loss."""
 
 import pytest
 from kernel_nodes import kinds, stall_disk, two_nodes
@@ -30,8 +30,8 @@ def test_streams_are_independent_of_each_other_and_of_the_order_of_use() -> None
     assert Stream(7, "a").bits(64) != Stream(8, "a").bits(64)
 
 
-def test_known_draws_never_change() -> None:
-    """Every Python must draw the same; these values were drawn once and are part of the format of a seed."""
+def test_known_random_values_never_change() -> None:
+    """All Python versions must produce these values, because the meaning of every seed depends on them."""
     stream = Stream(1, "golden")
     assert [stream.below(1000) for _ in range(5)] == [536, 79, 433, 602, 770]
 
@@ -92,7 +92,7 @@ def test_a_paused_process_handles_nothing_and_finds_everything_when_it_resumes()
     assert orders == {("timer", "ping"), ("ping", "timer")}, "either the old beliefs or the news come first"
 
 
-def test_what_reached_the_socket_arrives_though_the_connection_died() -> None:
+def test_data_in_the_socket_is_read_after_the_connection_died() -> None:
     simulation, _, one, two = two_nodes()
     two.pause()
     one.ping(2, 1, timeout_us=5_000)
@@ -115,15 +115,15 @@ def test_a_timer_cancelled_while_it_waits_in_the_backlog_does_not_run() -> None:
     assert two.seen == []
 
 
-def test_peers_hear_of_a_killed_process_but_not_of_a_dark_host() -> None:
-    for stop, told in (("kill", True), ("power_off", False)):
+def test_peers_notice_a_kill_but_not_a_power_loss() -> None:
+    for stop, noticed in (("kill", True), ("power_off", False)):
         simulation, _, one, two = two_nodes()
         two.pause()
         one.ping(2, 1, timeout_us=500_000)
         simulation.scheduler.run_until(10_000)
         getattr(two, stop)()
         simulation.scheduler.run_until(20_000)
-        assert (kinds(one) == [("lost", 1)]) is told
+        assert (kinds(one) == [("lost", 1)]) is noticed
 
 
 def test_timers_die_with_their_incarnation() -> None:

@@ -1,4 +1,4 @@
-"""Late timers and full queues: a part of a process falls behind, and the rest works."""
+"""Late timers and full queues: one thread of a process falls behind while the others keep working."""
 
 from live_cluster import MS, SECOND, LiveCluster
 

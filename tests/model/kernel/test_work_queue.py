@@ -1,4 +1,4 @@
-"""Work that takes time: threads do one thing after the other, and each kind of work is paid where it is done."""
+"""Work queues: a thread does one thing at a time, and each kind of work delays the node that does it."""
 
 import pytest
 from kernel_nodes import EchoNode, two_nodes
@@ -33,7 +33,7 @@ def test_a_thread_does_one_thing_after_the_other() -> None:
     assert timer_times(node) == [(0, 0), (1, 100), (2, 100), (3, 150), (4, 160)]
 
 
-def test_work_that_is_due_in_this_very_moment_comes_before_what_takes_no_time() -> None:
+def test_work_that_is_due_now_runs_before_new_work_that_takes_no_time() -> None:
     simulation, _, node, _ = two_nodes()
     work_queue = WorkQueue(node)
     simulation.scheduler.schedule(100, work_queue.spend, 0, node.on_timer, 2)
@@ -43,7 +43,7 @@ def test_work_that_is_due_in_this_very_moment_comes_before_what_takes_no_time() 
 
 
 def creation_us(live: LiveCluster | LiveZkCluster) -> int:
-    """How long it takes until a topic is created and every replica has its role."""
+    """Return the time until a topic is created and every replica has its role."""
     begun_us = live.cluster.now_us
     assert live.ask(1, AdminRequest("create-topic", TOPIC)).error is None
     while sum(len(broker.replica_manager.partitions) for broker in live.cluster.running_brokers().values()) < 24:
@@ -55,7 +55,7 @@ def creation_us(live: LiveCluster | LiveZkCluster) -> int:
 def test_in_kraft_mode_controllers_and_brokers_work_for_each_record_and_brokers_for_each_role(
     properties: dict[str, str], least_us: int,
 ) -> None:
-    """Part of the work is done while the metadata is on its way to others."""
+    """A part of the work overlaps with sending the metadata to other nodes."""
     worked_us = creation_us(LiveCluster(**properties))
     assert least_us <= worked_us < creation_us(LiveCluster()) + 2 * least_us
 
@@ -70,7 +70,7 @@ def test_with_zookeeper_brokers_work_for_each_partition_and_role_and_the_control
 
 
 def ten_answers_us(operation: str, **work: int) -> int:
-    """How long ten pipelined operations of one client take."""
+    """Return the time that ten pipelined operations of one client take."""
     ensemble = Ensemble(3, **work)
     ensemble.settle()
     host = ensemble.client()

@@ -1,4 +1,4 @@
-"""Racks: where replicas go, what the files say of them, and faults that hit a whole rack."""
+"""Racks: replica placement, racks in configuration files, and faults that hit a whole rack."""
 
 from collections import Counter
 from dataclasses import replace
@@ -154,7 +154,7 @@ def test_every_kind_with_a_target_hits_a_rack() -> None:
     ({"assignments": {"orders": [[1, 2, 9]]}}, "the brokers are 1, 2"),
     ({"assignments": {"orders": [[1, 2, 2]]}}, "3 different brokers, by default.replication.factor"),
 ])
-def test_what_cannot_be_is_refused(changes: dict[str, Any], message: str) -> None:
+def test_invalid_racks_and_assignments_are_refused(changes: dict[str, Any], message: str) -> None:
     with pytest.raises(InputError, match=message):
         check_spec(replace(RunSpec(1, shape=ZONES), **changes), "spec")
 

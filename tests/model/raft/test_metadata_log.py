@@ -71,7 +71,7 @@ def test_validates_a_followers_end(offset, epoch, answer):
 @pytest.mark.parametrize(("offset", "epoch", "snapshot"), [
     (0, 0, True), (1, 1, True), (2, 2, True), (2, 1, False), (3, 0, True), (5, 3, False),
 ])
-def test_sends_who_is_behind_the_log_start_to_the_snapshot(offset, epoch, snapshot):
+def test_a_fetch_below_the_log_start_gets_the_snapshot(offset, epoch, snapshot):
     log = filled((1, 2), (3, 3))
     earliest = add_snapshot(log, 2, 1)
     latest = add_snapshot(log, 5, 3)

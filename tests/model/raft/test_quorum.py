@@ -1,4 +1,4 @@
-"""The Raft quorum at large: elections, fail-overs, crashes, and random faults."""
+"""The whole Raft quorum: elections, failovers, crashes and random faults."""
 
 import pytest
 from kernel_nodes import stall_disk
@@ -119,7 +119,7 @@ def test_graceful_shut_down_hands_over_quickly():
     leader.raft.shut_down(leader.shut_down)
     cluster.run_until(lambda: not leader.running)
     cluster.elect(other_than=leader)
-    assert cluster.now_us - begin_us < 100 * MS  # far below the fetch time-out
+    assert cluster.now_us - begin_us < 100 * MS  # far below the fetch timeout
 
 
 def test_restarted_follower_catches_up_by_snapshot():
@@ -173,7 +173,7 @@ def test_random_faults_break_no_rule(seed):
     for node in cluster.nodes.values():
         node.resume()
         node.start()
-    cluster.run(2 * SECOND)  # what the cuts held back still arrives, and may depose a leader
+    cluster.run(2 * SECOND)  # messages that the cuts delayed still arrive, and may depose a leader
     leader = cluster.elect()
     cluster.commit(leader, "final")
     cluster.run(3 * SECOND)

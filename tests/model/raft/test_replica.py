@@ -1,4 +1,4 @@
-"""A replica's rules, one by one: votes, fetches, fsyncs, timers, listeners, snapshots."""
+"""One Raft replica's rules: votes, fetches, fsyncs, timers, listeners and snapshots."""
 
 from itertools import pairwise
 
@@ -120,7 +120,7 @@ def test_vote_errors():
     (ElectionState(None, 3, 3), False, True),  # voted for another
     (ElectionState(None, 3, None), True, True),
 ])
-def test_who_votes_in_its_own_epoch(election, granted, pre_granted):
+def test_which_states_grant_votes_in_their_own_epoch(election, granted, pre_granted):
     cluster, _ = lone_voter(election)
     assert vote(cluster, epoch=3, pre_vote=True).vote_granted is pre_granted
     cluster, _ = lone_voter(election)
@@ -150,13 +150,13 @@ def test_isolated_voter_keeps_its_epoch_with_pre_vote():
     assert node.raft.state in ("prospective", "unattached")
 
 
-def test_who_waits_for_pre_votes_in_vain_asks_again_at_once():
+def test_an_unanswered_pre_vote_is_repeated_at_once():
     _, node = lone_voter()
     node.cluster.run(2 * SECOND)
     states = [(event.value["state"], event.time_us) for event in node.cluster.events("raft-state")]
     waits = [later - at for (state, at), (_, later) in pairwise(states) if state == "unattached"]
     assert len(waits) >= 8
-    assert max(waits[1:]) < 10 * MS, "only the first is an election time-out"
+    assert max(waits[1:]) < 10 * MS, "only the first is an election timeout"
 
 
 def test_isolated_voter_raises_its_epoch_without_pre_vote():
@@ -173,7 +173,7 @@ def test_vote_is_answered_only_after_its_fsync():
     assert cluster.now_us - begin_us >= 40 * MS
     begin_us = cluster.now_us
     stall_disk(node, 40 * MS)
-    assert not vote(cluster, candidate=3).vote_granted  # a refusal needs none
+    assert not vote(cluster, candidate=3).vote_granted  # a rejection needs no fsync
     assert cluster.now_us - begin_us < 10 * MS
 
 
@@ -214,7 +214,7 @@ def test_end_quorum_epoch_starts_an_election_in_order(successors, within_us):
 def test_resigned_leader_goes_to_the_next_epoch(cluster):
     leader = cluster.elect()
     epoch = leader.raft.epoch
-    told = list(leader.machine.leader_changes)
+    notified = list(leader.machine.leader_changes)
     cluster.isolate(leader.node_id)
     leader.raft.resign(epoch - 1)
     cluster.run(1 * MS)
@@ -222,7 +222,7 @@ def test_resigned_leader_goes_to_the_next_epoch(cluster):
     leader.raft.resign(epoch)
     cluster.run(1 * MS)
     assert (leader.raft.state, leader.raft.leader_id) == ("resigned", leader.node_id)
-    assert leader.machine.leader_changes == told
+    assert leader.machine.leader_changes == notified
     with pytest.raises(NotLeaderError):
         leader.raft.append(epoch, ("late",))
     cluster.run_until(lambda: leader.raft.state != "resigned")
@@ -253,7 +253,7 @@ def test_fetch_returns_uncommitted_records_and_the_watermark(cluster):
     assert answer.high_watermark == 1
 
 
-def test_diverging_fetch_is_told_where(cluster):
+def test_diverging_fetch_gets_the_diverging_epoch(cluster):
     leader = cluster.elect()
     answer = fetch(cluster, leader, 7, leader.raft.epoch, replica=4)
     assert answer.diverging == (leader.raft.epoch, leader.raft.log_end_offset)
@@ -270,11 +270,11 @@ def test_parked_fetch_is_answered_when_the_log_grows_else_as_of_its_arrival(clus
     begin_us = cluster.now_us
     answer = fetch(cluster, leader, 1, leader.raft.epoch, replica=4, wait_us=SECOND // 2)
     assert answer.batches[0].records == ("news",)
-    assert answer.high_watermark == 1  # as it is before anybody has the record
+    assert answer.high_watermark == 1  # from before the append
     assert cluster.now_us - begin_us < 10 * MS
 
 
-def test_leaving_leader_sends_parked_fetches_on(cluster):
+def test_resigning_leader_fails_parked_fetches(cluster):
     leader = cluster.elect()
     epoch = leader.raft.epoch
     cluster.run(10 * MS)
@@ -353,7 +353,7 @@ def test_leader_with_one_of_two_followers_stays(cluster):
     assert leader.raft.is_leader
 
 
-def test_a_jump_forward_lets_a_time_out_expire_at_the_next_message():
+def test_a_clock_jump_forward_expires_a_timeout_at_the_next_message():
     cluster, node = lone_voter()
     assert node.raft.state == "unattached"
     node.wall_offset_us += 10 * SECOND
@@ -362,7 +362,7 @@ def test_a_jump_forward_lets_a_time_out_expire_at_the_next_message():
     assert node.raft.state == "prospective"
 
 
-def test_a_jump_backward_holds_a_time_out_up():
+def test_a_clock_jump_backward_delays_a_timeout():
     cluster, node = lone_voter()
     node.wall_offset_us -= 2 * SECOND
     cluster.run(2 * SECOND)
@@ -370,7 +370,7 @@ def test_a_jump_backward_holds_a_time_out_up():
     cluster.run_until(lambda: node.raft.state == "prospective", limit_us=SECOND // 2)
 
 
-def test_resumed_leader_finds_its_time_over(cluster):
+def test_resumed_leader_finds_its_timeout_expired(cluster):
     leader = cluster.elect()
     epoch = leader.raft.epoch
     leader.pause()
@@ -384,26 +384,26 @@ def test_resumed_leader_finds_its_time_over(cluster):
 # --- listeners --------------------------------------------------------------------------------------------------------
 
 
-def test_leader_is_told_only_after_its_first_record_is_committed(cluster):
+def test_leaders_listener_is_notified_only_after_the_first_commit(cluster):
     leader = cluster.elect()
     log = leader.machine.log
     assert log.index(f"leader {leader.node_id} {leader.raft.epoch}") > log.index("commit 1")
 
 
-def test_leader_without_a_majority_is_never_told():
+def test_listener_of_a_leader_without_a_majority_is_never_notified():
     cluster = RaftCluster(3)
-    cluster.strike_at("raft.became-leader", None, cut_the_leader, cluster)
+    cluster.inject_at("raft.became-leader", None, cut_the_leader, cluster)
     cluster.run(SECOND // 2)
     cut_off = next(event.node for event in cluster.events("raft-state") if event.value["state"] == "leader")
-    told = cluster.nodes[cut_off].machine.leader_changes
-    assert cut_off not in [leader for leader, epoch in told if epoch == 1]
+    notified = cluster.nodes[cut_off].machine.leader_changes
+    assert cut_off not in [leader for leader, epoch in notified if epoch == 1]
 
 
 def cut_the_leader(cluster):
     cluster.isolate(cluster.leaders()[0].node_id)
 
 
-def test_followers_are_told_of_every_epoch_once(cluster):
+def test_followers_listeners_are_notified_once_per_epoch(cluster):
     leader = cluster.elect()
     cluster.run(SECOND)
     for node in cluster.nodes.values():
@@ -441,7 +441,7 @@ def test_restart_loads_the_snapshot_before_anything_else():
     assert follower.machine.values == leader.machine.values
 
 
-def test_who_fetches_from_0_is_sent_to_the_snapshot_and_gets_it_in_chunks():
+def test_a_fetch_from_offset_0_gets_the_snapshot_in_chunks():
     cluster, leader = snapshotted()
     snapshot_id = fetch(cluster, leader, 0, 0, replica=4).snapshot_id
     assert snapshot_id == leader.raft.latest_snapshot_id

@@ -1,4 +1,4 @@
-"""Changing the quorum's voters (KIP-853): who may, in which order, and what counts meanwhile."""
+"""Changing the quorum's voters (KIP-853): preconditions, order, and majorities during a change."""
 
 from typing import Any
 
@@ -15,7 +15,7 @@ from fencepost.model.protocol.raft import Voter, VoterSet, VotersRecord
 from fencepost.model.raft.metadata_log import make_batch
 from fencepost.model.raft.voters import VoterHistory, have_overlapping_majorities
 
-#: An error, None for none, or this: there is no answer yet.
+#: The answer is an error, None for success, or this value while there is no response.
 OPEN = "open"
 
 
@@ -37,7 +37,7 @@ class Change:
 
 
 def quorum(voters: int = 3, observers: int = 1, **more: Any) -> tuple[RaftCluster, RaftNode]:
-    """A quorum that can change, with a leader that has committed."""
+    """Return a dynamic quorum with a leader that has committed."""
     cluster = RaftCluster(voters, observers, can_change=True, **more)
     leader = cluster.elect()
     cluster.run(100 * MS)
@@ -84,7 +84,7 @@ def test_an_observer_becomes_a_voter_and_a_voter_an_observer() -> None:
     assert broken(cluster) == []
 
 
-def test_who_changes_nothing() -> None:
+def test_invalid_changes_are_rejected() -> None:
     cluster, leader = quorum()
     follower = next(node for node in cluster.nodes.values() if node is not leader)
     assert add(cluster, follower, 4).answer() == errors.NOT_LEADER_OR_FOLLOWER
@@ -110,9 +110,9 @@ def test_one_change_at_a_time() -> None:
 
 
 def test_a_new_leader_waits_for_a_record_of_its_own_epoch() -> None:
-    """Else it could begin a change without knowing of the one that an earlier leader has begun (Ongaro 2015)."""
+    """Otherwise it could start a change while an earlier leader's change is still open (Ongaro 2015)."""
     cluster, old = quorum()
-    cluster.strike_at("raft.became-leader", None, lambda: None)
+    cluster.inject_at("raft.became-leader", None, lambda: None)
     old.kill()
     cluster.run_until(lambda: bool(cluster.leaders()), step_us=50)
     new = cluster.leaders()[0]
@@ -121,7 +121,7 @@ def test_a_new_leader_waits_for_a_record_of_its_own_epoch() -> None:
 
 
 def test_the_last_change_must_be_committed() -> None:
-    """It has timed out for who asked, but it is in the log."""
+    """The request has timed out, but its record is still in the log."""
     cluster, leader = quorum(observers=2)
     others = [node_id for node_id in (1, 2, 3) if node_id != leader.node_id]
     for node_id in others:
@@ -170,7 +170,7 @@ def test_a_leader_that_removes_itself_needs_all_others_of_three() -> None:
 
 @pytest.mark.parametrize("bugs", [(), ("REMOVED-LEADER-STAYS",)])
 def test_a_leader_resigns_though_its_removal_took_long(bugs: tuple[str, ...]) -> None:
-    """Kafka's leads on: with the request it forgets that it is to resign."""
+    """Kafka's leader does not resign here, because it drops that intention when the request times out."""
     cluster, leader = quorum(voters=4, observers=0, patches=tuple(
         patch for bug in bugs for patch in all_bugs()[bug].patches))
     paused = [node for node in cluster.nodes.values() if node is not leader][:2]
@@ -186,7 +186,7 @@ def test_a_leader_resigns_though_its_removal_took_long(bugs: tuple[str, ...]) ->
     assert broken(cluster) == []
 
 
-def test_the_only_voter_needs_nobody() -> None:
+def test_the_only_voter_needs_no_other_replica() -> None:
     cluster, leader = quorum(voters=2, observers=0)
     other = next(node for node in cluster.nodes.values() if node is not leader)
     assert remove(cluster, leader, other.node_id).answer() is None
@@ -216,7 +216,7 @@ def test_a_change_that_is_not_committed_is_taken_back() -> None:
     assert broken(cluster) == []
 
 
-def test_who_has_lost_its_disk_is_no_voter_until_it_is_added() -> None:
+def test_a_node_that_lost_its_disk_is_no_voter_until_it_is_added() -> None:
     cluster, leader = quorum()
     lost = next(cluster.nodes[node_id] for node_id in (1, 2, 3) if node_id != leader.node_id)
     before = lost.voter
@@ -231,7 +231,7 @@ def test_who_has_lost_its_disk_is_no_voter_until_it_is_added() -> None:
     assert lost.raft.is_voter
 
 
-def test_a_quorum_without_a_majority_has_no_way_back() -> None:
+def test_a_quorum_without_a_majority_cannot_recover() -> None:
     cluster, leader = quorum(observers=2)
     for node_id in (1, 2, 3):
         if node_id != leader.node_id:
@@ -260,7 +260,7 @@ def test_voters_survive_in_snapshots() -> None:
     assert away.raft.voters == (1, 2, 3, 4)
 
 
-def test_a_voter_that_has_moved_tells_its_address() -> None:
+def test_a_voter_that_has_moved_reports_its_address() -> None:
     cluster, leader = quorum()
     moved = next(cluster.nodes[node_id] for node_id in (1, 2, 3) if node_id != leader.node_id)
     moved.kill()

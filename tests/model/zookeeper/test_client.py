@@ -1,4 +1,4 @@
-"""ZooKeeper's client against servers that answer by a script."""
+"""ZooKeeper's client against scripted servers."""
 
 from zookeeper_tree import scripted
 
@@ -29,7 +29,7 @@ def test_requests_are_pipelined_and_answered_in_order():
     assert host.seen == [("first", None), ("second", "BADVERSION")]
 
 
-def test_what_is_asked_before_the_session_begins_is_sent_afterwards():
+def test_requests_before_the_session_begins_are_sent_afterwards():
     simulation, (server,), host = scripted()
     client = host.begin((1,))
     client.get_data("/a", host.on_result, "early")
@@ -37,7 +37,7 @@ def test_what_is_asked_before_the_session_begins_is_sent_afterwards():
     assert [request.operation.path for request in server.requests] == ["/a"]
 
 
-def test_a_lost_connection_fails_what_is_open_and_the_session_goes_on_elsewhere():
+def test_a_lost_connection_fails_pending_requests_and_the_session_moves():
     scheduler, nodes, host, client = connected(servers=2)
     first = next(node for node in nodes if node.connects)
     other = next(node for node in nodes if node is not first)
@@ -52,7 +52,7 @@ def test_a_lost_connection_fails_what_is_open_and_the_session_goes_on_elsewhere(
     assert (other.connects[-1].session_id, other.connects[-1].last_zxid_seen) == (client.session_id, 5)
 
 
-def test_a_silent_server_is_left_after_two_thirds_of_the_time_out():
+def test_a_silent_server_is_left_after_two_thirds_of_the_timeout():
     scheduler, nodes, host, _ = connected(servers=2)
     first = next(node for node in nodes if node.connects)
     first.network.links.cut(first.node_id, host.node_id)
@@ -78,7 +78,7 @@ def test_expiry_is_learnt_from_a_server_only():
     assert host.seen[-1] == ("late", "SESSIONEXPIRED")
 
 
-def test_watches_are_spent_once_and_only_where_they_are_held():
+def test_watches_fire_once_and_only_if_they_are_set():
     scheduler, (server,), host, client = connected()
     client.get_data("/a", host.on_result, "data", watch=True)
     client.exists("/b", host.on_result, "exists", watch=True)
@@ -88,7 +88,7 @@ def test_watches_are_spent_once_and_only_where_they_are_held():
     server.answer(5, ZkResult("NONODE"))
     server.answer(5, ZkResult("NONODE"))
     for kind, path in (("changed", "/a"), ("changed", "/a"), ("created", "/b"), ("created", "/c"), ("child", "/a")):
-        server.tell(kind, path)
+        server.send_event(kind, path)
     scheduler.run_until(30 * MS)
     assert host.seen[3:] == [("changed", "/a"), ("created", "/b")]
 
@@ -116,7 +116,7 @@ def test_events_and_answers_keep_their_order():
     client.get_data("/a", host.on_result, "new", watch=True)
     scheduler.run_until(20 * MS)
     server.answer(5, ZkResult(value="x", stat=STAT))
-    server.tell("changed", "/a")
+    server.send_event("changed", "/a")
     server.answer(6, ZkResult(value="y", stat=STAT))
     scheduler.run_until(30 * MS)
     assert host.seen == [("armed", None), ("changed", "/a"), ("new", None)]
@@ -131,13 +131,13 @@ def test_a_chroot_is_invisible():
     assert [request.operation.path for request in server.requests] == ["/one/a", "/one"]
     server.answer(5, ZkResult(path="/one/a", stat=STAT))
     server.answer(5, ZkResult(value=("a",), stat=STAT))
-    server.tell("child", "/one")
+    server.send_event("child", "/one")
     scheduler.run_until(30 * MS)
     assert paths == ["/a"]
     assert host.seen == [("children", None), ("child", "/")]
 
 
-def test_a_client_that_closes_tells_the_server_and_goes():
+def test_a_client_that_closes_ends_its_session():
     scheduler, (server,), host, client = connected()
     client.close()
     scheduler.run_until(20 * MS)
@@ -148,7 +148,7 @@ def test_a_client_that_closes_tells_the_server_and_goes():
     assert server.ended == 1
 
 
-def test_a_client_that_crashes_tells_nobody():
+def test_a_client_that_crashes_does_not_end_its_session():
     scheduler, (server,), host, client = connected()
     client.get_data("/a", host.on_result, "open")
     client.abandon()
@@ -163,7 +163,7 @@ def test_the_last_zxid_is_that_of_the_last_answer():
     scheduler, (server,), host, client = connected()
     client.get_data("/a", lambda result: host.seen.append(client.last_zxid))
     scheduler.run_until(20 * MS)
-    server.tell("changed", "/a")
+    server.send_event("changed", "/a")
     server.answer(5, ZkResult(value="x", stat=STAT))
     scheduler.run_until(30 * MS)
     assert host.seen == [5]

@@ -1,4 +1,4 @@
-"""The data tree and the checks before it: errors, versions, events, access control, all or nothing."""
+"""The data tree and the leader's validation of writes: errors, versions, events, ACLs and atomicity."""
 
 import pytest
 from hypothesis import given
@@ -82,7 +82,7 @@ def test_the_root_of_a_new_tree_has_cversion_minus_one():
     (CheckOp("/x"), "NONODE"),
     (CheckOp("/a", 1), "BADVERSION"),
 ])
-def test_what_is_refused_and_how(operation, error):
+def test_invalid_writes_get_zookeepers_errors(operation, error):
     leader = leader_with("/a", "/a/b")
     before = leader.tree.digest
     assert leader.write(operation).error == error
@@ -125,7 +125,7 @@ def test_a_session_that_may_not_write():
 # --- sessions ---------------------------------------------------------------------------------------------------------
 
 
-def test_the_end_of_a_session_takes_its_ephemerals():
+def test_closing_a_session_deletes_its_ephemerals():
     leader = leader_with("/a")
     leader.write(CreateSessionOp(5))
     for path in ("/a/e", "/e"):
@@ -138,7 +138,7 @@ def test_the_end_of_a_session_takes_its_ephemerals():
     assert leader.tree.sessions == {}
 
 
-def test_the_end_of_a_session_takes_what_is_outstanding():
+def test_closing_a_session_deletes_its_outstanding_ephemerals():
     leader = leader_with("/gone")
     leader.write(CreateOp("/deleted", "", ephemeral=True))
     outstanding = [

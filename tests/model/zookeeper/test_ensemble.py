@@ -1,4 +1,4 @@
-"""The ensemble on the bare kernel: elections, synchronisation, sessions, watches, and what holds under faults."""
+"""The ensemble without Kafka: elections, synchronisation, sessions, watches, and guarantees under faults."""
 
 import pytest
 from kernel_nodes import stall_disk
@@ -13,15 +13,15 @@ from fencepost.model.zookeeper.service import ClientService
 from fencepost.model.zookeeper.sessions import SessionTracker
 
 
-class LetsAnybodyIn(ClientService):
-    """A server that does not look at what its clients have seen."""
+class IgnoresLastSeenZxid(ClientService):
+    """A server that does not check a client's last seen zxid."""
 
     def is_behind_client(self, last_zxid_seen):
         return False
 
 
-class NobodyMoves(SessionTracker):
-    """A leader that does not know which connection a session has left."""
+class IgnoresSessionMoves(SessionTracker):
+    """A leader that does not notice when a session moves to another server."""
 
     def has_moved(self, owner, sender):
         return False
@@ -68,7 +68,7 @@ def test_the_longest_history_leads():
 
 
 def test_a_server_has_no_part_in_an_election_before_its_log_is_durable():
-    """What others say meanwhile is read afterwards: it neither follows anybody nor votes twice."""
+    """It reads the notifications afterwards, so it neither follows a leader early nor votes twice."""
     ensemble = Ensemble(3)
     leader = ensemble.settle()
     late = ensemble.followers()[0]
@@ -142,7 +142,7 @@ def lag(ensemble: Ensemble, writes: int):
     return follower
 
 
-def test_a_learner_that_lags_a_little_is_sent_what_it_lacks():
+def test_a_learner_that_lags_a_little_is_sent_the_missing_transactions():
     ensemble = Ensemble(3)
     follower = lag(ensemble, 5)
     assert "received" not in kinds_sent(ensemble)
@@ -208,7 +208,7 @@ def test_an_ensemble_can_start_with_a_tree():
 
 @pytest.mark.parametrize(("znodes", "words"), [
     ([("/a/b", "")], "/a/b: its parent is missing"), ([("/a", ""), ("/a", "")], "/a: it already exists")])
-def test_a_tree_to_start_with_must_hold_together(znodes, words):
+def test_a_preloaded_tree_must_be_consistent(znodes, words):
     with pytest.raises(ValueError, match=words):
         synthesise(znodes)
 
@@ -256,7 +256,7 @@ def test_a_deposed_leader_that_was_paused_can_answer_a_sync_with_old_data():
 
 
 def meet_a_server_that_is_behind(patches=()) -> Ensemble:
-    """A client has seen a write at the leader and comes to a follower that has not heard of it."""
+    """A client sees a write on the leader, then connects to a follower that does not have it yet."""
     ensemble = Ensemble(3, patches=patches)
     leader = ensemble.settle()
     follower = ensemble.followers()[0]
@@ -274,7 +274,7 @@ def test_a_client_is_refused_by_a_server_that_is_behind_it():
     ensemble = meet_a_server_that_is_behind()
     assert ensemble.hosts[0].seen == ["connected", "disconnected"]
     assert ensemble.violations() == []
-    broken = meet_a_server_that_is_behind((LetsAnybodyIn,))
+    broken = meet_a_server_that_is_behind((IgnoresLastSeenZxid,))
     assert {violation.rule for violation in broken.violations()} == {"ZkSingleSystemImage"}
 
 
@@ -381,7 +381,7 @@ def test_closing_a_session_takes_its_ephemerals_at_once():
 
 
 def leave_a_write_behind(write, patches=()) -> Ensemble:
-    """What a client has asked for is on its way through a slow server when it moves to another one and writes there."""
+    """A client's write is delayed on a slow server while the client moves to another server and writes there."""
     ensemble = Ensemble(3, patches=patches)
     ensemble.settle()
     one, other = (node.node_id for node in ensemble.followers())
@@ -407,7 +407,7 @@ def test_the_write_of_a_connection_that_the_session_has_left_is_refused(write):
     ensemble = leave_a_write_behind(write)
     assert ensemble.leader().peer.tree.get("/a").data == "new"
     assert ensemble.violations() == []
-    broken = leave_a_write_behind(write, (NobodyMoves,))
+    broken = leave_a_write_behind(write, (IgnoresSessionMoves,))
     assert broken.leader().peer.tree.get("/a").data == "late"
     assert {violation.rule for violation in broken.violations()} == {"ZkClientOrder"}
 
@@ -426,13 +426,13 @@ def test_an_event_comes_before_the_data_that_it_announces():
     for _ in range(20):
         watcher.client.get_data("/a", lambda result: watcher.seen.append(result.value))
         ensemble.run(MS)
-    told = watcher.seen.index(("changed", "/a"))
-    assert watcher.seen.index("1") > told
-    assert "0" in watcher.seen[:told]
+    notified = watcher.seen.index(("changed", "/a"))
+    assert watcher.seen.index("1") > notified
+    assert "0" in watcher.seen[:notified]
     assert ensemble.violations() == []
 
 
-def test_what_changed_while_the_client_was_away_is_told_on_its_return():
+def test_watches_fire_on_reconnect_for_changes_during_the_disconnect():
     ensemble = Ensemble(3)
     ensemble.settle()
     watcher, writer = ensemble.client(), ensemble.client()
@@ -484,7 +484,7 @@ def test_under_faults_writes_are_linearizable_and_every_rule_holds(seed):
     analysis = linearizable(outcome.writes, VersionedRegister())
     assert analysis.verdict == "valid", analysis.words()
     assert len(set(ensemble.digests())) == 1
-    # Everybody came back: each worker had answers after the heal, and only live sessions hold ephemerals.
+    # All clients recovered: each worker got responses after the heal, and only live sessions own ephemerals.
     sessions = {worker.host.client.session_id for worker in outcome.workers if worker.host.client.state == "connected"}
     assert len(sessions) == len(outcome.workers)
     tree = ensemble.leader().peer.tree
@@ -501,8 +501,10 @@ def test_the_same_seed_gives_the_same_history():
 
 
 def lose_what_was_acknowledged(patches) -> Ensemble:
-    """ZOOKEEPER-3911: a write that only the leader has is sent to a learner; when its acknowledgement has made the
-    leader lead, both die, and the leader comes back last."""
+    """ZOOKEEPER-3911: the leader sends a learner a write that only the leader has.
+
+    The learner's acknowledgement establishes the leader. Then both die, and the leader restarts last.
+    """
     ensemble = Ensemble(3, patches=patches)
     leader = ensemble.settle()
     learner, absent = other_than(ensemble, leader)
@@ -512,7 +514,7 @@ def lose_what_was_acknowledged(patches) -> Ensemble:
     host.client.create("/a", "x", lambda result: None)
     ensemble.run(10 * MS)
     leader.kill()
-    ensemble.strike_at("zookeeper.leading", leader.node_id, lambda: (leader.power_off(), learner.kill()))
+    ensemble.inject_at("zookeeper.leading", leader.node_id, lambda: (leader.power_off(), learner.kill()))
     leader.start()
     learner.start()
     ensemble.run_until(lambda: not leader.running)

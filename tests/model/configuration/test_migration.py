@@ -1,4 +1,4 @@
-"""What Kafka demands of a broker before a migration, and the epoch check of a rollback."""
+"""Kafka's preconditions for a broker before a migration, and the epoch check of a rollback."""
 
 import json
 from pathlib import Path
@@ -40,7 +40,7 @@ def unmet(*files: dict[str, str]) -> list[tuple[str, bool]]:
     ({"control.plane.listener.name": "SSL", "listeners": "PLAINTEXT://:9092,SSL://:9093"},
      [("control.plane.listener.name", False)]),
 ])
-def test_what_a_file_does_not_meet(file: dict[str, str], expected: list[tuple[str, bool]]) -> None:
+def test_unmet_preconditions_of_a_file(file: dict[str, str], expected: list[tuple[str, bool]]) -> None:
     assert unmet(file) == expected
 
 

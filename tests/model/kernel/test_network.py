@@ -1,4 +1,4 @@
-"""The kernel under hindrances: sockets that nobody reads, connections that are reset, lasting loss, slow nodes."""
+"""Network faults: stuck readers, connection resets, lasting packet loss and slow nodes."""
 
 from collections.abc import Callable
 
@@ -8,7 +8,7 @@ from fencepost.model.kernel.connection import Connection
 
 
 class Listener(EchoNode):
-    """An echo node that also keeps when a stream to it ended."""
+    """An echo node that also records when a stream to it ends."""
 
     def on_stream_end(self, connection: Connection) -> None:
         self.seen.append(("end", None, self.now_us))
@@ -23,7 +23,7 @@ def streams() -> tuple[Callable[[int], None], EchoNode, Listener, Connection]:
     return simulation.scheduler.run_until, one, server, stream
 
 
-def test_what_is_held_comes_in_one_burst() -> None:
+def test_held_requests_arrive_in_one_burst() -> None:
     simulation, network, one, two = two_nodes()
     one.ping(2, 0)
     simulation.scheduler.run_until(10_000)
@@ -36,7 +36,7 @@ def test_what_is_held_comes_in_one_burst() -> None:
     assert two.seen[1:] == [("ping", number, 50_000) for number in (1, 2, 3)]
 
 
-def test_what_is_held_comes_after_what_was_sent_again_over_a_new_connection() -> None:
+def test_a_held_request_arrives_after_its_retry_on_a_new_connection() -> None:
     simulation, network, one, two = two_nodes()
     one.ping(2, 0)
     simulation.scheduler.run_until(10_000)
@@ -78,7 +78,7 @@ def test_holds_of_one_link_add_up() -> None:
     assert kinds(two) == [("ping", 0), ("ping", 1)]
 
 
-def test_a_process_that_died_does_not_find_what_was_held_for_it() -> None:
+def test_held_requests_are_lost_when_the_receiver_dies() -> None:
     simulation, network, one, two = two_nodes()
     one.ping(2, 0)
     simulation.scheduler.run_until(10_000)
@@ -92,7 +92,7 @@ def test_a_process_that_died_does_not_find_what_was_held_for_it() -> None:
     assert kinds(two) == []
 
 
-def test_a_stream_ends_behind_what_is_held() -> None:
+def test_a_stream_ends_after_its_held_messages() -> None:
     run_until, one, server, stream = streams()
     stream.send(Ping(0))
     run_until(10_000)
@@ -107,7 +107,7 @@ def test_a_stream_ends_behind_what_is_held() -> None:
     assert kinds(server) == [("ping", 0), ("ping", 1), ("end", None)]
 
 
-def test_a_stream_ends_behind_what_waits_at_a_slow_node() -> None:
+def test_a_stream_ends_after_the_messages_queued_at_a_slow_node() -> None:
     run_until, _, server, stream = streams()
     server.slow_down(50_000)
     stream.send(Ping(0))
@@ -117,7 +117,7 @@ def test_a_stream_ends_behind_what_waits_at_a_slow_node() -> None:
     assert kinds(server) == [("ping", 0), ("end", None)]
 
 
-def test_a_reset_loses_what_is_under_way_and_tells_both_ends() -> None:
+def test_a_reset_drops_data_in_flight_and_notifies_both_ends() -> None:
     simulation, network, one, two = two_nodes()
     one.ping(2, 0)
     simulation.scheduler.run_until(10_000)
@@ -131,7 +131,7 @@ def test_a_reset_loses_what_is_under_way_and_tells_both_ends() -> None:
     assert kinds(one)[-1] == ("answer", 2), "over a new connection"
 
 
-def test_loss_without_end_breaks_the_connection() -> None:
+def test_permanent_packet_loss_breaks_the_connection() -> None:
     simulation, network, one, two = two_nodes(retransmission_us=10)
     one.ping(2, 0)
     simulation.scheduler.run_until(1_000)
@@ -148,7 +148,7 @@ def test_loss_without_end_breaks_the_connection() -> None:
     assert kinds(two) == [("ping", 0), ("ping", 2)], "nothing is delivered beyond a connection's life"
 
 
-def test_what_was_lost_arrives_with_the_next_retransmission_after_the_loss() -> None:
+def test_lost_packets_arrive_with_the_first_retransmission_after_the_loss() -> None:
     simulation, network, one, two = two_nodes(retransmission_us=1_000)
     one.ping(2, 0)
     simulation.scheduler.run_until(10_000)
@@ -186,7 +186,7 @@ def test_a_slow_client_takes_its_time_for_answers() -> None:
     assert kinds(one) == [("answer", 1)]
 
 
-def test_a_node_that_is_quick_again_has_soon_handled_what_waits() -> None:
+def test_a_node_that_is_no_longer_slow_drains_its_queue() -> None:
     simulation, _, one, two = two_nodes()
     two.slow_down(100_000)
     for number in range(10):
@@ -199,7 +199,7 @@ def test_a_node_that_is_quick_again_has_soon_handled_what_waits() -> None:
     assert two.waiting is None
 
 
-def test_a_slow_process_that_dies_forgets_what_waited() -> None:
+def test_a_slow_process_that_dies_loses_its_queue() -> None:
     simulation, _, one, two = two_nodes()
     two.slow_down(20_000)
     one.ping(2, 1)
