@@ -30,7 +30,7 @@ LATEST = -1
 
 
 class ConsumerRequests:
-    """Serves consumers from the partitions that the manager's broker hosts."""
+    """Serves consumers from the partitions that this broker hosts."""
 
     __slots__ = ("_manager", "_node", "_waiting")
 

@@ -63,7 +63,7 @@ class Directories:
         return [log for index in sorted(self._node.disk.failed_directories) for log in self.logs_in(index)]
 
     def is_offline(self, log: str) -> bool:
-        """Whether the log is in a failed directory."""
+        """Return whether the log is in a failed directory."""
         failed = self._node.disk.failed_directories
         return bool(failed) and self._table().get(log) in failed
 

@@ -45,7 +45,7 @@ class ParkedFetch:
         self._names: frozenset[str] | None = None
 
     def waits_for(self, name: str) -> bool:
-        """Whether the topic-partition is one of those fetched."""
+        """Return whether the topic-partition is one of those fetched."""
         if self._names is None:
             self._names = frozenset(part.name for part in self.request.partitions)
         return name in self._names

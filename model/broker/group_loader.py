@@ -82,7 +82,7 @@ class GroupLoader:
     # --- checks that model/bugs overrides -------------------------------------------------------------------------
 
     def is_overtaken(self, partition: int, epoch: int) -> bool:
-        """Whether a newer election or resignation was handled before this one (KAFKA-10614)."""
+        """Return whether a newer election or resignation was handled before this one (KAFKA-10614)."""
         return epoch < self._epochs.get(partition, -1)
 
     def is_cache_current(self, shard: GroupPartition, epoch: int) -> bool:

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class ProduceRequests:
-    """Appends to the partitions that the manager's broker leads."""
+    """Appends to the partitions that this broker leads."""
 
     __slots__ = ("_manager",)
 

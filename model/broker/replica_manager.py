@@ -86,7 +86,7 @@ class ReplicaManager:
         return found
 
     def is_stray(self, topic_id: str, index: int) -> bool:
-        """Whether the partition has no replica here (LogManager.isStrayKraftReplica, KAFKA-13127)."""
+        """Return whether the partition has no replica here (LogManager.isStrayKraftReplica, KAFKA-13127)."""
         state = self.image.partitions.get((topic_id, index))
         return state is None or self._node.node_id not in state.replicas
 

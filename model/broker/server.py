@@ -89,7 +89,7 @@ class BrokerServer(KafkaApis):
         return self.image.next_offset - 1
 
     def administer(self, request: AdminRequest, callback: Callable[..., None], *context: Any) -> None:
-        """Forward it to the active controller."""
+        """Forward the request to the active controller."""
         self._admin_channel.send(EnvelopeRequest(self._node.node_id, request), callback, *context)
 
     # --- LifecycleOwner and MetadataPublisher -----------------------------------------------------------------------

@@ -51,14 +51,14 @@ class ConfigurationControl:
         return self._config.min_insync_replicas if value is None else int(value)
 
     def is_unclean_election_enabled(self, topic: str) -> bool:
-        """Whether the topic's partitions may elect a leader from outside the ISR."""
+        """Return whether the topic's partitions may elect a leader from outside the ISR."""
         value = self._image.config("topic", topic, UNCLEAN_LEADER_ELECTION_ENABLE)
         if value is None:
             value = self._image.config("broker", "", UNCLEAN_LEADER_ELECTION_ENABLE)
         return self._config.unclean_leader_election_enable if value is None else value.lower() == "true"
 
     def is_elr_enabled(self) -> bool:
-        """Whether the cluster has eligible leader replicas (KIP-966)."""
+        """Return whether the cluster has eligible leader replicas (KIP-966)."""
         return self._image.scalars.get(f"feature {ELR_FEATURE}", 0) > 0
 
     # --- changes --------------------------------------------------------------------------------------------------
@@ -89,7 +89,7 @@ class ConfigurationControl:
 
 
 def is_legal_topic_name(name: str) -> bool:
-    """Whether Kafka allows the name."""
+    """Return whether Kafka allows the name."""
     return name not in (".", "..") and _LEGAL_TOPIC_NAME.fullmatch(name) is not None
 
 

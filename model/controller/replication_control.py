@@ -60,7 +60,7 @@ class ReplicationControl:
         return sorted(key for key, partition in self._image.partitions.items() if partition.leader == NO_LEADER)
 
     def has_leaderships(self, broker_id: int) -> bool:
-        """Whether the broker leads any partition."""
+        """Return whether the broker leads any partition."""
         return any(partition.leader == broker_id for partition in self._image.partitions.values())
 
     def led_by(self, broker_id: int) -> list[str]:

@@ -1,4 +1,4 @@
-"""Flaws of Kafka that the clean model has too (docs/explanation/flaws-found-in-kafka.md)."""
+"""Flaws of Kafka that the model has without any `--bug` (docs/explanation/flaws-found-in-kafka.md)."""
 
 from live_cluster import SECOND, LiveCluster
 from live_zk_cluster import LiveZkCluster
@@ -40,7 +40,7 @@ def test_a_change_of_the_voters_is_sent_to_a_former_controller() -> None:
     assert [world.ask(1, request).error for request in asked] == [*["NOT_LEADER_OR_FOLLOWER"] * 2, None, None]
 
 
-def test_combined_nodes_keep_each_other_out() -> None:
+def test_combined_nodes_block_each_other() -> None:
     faults = [{"kind": "kill", "at_us": (2 + 3 * node) * SECOND, "duration_us": SECOND,
                "target": {"role": "node", "id": node}} for node in (1, 2, 3)]
     times = {"broker.session.timeout.ms": "4000", "initial.broker.registration.timeout.ms": "6000"}

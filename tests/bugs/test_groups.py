@@ -1,4 +1,4 @@
-"""Each known bug of the group coordinator, on the least that shows it; the same script on a sound one does not."""
+"""A minimal script for each known bug of the group coordinator. It misbehaves only with the bug."""
 
 import pytest
 from group_broker import A_WHILE_US, ORDERS, GroupBroker, group_broker, loaded_broker
@@ -11,14 +11,14 @@ PATCHES = {bug.bug_id: bug.patches for bug in BUGS}
 
 
 def is_accepted(broker: GroupBroker, member_id: str, generation: int, instance: str | None = None) -> bool:
-    """Whether a commit is taken."""
+    """Return whether a commit is accepted."""
     before = len(broker.seen("offset-commit-accepted"))
     broker.commit_offset(5, member_id, generation, instance)
     return len(broker.seen("offset-commit-accepted")) > before
 
 
 def old_generation(patches: tuple[type, ...]) -> bool:
-    """A member's delayed commit of a generation that it has left for the next one."""
+    """A member's commit arrives after the member has moved to the next generation."""
     broker = loaded_broker(patches=patches)
     members = broker.form_group(None)
     broker.join(members[0])
@@ -89,7 +89,7 @@ def test_a_partial_load_is_served(bug_id: str | None, offset: int) -> None:
 
 
 @pytest.mark.parametrize(("bug_id", "error"), [(None, errors.NOT_COORDINATOR), ("KAFKA-20634", None)])
-def test_a_commit_that_was_truncated_is_answered_ok(bug_id: str | None, error: str | None) -> None:
+def test_a_truncated_commit_is_acknowledged(bug_id: str | None, error: str | None) -> None:
     broker = loaded_broker(patches=PATCHES[bug_id] if bug_id else ())
     answer = broker.commit_offset(5)
     broker.log.follow(2)

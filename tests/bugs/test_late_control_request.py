@@ -1,4 +1,4 @@
-"""LATE-CONTROL-REQUEST: a copy of a request that the controller has given up arrives when a cut is over."""
+"""LATE-CONTROL-REQUEST: a request that the controller has abandoned arrives after a network partition heals."""
 
 import json
 from typing import Any
@@ -20,7 +20,7 @@ from fencepost.model.protocol.zk_controller import (
 
 
 def arrive_late(live: LiveZkCluster, request_type: Any, *content: Any) -> None:
-    """Send broker 1 what its controller might, over a connection that is there, and give it up before it arrives."""
+    """Send broker 1 a controller request over an open connection, and abandon it before it arrives."""
     broker = live.broker(1)
     epochs = broker.control.controller_epoch, broker.registrar.broker_epoch
     live.cluster.cut(HAND_ID, 1)
@@ -30,7 +30,7 @@ def arrive_late(live: LiveZkCluster, request_type: Any, *content: Any) -> None:
 
 
 @pytest.mark.parametrize(("bugs", "epoch"), [((), 0), (("LATE-CONTROL-REQUEST",), -1)])
-def test_late_metadata_is_taken_over_with_the_bug_only(bugs: tuple[str, ...], epoch: int) -> None:
+def test_late_metadata_is_applied_only_with_the_bug(bugs: tuple[str, ...], epoch: int) -> None:
     live = LiveZkCluster(bugs)
     topic_id = live.create_topic()
     arrive_late(live, UpdateMetadataRequest, (live.state(leader_epoch=-1),), (1, 2, 3))
@@ -48,7 +48,7 @@ def test_a_late_deletion_hits_a_new_topic_of_that_name_with_the_bug_only(bugs: t
 @pytest.mark.parametrize(("bugs", "broken"), [
     ((), set()), (("LATE-CONTROL-REQUEST",), {"EpochFencing", "LeaderEpochMonotone"}),
 ])
-def test_a_deleted_replica_is_taken_up_again_with_the_bug_only(bugs: tuple[str, ...], broken: set[str]) -> None:
+def test_a_deleted_replica_is_started_again_only_with_the_bug(bugs: tuple[str, ...], broken: set[str]) -> None:
     schedule = examples()["late-control-request"]
     faults = read_schedule(json.loads(schedule.read_text()), schedule.name)
     result = run(RunSpec(seed=4, mode="zk", duration_us=12 * SECOND, faults=faults, bugs=bugs))

@@ -1,4 +1,4 @@
-"""LATE-FORWARDED-REQUEST: a copy of a request that its sender has given up arrives when a cut is over."""
+"""LATE-FORWARDED-REQUEST: a request that its sender has abandoned arrives after a network partition heals."""
 
 import pytest
 from live_cluster import HAND_ID, MS, SECOND, LiveCluster
@@ -11,7 +11,7 @@ def deletion(topic: str) -> EnvelopeRequest:
 
 
 @pytest.mark.parametrize(("bugs", "topics"), [((), ["orders"]), (("LATE-FORWARDED-REQUEST",), [])])
-def test_what_was_given_up_is_carried_out_with_the_bug_only(bugs: tuple[str, ...], topics: list[str]) -> None:
+def test_an_abandoned_request_is_executed_only_with_the_bug(bugs: tuple[str, ...], topics: list[str]) -> None:
     live = LiveCluster(bugs)
     live.create_topic()
     (controller,) = live.cluster.roles()["active-controller"]

@@ -1,5 +1,7 @@
-"""LATE-REGISTRATION: the registration of a dead process takes the place of the living broker's, by the schedule of the
-docs, which leaves it to TCP."""
+"""LATE-REGISTRATION: a dead process's registration replaces the running broker's.
+
+The test uses the schedule from the docs, in which TCP retransmission delays the request.
+"""
 
 import json
 from functools import cache
@@ -18,19 +20,19 @@ PAUSED_US = 9_000_000
 
 
 @cache
-def told(*bugs: str) -> RunResult:
+def run_schedule(*bugs: str) -> RunResult:
     faults = read_schedule(json.loads(SCHEDULE.read_text()), SCHEDULE.name)
     return run(RunSpec(seed=1, duration_us=13_000_000, faults=faults, bugs=bugs))
 
 
 def registrations(result: RunResult) -> list[Event]:
-    """Those of broker 1 that were taken after it had been paused."""
+    """Return the registrations of broker 1 that were accepted after its pause."""
     return [event for event in result.events if event.f == "broker-registration" and event.value["broker"] == 1
             and event.error is None and event.time_us > PAUSED_US]
 
 
 def test_without_the_guard_the_living_broker_is_refused_until_it_is_restarted() -> None:
-    result = told(BUG)
+    result = run_schedule(BUG)
     broken = {violation.rule for one in result.results for violation in one.violations}
     assert broken >= set(all_bugs()[BUG].rules)
     (late,) = registrations(result)
@@ -38,7 +40,7 @@ def test_without_the_guard_the_living_broker_is_refused_until_it_is_restarted() 
 
 
 def test_a_broker_that_was_replaced_by_a_dead_one_registers_again() -> None:
-    result = told()
+    result = run_schedule()
     assert result.verdict == "valid"
     late, again = registrations(result)
     assert again.value["incarnation_id"] == late.value["previous_incarnation_id"]

@@ -1,4 +1,4 @@
-"""Each known bug of the Raft quorum, by a script that misbehaves with the bug and not without it."""
+"""A script for each known bug of the Raft quorum. It misbehaves only with the bug."""
 
 import pytest
 from raft_cluster import MS, SECOND, RaftCluster, rules_broken
@@ -9,7 +9,7 @@ PATCHES = {bug.bug_id: bug.patches for bug in BUGS}
 
 
 def two_candidates(cluster):
-    """Voters 1 and 2 cannot reach each other and stand in epoch 1; voter 3 elects one of them: (elected, other)."""
+    """Make voters 1 and 2 disconnected candidates in epoch 1. Voter 3 elects one; return (elected, other)."""
     cluster.run(20 * MS)
     first, second = cluster.nodes[1], cluster.nodes[2]
     cluster.cut_both(1, 2)
@@ -20,12 +20,12 @@ def two_candidates(cluster):
 
 
 def restarted_leader_votes(patches):
-    """KAFKA-10661: a leader restarts before anybody knows of it, while the other candidate still asks."""
+    """KAFKA-10661: a leader restarts before it has announced itself, while its rival still asks for votes."""
     cluster = RaftCluster(3, seed=5, patches=patches)
-    struck = []
-    cluster.inject_at("raft.became-leader", None, struck.append, None)
+    hits = []
+    cluster.inject_at("raft.became-leader", None, hits.append, None)
     first, second = two_candidates(cluster)
-    cluster.run_until(lambda: struck, step_us=1)
+    cluster.run_until(lambda: hits, step_us=1)
     elected = cluster.leaders()[0]
     elected.power_off()
     elected.start()
@@ -36,7 +36,7 @@ def restarted_leader_votes(patches):
 
 
 def restarted_leader_resumes(patches):
-    """KAFKA-10527: the followers have what the leader loses before its fsync; it goes on in the same epoch."""
+    """KAFKA-10527: the leader loses unsynced records that its followers have, and keeps leading in the same epoch."""
     cluster = RaftCluster(3, seed=2, patches=patches)
     leader = cluster.elect()
     cluster.commit(leader, "kept")
@@ -68,7 +68,7 @@ def unsynced_acknowledgement(patches):
 
 
 def forgotten_vote(patches):
-    """VOTE-NOT-FSYNCED: voter 3 votes for 1, loses power, and is asked by 2 in the same epoch, before it hears of 1."""
+    """VOTE-NOT-FSYNCED: voter 3 votes for 1 and loses power. Then 2 asks for its vote in the same epoch."""
     cluster = RaftCluster(3, seed=3, patches=patches)
     cluster.run(20 * MS)
     first, second, voter = cluster.nodes.values()
@@ -114,7 +114,7 @@ def committed_at_epoch_start(patches):
 
 
 def deaf_leader(patches):
-    """KAFKA-15489: nothing gets from the other voters to the leader; its own messages and an observer do."""
+    """KAFKA-15489: the leader receives nothing from the other voters. It can still send, and an observer reaches it."""
     cluster = RaftCluster(3, observers=1, patches=patches)
     leader = cluster.elect()
     for voter in cluster.voters:

@@ -1,4 +1,4 @@
-"""Each known bug of the ZooKeeper-mode controller: its trigger harms with the bug on, and does not without it."""
+"""A trigger for each known bug of the ZooKeeper-mode controller. It does harm only with the bug."""
 
 import pytest
 from zk_brokers import ZkWorld
@@ -15,13 +15,13 @@ def world_with(bug_id: str, on: bool, count: int = 3) -> ZkWorld:
 
 
 def touch(world: ZkWorld, broker_id: int) -> None:
-    """The broker's znode changes, which the controller tells to everybody without writing anything."""
+    """Change the broker's znode. The controller then sends requests to all brokers, and writes nothing."""
     path = znodes.broker_path(broker_id)
     world.tree.operate(zk.SetDataOp(path, world.tree.data(path)))
 
 
 @pytest.mark.parametrize("on", [False, True])
-def test_a_deposed_controllers_requests_pass_for_its_successors(on):
+def test_a_deposed_controller_sends_requests_with_its_successors_epoch(on):
     world = world_with("KAFKA-1096", on)
     world.create_topic((1, 2, 3))
     world[1].controller.slow_down(200_000)
@@ -41,7 +41,7 @@ def test_a_deposed_controllers_writes_succeed(on):
     world[2].kill()
     world.tree.close(session_id)
     world[3].pause()
-    # broker 3 takes office only after the slow controller has handled the death, and wins meanwhile by hand
+    # The test holds the election itself, because broker 3 would become active only after the slow controller is done.
     epoch = znodes.CONTROLLER_EPOCH
     world.tree.operate(zk.DeleteOp(znodes.CONTROLLER))
     world.tree.operate(zk.CreateOp(znodes.CONTROLLER, znodes.ControllerZnode(3)))
@@ -101,7 +101,7 @@ def test_a_broker_vanishes_with_its_old_session(on):
 
 
 @pytest.mark.parametrize("on", [False, True])
-def test_a_leader_is_not_told_of_its_isrs_new_version(on):
+def test_a_leader_misses_the_new_version_of_its_isr(on):
     world = world_with("KAFKA-2729", on)
     world.create_topic((2, 3, 1))
     before = world[2].roles()[-1]
@@ -169,7 +169,7 @@ def test_a_changed_reassignment_deletes_the_last_replica_in_the_isr(on, replicas
 
 
 def _led_by_a_new_replica(on):
-    """A partition of brokers 2, which is down, and 3 is on its way to 4 and 2; 4 leads it."""
+    """Reassign a partition from brokers 2 (down) and 3 to brokers 4 and 2, and make 4 its leader."""
     world = world_with("ZK-REASSIGNMENT-CHANGED", on, count=4)
     world.create_topic((2, 3))
     world.crash(2)

@@ -1,4 +1,4 @@
-"""Known bugs of ZooKeeper mode, each by the shortest story that shows it: caught with it, valid without it."""
+"""Short schedules for known bugs of ZooKeeper mode. Each run is invalid with the bug and valid without it."""
 
 from dataclasses import replace
 from typing import Any
@@ -19,7 +19,7 @@ ANOTHER = {"role": "broker", "but": "slow"}
 
 
 def first(point: str, delay_us: int = 0, **more: Any) -> dict[str, Any]:
-    """The first time that a point is passed after 3 s."""
+    """Return a trigger for the first hit of a failpoint after 3 s."""
     return {"at_point": {"point": point, "count": 1, "from_us": 3_000_000, "delay_us": delay_us, **more}}
 
 
@@ -27,19 +27,19 @@ def killed(duration_us: int, target: dict[str, Any], **when: Any) -> dict[str, A
     return {"kind": "kill", "at_us": 3_100_000, "duration_us": duration_us, "target": target, **when}
 
 
-#: Another broker comes back; the controller has that in its queue when somebody deletes /controller.
+#: A broker restarts. That event is still in the controller's queue when /controller is deleted.
 DEPOSED_WITH_A_NEWCOMER: Faults = [
     SLOW, killed(3_000_000, ANOTHER, name="back"),
     {"kind": "delete-controller", **first("broker.registered", 50_000, by="back"), "duration_us": 0}]
-#: A leader wants to change its ISR; the controller has that in its queue when somebody deletes /controller.
+#: A leader proposes an ISR change, which is still in the controller's queue when /controller is deleted.
 DEPOSED_WITH_AN_ISR_CHANGE: Faults = [
     SLOW, killed(500_000, ANOTHER),
     {"kind": "delete-controller", **first("broker.isr-proposed", 50_000), "duration_us": 0}]
-#: The controller has an ISR change in its queue when a broker's session ends, and tells everybody of the change.
+#: A broker's session expires while its controller has an ISR change queued. It still sends the change to all brokers.
 BOUNCED_BEHIND_AN_ISR_CHANGE: Faults = [
     SLOW, killed(500_000, ANOTHER),
     {"kind": "expire-session", **first("broker.isr-proposed", 1_000), "duration_us": 0, "target": ANOTHER}]
-#: Both followers of the ensemble die as something is proposed; one is back, makes the leader one again, and both go.
+#: Both ZooKeeper followers die during a proposal. One restarts and re-elects the leader; then both of these fail.
 HALF_SYNCHRONISED: Faults = [
     {"kind": "kill", "name": "learner", **first("zookeeper.proposed"), "duration_us": 500_000,
      "target": {"role": "zookeeper-follower"}},
@@ -59,7 +59,7 @@ HALF_SYNCHRONISED: Faults = [
     ("KAFKA-7165", "LiveBrokerEventuallyRegistered", [killed(10_000, {"role": "broker"})]),
     ("ZOOKEEPER-3911", "ZkCommittedTxnDurable", HALF_SYNCHRONISED),
 ])
-def test_a_bug_is_caught_and_without_it_the_same_story_is_valid(bug: str, rule: str, faults: Faults) -> None:
+def test_a_bug_is_caught_and_the_same_schedule_is_valid_without_it(bug: str, rule: str, faults: Faults) -> None:
     assert rule in all_bugs()[bug].rules
     spec = RunSpec(seed=1, mode="zk", faults=faults, duration_us=9_000_000)
     assert run_until_broken(replace(spec, bugs=(bug,)), rule) is not None

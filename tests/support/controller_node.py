@@ -1,4 +1,4 @@
-"""A controller on a fake Raft replica, whose log commits when it is told to."""
+"""A controller on a fake Raft replica. The test decides when the log commits."""
 
 from typing import Any
 
@@ -35,7 +35,7 @@ A_MOMENT_US = 1_000
 
 
 class FakeRaft:
-    """A log of batches and a leadership, both in the test's hands."""
+    """A log of batches and a leadership that the test controls."""
 
     def __init__(self, node_id: int) -> None:
         self.node_id = node_id
@@ -76,7 +76,7 @@ class FakeRaft:
         self.batches.append(RaftBatch(base_offset, epoch, records, ""))
         return base_offset
 
-    # --- the test's hands -------------------------------------------------------------------------------------------
+    # --- test controls ----------------------------------------------------------------------------------------------
 
     def commit(self, batches: int | None = None) -> None:
         """Commit the next `batches` batches, or all."""
@@ -87,7 +87,7 @@ class FakeRaft:
             self.listener.handle_commit(news)
 
     def elect(self, leader_id: int | None, epoch: int, keep_uncommitted: bool = False) -> None:
-        """A new epoch begins; the leader's LeaderChange is committed, which it learns before, the others after it."""
+        """Start a new epoch and commit its LeaderChange. The leader is notified after that commit, others before it."""
         assert self.listener is not None
         if not keep_uncommitted:
             del self.batches[self.committed:]
@@ -102,7 +102,7 @@ class FakeRaft:
             self.listener.handle_leader_change(leader_id, epoch)
 
     def depose_quietly(self) -> None:
-        """Another replica leads, and the controller has not heard of it."""
+        """Make another replica the leader, without notifying the controller."""
         self.state = "follower"
 
 
@@ -140,7 +140,7 @@ class ControllerNode(Node):
 
 
 class ControllerWorld:
-    """One controller, its fake log, and short ways to ask it things."""
+    """One controller, its fake log, and helpers that send it requests."""
 
     def __init__(self, config: KafkaConfig = CONFIG, patches: tuple[type, ...] = (), active: bool = True) -> None:
         self.recorder = Recorder()
@@ -200,7 +200,7 @@ class ControllerWorld:
         self, broker_id: int, offset: int | None = None, fence: bool = False, shut_down: bool = False,
         epoch: int | None = None,
     ) -> BrokerHeartbeatResponse:
-        """A heartbeat in the broker's current epoch, caught up unless told otherwise."""
+        """Send a heartbeat with the broker's current epoch; by default it is caught up."""
         registered = self.controller.image.brokers.get(broker_id)
         if epoch is None:
             epoch = -1 if registered is None else registered.broker_epoch
@@ -246,7 +246,7 @@ class ControllerWorld:
         return response
 
     def lose_session_of(self, *broker_ids: int) -> None:
-        """Every other broker heartbeats, these do not, until they are fenced."""
+        """Send heartbeats for all other brokers until these are fenced."""
         others = [
             broker_id for broker_id, broker in self.controller.image.brokers.items()
             if broker_id not in broker_ids and not broker.fenced

@@ -1,4 +1,4 @@
-"""A group coordinator on a log in the test's hands: it commits, loses leadership and is cut when it is told to."""
+"""A group coordinator on a fake log. The test decides when it commits, truncates and loses leadership."""
 
 from collections.abc import Callable
 from typing import Any
@@ -33,7 +33,7 @@ CONFIG = KafkaConfig(
     offsets_topic_num_partitions=1, offsets_load_buffer_size=2 * BYTES_PER_RECORD, group_min_session_timeout_us=1_000,
     group_initial_rebalance_delay_us=3_000_000, offsets_commit_timeout_us=5_000_000)
 
-#: Longer than any background thread is busy and any load takes, shorter than every time-out.
+#: Longer than any background thread is busy and any load takes, shorter than every timeout.
 A_WHILE_US = 2_000_000
 SESSION_US = 10_000_000
 REBALANCE_US = 30_000_000
@@ -42,7 +42,7 @@ CLICKS: TopicPartition = ("clicks", 1)
 
 
 class Answer(Reply):
-    """Keeps what it is sent."""
+    """A reply that stores its responses."""
 
     def __init__(self) -> None:
         self.sent: list[Any] = []
@@ -52,7 +52,6 @@ class Answer(Reply):
 
     @property
     def peer(self) -> int:
-        """See `Reply`."""
         return 1001
 
     @property
@@ -116,10 +115,10 @@ class FakeCoordinatorLog:
             self.waiting.remove(entry)
             entry[2](errors.REQUEST_TIMED_OUT, entry[1], *entry[3])
 
-    # --- the test's hands -------------------------------------------------------------------------------------------
+    # --- test controls ----------------------------------------------------------------------------------------------
 
     def write(self, *records: KeyValue) -> None:
-        """Records get into the log, without the coordinator."""
+        """Append records, bypassing the coordinator."""
         for key, value in records:
             self.records.append(Record(len(self.records), self.leader_epoch or 0, key, value))
 
@@ -147,7 +146,7 @@ class FakeCoordinatorLog:
 
 
 class GroupBroker(Node):
-    """A node that holds a coordinator and its log, and asks it as clients would."""
+    """A node with a coordinator and its log, and helpers that send client requests."""
 
     def on_start(self) -> None:
         self.log = FakeCoordinatorLog(self)
@@ -252,7 +251,7 @@ def group_broker(config: KafkaConfig = CONFIG, patches: tuple[type, ...] = (), s
 
 
 def loaded_broker(config: KafkaConfig = CONFIG, patches: tuple[type, ...] = (), epoch: int = 1) -> GroupBroker:
-    """One that serves its partition in that epoch."""
+    """Return a broker that serves its partition in that epoch."""
     broker = group_broker(config, patches)
     broker.serve(epoch)
     return broker

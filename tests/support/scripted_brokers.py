@@ -1,8 +1,8 @@
-"""A broker that answers clients as a test tells it to, and a client that talks to it.
+"""A broker with scripted responses, and a client that is connected to it.
 
-By default it leads both partitions of orders and of clicks, coordinates every group, and lets the one member of a group
-have them all. `answers[RequestType]` is a list of answers to give first, in turn: a response, None (no answer at all),
-REFUSED (the connection is reset) or DEFAULT. `silent_on` names a partition whose fetches are not answered.
+By default the broker leads both partitions of orders and of clicks, coordinates every group, and assigns all partitions
+to the group's only member. `answers[RequestType]` lists the responses to give first, in order: a response, None (no
+response), REFUSED (the connection is reset) or DEFAULT. Fetches for the partition `silent_on` get no response.
 """
 
 from collections.abc import Callable
@@ -137,7 +137,7 @@ class ScriptedBroker(Node):
             None, offsets, 5, tuple(self.read_in.get(place, -1) for place in request.partitions))
 
 
-class Scene:
+class ScriptedClient:
     """Client 2 of 6 with its operations, brokers 1 (and 2), and the history as far as it was run."""
 
     def __init__(self, operations: list[dict[str, Any]], brokers: int = 1, config: ClientConfig | None = None) -> None:

@@ -1,4 +1,4 @@
-"""Authorisation by the applied image: DENY wins, super users pass, evidence is left where an ACL speaks."""
+"""Authorisation: DENY wins, super users are allowed, and a decision is recorded if the resource has an ACL."""
 
 import dataclasses
 
@@ -44,7 +44,7 @@ def test_super_users_pass_and_closed_clusters_deny() -> None:
     assert decide(deny, config=dataclasses.replace(CONFIG, authorizer_class_name=""))
 
 
-def test_a_decision_that_an_acl_bears_upon_is_written_down() -> None:
+def test_a_decision_is_recorded_if_the_resource_has_an_acl() -> None:
     simulation, _, node, _ = two_nodes()
     image = MetadataImage()
     image.apply(Acl("User:x", "READ", "DENY", "topic", "orders"), 4)
@@ -56,7 +56,7 @@ def test_a_decision_that_an_acl_bears_upon_is_written_down() -> None:
         ("topic:orders", False, 5)]
 
 
-def test_the_administrator_is_whom_super_users_names_first() -> None:
+def test_the_administrator_is_the_first_super_user() -> None:
     live = LiveCluster(super_users="User:kafka; User:ops", allow_everyone_if_no_acl_found="false")
     assert [client.administrator for client in live.cluster.clients] == ["User:kafka"]
     create = {"name": "orders", "partitions": 1, "replication_factor": 3, "configs": {}}

@@ -1,4 +1,4 @@
-"""A broker's requests to the active controller, which it sends again when their answers are lost."""
+"""A broker resends its requests to the active controller when the responses are lost."""
 
 from live_cluster import MS, SECOND, LiveCluster
 
@@ -24,7 +24,7 @@ def test_a_creation_whose_answer_is_lost_succeeds_and_is_answered_topic_already_
     assert live.cluster.partitions() == ["orders-0", "payments-0"]
 
 
-def test_a_request_follows_the_controller_that_has_lost_its_office() -> None:
+def test_a_request_is_resent_after_a_controller_failover() -> None:
     live = LiveCluster()
     old = active_controller(live)
     live.cluster.kill(old)
@@ -33,7 +33,7 @@ def test_a_request_follows_the_controller_that_has_lost_its_office() -> None:
 
 
 def test_a_channel_stays_with_a_silent_controller_until_its_request_times_out() -> None:
-    """Another one has long been active, and the broker's observer knows it."""
+    """This holds even if the broker's observer has long known another active controller."""
     live = LiveCluster(broker_session_timeout_ms="3000")
     old = active_controller(live)
     live.cluster.pause(old)

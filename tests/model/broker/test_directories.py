@@ -126,7 +126,7 @@ def test_it_is_generated_only_for_several_directories() -> None:
     ({"directory": 2}, "there is no log directory 2"), ({"directory": 0, "partition": "orders-0"}, "keep one"),
     ({"target": "node 101"}, "needs a broker"), ({"partition": "order-0"}, "did you mean orders-0"),
 ])
-def test_what_cannot_fail_is_refused(fault: dict[str, Any], message: str) -> None:
+def test_an_impossible_directory_failure_is_refused(fault: dict[str, Any], message: str) -> None:
     with pytest.raises(InputError, match=message):
         check_spec(spec_with("kraft", fault), "s", hand_written=True)
 

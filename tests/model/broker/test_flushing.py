@@ -1,4 +1,4 @@
-"""What a broker syncs by itself: log.flush.interval.messages, log.flush.interval.ms, and what topics say instead."""
+"""When a broker syncs its logs: log.flush.interval.messages, log.flush.interval.ms, and their topic overrides."""
 
 import pytest
 from live_cluster import MS, SECOND, LiveCluster
@@ -24,10 +24,10 @@ def unsynced(topic: dict[str, str], **properties: str) -> list[int]:
     ({"flush.messages": "9"}, {"log_flush_interval_messages": "1"}, 3),
     ({}, {"log_flush_interval_ms": "100", "log_flush_scheduler_interval_ms": "50"}, 0),
     ({}, {"log_flush_scheduler_interval_ms": "100"}, 0),
-    ({}, {"log_flush_interval_ms": "100"}, 3),  # nobody looks
+    ({}, {"log_flush_interval_ms": "100"}, 3),  # no flush scheduler
     ({"flush.ms": "100000"}, {"log_flush_scheduler_interval_ms": "100"}, 3),
 ])
-def test_what_a_power_cut_could_take(topic: dict[str, str], properties: dict[str, str], left: int) -> None:
+def test_the_number_of_unsynced_records(topic: dict[str, str], properties: dict[str, str], left: int) -> None:
     assert unsynced(topic, **properties) == [left] * len(BROKERS)
 
 

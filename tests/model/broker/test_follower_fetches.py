@@ -1,4 +1,4 @@
-"""A fetch that arrives after its follower has given it up does not take the place of the one that waits now."""
+"""A late, abandoned fetch does not replace the follower's parked fetch."""
 
 from collections.abc import Callable
 from types import SimpleNamespace
@@ -11,7 +11,7 @@ _REQUEST = FollowerFetchRequest(replica_id=2, replica_epoch=7, max_wait_us=50_00
 
 
 class _Reply:
-    """Where an answer goes; nobody reads it if the follower has closed the connection."""
+    """A fake reply. It is abandoned if the follower has closed the connection."""
 
     connection = None
 
@@ -20,14 +20,14 @@ class _Reply:
         self.answers: list[Any] = []
 
     def go_idle(self, wait_us: int, on_wake: Callable[..., None], *context: Any) -> None:
-        """Every round is simulated here."""
+        """Never go idle: every fetch is simulated."""
 
     def send(self, response: Any) -> None:
         self.answers.append(response)
 
 
 def _answered_after(second: _Reply) -> _Reply:
-    """The first of two fetches, when the time of both is over."""
+    """Send two fetches, let both time out, and return the first."""
     due: list[Callable[[], None]] = []
 
     def schedule(delay_us: int, callback: Callable[..., None], *args: Any) -> list[Any]:

@@ -1,4 +1,4 @@
-"""What a consumer may do with its group and its topics, by the ACLs (KafkaApis)."""
+"""The ACL checks of a consumer's group and topics (KafkaApis)."""
 
 from typing import Any
 
@@ -14,7 +14,7 @@ OFFSETS = ((("orders", 0), 5, -1), (("clicks", 0), 6, -1))
 
 
 class GuardedCluster(LiveCluster):
-    """With topics orders and clicks, and a group's coordinator."""
+    """A cluster with the topics orders and clicks, and a group coordinator."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -45,7 +45,7 @@ def live() -> GuardedCluster:
     return GuardedCluster()
 
 
-def test_who_may_not_read_a_group_is_refused_whatever_it_asks_of_it(live: GuardedCluster) -> None:
+def test_every_group_request_needs_permission_for_the_group(live: GuardedCluster) -> None:
     requests = (
         group.SyncGroupRequest("billing", "m", None, 1, principal=EVE),
         group.GroupHeartbeatRequest("billing", "m", None, 1, EVE),
@@ -56,12 +56,12 @@ def test_who_may_not_read_a_group_is_refused_whatever_it_asks_of_it(live: Guarde
     live.rule("ALLOW", "DESCRIBE", "group:billing")
     for request in requests:
         assert live.ask(live.coordinator, request).error == errors.GROUP_AUTHORIZATION_FAILED
-    assert live.ask(1, group.FindCoordinatorRequest("billing", EVE)).error is None, "that wants DESCRIBE"
+    assert live.ask(1, group.FindCoordinatorRequest("billing", EVE)).error is None, "needs only DESCRIBE"
     assert live.ask(1, group.FindCoordinatorRequest("billing", "User:mallory")).error == \
         errors.GROUP_AUTHORIZATION_FAILED
 
 
-def test_a_commit_is_taken_for_the_topics_that_may_be_read_and_are_there(live: GuardedCluster) -> None:
+def test_a_commit_is_accepted_for_existing_readable_topics(live: GuardedCluster) -> None:
     live.rule("ALLOW", "WRITE", "topic:clicks")
     answer = live.commit((*OFFSETS, (("gone", 0), 7, -1)))
     assert (answer.error, answer.refused) == (
@@ -75,7 +75,7 @@ def test_a_commit_for_no_topic_that_may_be_read_leaves_nothing(live: GuardedClus
     assert live.committed() == {("orders", 0): -1, ("clicks", 0): -1}
 
 
-def test_who_may_write_nowhere_gets_no_producer_id(live: GuardedCluster) -> None:
+def test_a_principal_without_write_permission_gets_no_producer_id(live: GuardedCluster) -> None:
     live.rule("ALLOW", "READ", "topic:*")
     live.rule("ALLOW", "READ", "cluster:kafka-cluster")
     assert live.ask(1, InitProducerIdRequest(EVE)).error == errors.CLUSTER_AUTHORIZATION_FAILED

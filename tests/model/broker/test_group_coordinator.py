@@ -1,4 +1,4 @@
-"""The group coordinator against requests: membership, the fencing of commits, loading and fail-over."""
+"""The group coordinator in a running cluster: membership, fencing of commits, loading and failover."""
 
 from typing import Any
 
@@ -22,7 +22,7 @@ ORDERS = ("orders", 0)
 
 
 class Groups:
-    """A live cluster with one group's requests at hand."""
+    """A running cluster, with helpers that send the requests of one group."""
 
     def __init__(self, bugs: tuple[str, ...] = ()) -> None:
         self.live = LiveCluster(bugs=bugs)
@@ -49,7 +49,7 @@ class Groups:
         return self.ask(JoinGroupRequest(GROUP, member_id, instance_id, SECOND, SECOND, ("orders",)))
 
     def joined(self, instance_id: str | None = None) -> tuple[str, int]:
-        """A member that leads a stable group of one: (member id, generation)."""
+        """Form a stable group with one member; return (member id, generation)."""
         answer = self.join(instance_id=instance_id)
         assert answer.error is None
         sync = SyncGroupRequest(
@@ -131,7 +131,7 @@ def test_a_static_member_that_comes_back_replaces_itself(groups: Groups) -> None
     assert groups.commit(6, new, generation, "static-1").error is None
 
 
-def test_a_rebalance_waits_for_the_members_and_tells_them(groups: Groups) -> None:
+def test_a_rebalance_notifies_the_members_and_waits_for_them(groups: Groups) -> None:
     first, generation = groups.joined()
     live = groups.live
     live.hand.request(

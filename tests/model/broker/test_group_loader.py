@@ -120,7 +120,7 @@ def test_a_load_that_loses_the_leadership_leaves_the_partition_unserved() -> Non
     assert broker.committed() == 8, "the next election loads from the beginning"
 
 
-def test_a_resignation_unloads_and_answers_whoever_waits() -> None:
+def test_a_resignation_unloads_and_answers_waiting_requests() -> None:
     broker = loaded_broker()
     joining = broker.join()
     committing = broker.commit_offset(5, group="other")
@@ -133,7 +133,7 @@ def test_a_resignation_unloads_and_answers_whoever_waits() -> None:
     assert [event.epochs for event in broker.seen("coordinator-unloaded")] == [{"coordinator_epoch": 1}]
 
 
-def test_a_lost_replica_resigns_in_the_epoch_that_was_told_last() -> None:
+def test_a_removed_replica_resigns_in_the_last_announced_epoch() -> None:
     broker = loaded_broker(epoch=4)
     broker.log.follow(None)
     broker.run(A_WHILE_US)
@@ -157,7 +157,7 @@ def test_an_election_that_is_overtaken_does_not_bring_an_old_epoch_back() -> Non
     assert not broker.seen("coordinator-loading")
 
 
-def test_an_election_after_a_gap_loads_anew_though_the_resignation_is_still_on_its_way() -> None:
+def test_an_election_after_a_gap_reloads_while_the_resignation_is_still_queued() -> None:
     broker = loaded_broker(epoch=1)
     broker.log.commits_at_once = True
     broker.commit_offset(5)
@@ -210,7 +210,7 @@ def test_a_flapping_leadership_ends_served_in_its_last_epoch(seed: int) -> None:
     assert (answer.offsets, answer.coordinator_epoch) == (((ORDERS, 11),), 11)
 
 
-def test_elections_of_other_topics_concern_nobody() -> None:
+def test_elections_of_other_topics_are_ignored() -> None:
     broker = group_broker()
     broker.coordinator.on_become_leader("orders", 0, 1)
     broker.coordinator.on_high_watermark("orders", 0, 1, 5)

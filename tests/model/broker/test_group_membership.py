@@ -29,7 +29,7 @@ def test_members_that_join_together_share_the_first_generation() -> None:
     assert generation.epochs == {"generation": 1, "coordinator_epoch": 1}
 
 
-def test_the_first_wait_is_not_prolonged_when_nobody_else_arrives() -> None:
+def test_the_initial_delay_is_not_extended_without_new_members() -> None:
     broker = loaded_broker()
     alone = broker.join()
     broker.run(DELAY_US)
@@ -108,7 +108,7 @@ def test_a_new_member_makes_the_others_rejoin() -> None:
     assert late.only.leader_id == members[0], "the leader stays"
 
 
-def test_who_does_not_rejoin_in_time_is_removed() -> None:
+def test_a_member_that_does_not_rejoin_in_time_is_removed() -> None:
     broker = loaded_broker()
     members = broker.form_group(None, None)
     late = broker.join()
@@ -121,7 +121,7 @@ def test_who_does_not_rejoin_in_time_is_removed() -> None:
     assert broker.seen("group-generation")[-1].value["replaced"] == [members[0]]
     assert rejoining.only.leader_id in (late.only.member_id, members[1])
     assert broker.heartbeat(members[0], 1).error == errors.UNKNOWN_MEMBER_ID
-    assert not broker.seen("group-member-removed"), "the generation has said it"
+    assert not broker.seen("group-member-removed"), "the new generation records the removal"
 
 
 def test_static_members_may_miss_a_rebalance() -> None:
@@ -146,7 +146,7 @@ def test_a_rebalance_that_no_static_member_has_joined_waits_on() -> None:
     assert broker.join(members[0], "i1").only.generation == 2
 
 
-def test_a_follower_that_joins_again_is_told_the_present_generation() -> None:
+def test_a_follower_that_rejoins_gets_the_current_generation() -> None:
     broker = loaded_broker()
     members = broker.form_group(None, None)
     answer = broker.join(members[1])
@@ -184,7 +184,7 @@ def test_sessions_end_without_heartbeats_and_go_on_with_them() -> None:
     assert broker.heartbeat(members[1], 1).error == errors.UNKNOWN_MEMBER_ID
 
 
-def test_who_waits_for_an_answer_is_alive() -> None:
+def test_a_member_that_waits_for_a_response_is_alive() -> None:
     broker = loaded_broker()
     members = broker.form_group(None, None)
     joining = broker.join(members[0])
@@ -226,7 +226,7 @@ def test_requests_of_another_generation_are_refused() -> None:
     assert broker.heartbeat(members[0], 1).error is None
 
 
-def test_requests_of_strangers_are_refused() -> None:
+def test_requests_of_non_members_are_refused() -> None:
     broker = loaded_broker()
     broker.form_group("i1")
     assert broker.join("nobody", group="new").error == errors.UNKNOWN_MEMBER_ID
@@ -255,7 +255,7 @@ def test_a_static_member_that_comes_back_takes_its_place_without_a_rebalance() -
     broker.serve(3)
     assert broker.heartbeat(new, 1, "i1").error is None, "the next coordinator knows it"
     assert broker.heartbeat(members[0], 1, "i1").error == errors.FENCED_INSTANCE_ID
-    assert len(broker.join(new, "i1").sent) == 0, "it leads, so it assigns anew"
+    assert len(broker.join(new, "i1").sent) == 0, "it is the leader, so it starts a rebalance"
 
 
 def test_a_replacement_that_the_log_refuses_changes_nothing() -> None:
@@ -292,7 +292,7 @@ def test_a_static_member_replaced_in_a_rebalance_answers_the_old_one(assigned: b
     assert back.only.leader_id == back.only.member_id
 
 
-def test_an_instance_without_a_member_id_leaves_whoever_holds_it() -> None:
+def test_leaving_by_instance_id_removes_its_current_member() -> None:
     broker = loaded_broker()
     broker.form_group("i", None)
     assert broker.leave("", "k").error == errors.UNKNOWN_MEMBER_ID
@@ -310,10 +310,10 @@ def test_a_fenced_static_member_cannot_leave_for_its_successor() -> None:
     assert not [event for event in broker.seen("group-member-removed") if event.value["why"] == "left"]
 
 
-@pytest.mark.parametrize(("guard", "told"), [
+@pytest.mark.parametrize(("guard", "expected"), [
     (lambda *_: None, errors.UNKNOWN_SERVER_ERROR), (lambda *_: errors.UNKNOWN_MEMBER_ID, errors.UNKNOWN_MEMBER_ID)])
 def test_a_coordinator_that_does_not_fence_a_static_member_leaves_evidence(
-    guard: Callable[..., str | None], told: str, monkeypatch: pytest.MonkeyPatch
+    guard: Callable[..., str | None], expected: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     broker = loaded_broker()
     members = broker.form_group("i1")
@@ -322,12 +322,12 @@ def test_a_coordinator_that_does_not_fence_a_static_member_leaves_evidence(
     assert broker.heartbeat(members[0], 1, "i1").error == errors.FENCED_INSTANCE_ID
     assert not broker.seen("request-accepted") + broker.seen("request-fenced")
     monkeypatch.setattr(GroupMembership, "member_error", guard)
-    assert broker.heartbeat(members[0], 1, "i1").error == told
+    assert broker.heartbeat(members[0], 1, "i1").error == expected
     (seen,) = broker.seen("request-accepted") + broker.seen("request-fenced")
     assert seen.value["current_member_of_instance"] == new.only.member_id
 
 
-def test_what_is_served_can_be_described() -> None:
+def test_describe_lists_the_loaded_groups() -> None:
     broker = loaded_broker()
     members = broker.form_group(None)
     broker.commit_offset(5, members[0], 1)

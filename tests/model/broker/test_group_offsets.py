@@ -1,4 +1,4 @@
-"""Committed offsets: who may commit, what a commit's answer means, what fetches see and when."""
+"""Committed offsets: the validation of commits, their responses, and their visibility to fetches."""
 
 import pytest
 from group_broker import A_WHILE_US, CLICKS, CONFIG, ORDERS, Answer, GroupBroker, group_broker, loaded_broker
@@ -37,7 +37,7 @@ def test_consumers_outside_any_group_commit_to_an_empty_group_only() -> None:
     assert broker.committed() == 5
 
 
-def test_a_group_that_nobody_knows_has_no_generation() -> None:
+def test_an_unknown_group_has_no_generation() -> None:
     broker = loaded_broker()
     assert broker.commit_offset(5, "m", 3).error == errors.ILLEGAL_GENERATION
     assert [(event.error, event.value, event.epochs) for event in refusals(broker)] == [(
@@ -145,7 +145,7 @@ def test_a_fetch_that_cannot_become_stable_times_out() -> None:
     assert len(waiting.sent) == 1
 
 
-def test_after_a_fail_over_what_was_loaded_is_stable_once_the_high_watermark_covers_it() -> None:
+def test_after_a_failover_what_was_loaded_is_stable_once_the_high_watermark_covers_it() -> None:
     broker = group_broker()
     for offset in (5, 6):
         broker.log.write((OffsetKey("g", ORDERS), OffsetValue(offset, -1, "", -1, 0)))

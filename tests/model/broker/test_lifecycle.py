@@ -1,4 +1,4 @@
-"""How a process of KRaft mode comes and goes: registration, heartbeats, and what SIGTERM sets off."""
+"""The start and stop of a KRaft process: registration, heartbeats and SIGTERM."""
 
 from itertools import pairwise
 
@@ -15,7 +15,7 @@ from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.protocol.controller import BrokerHeartbeatRequest
 
-#: Of the campaign profile: a tenth of Kafka's.
+#: The values of the campaign profile: a tenth of Kafka's defaults.
 HEARTBEAT_US, SESSION_US = 200 * MS, 900 * MS
 
 
@@ -24,7 +24,7 @@ def stopped(events: list[Event], node: int) -> list[int]:
 
 
 def heartbeats(live: LiveCluster, broker: int, shutting_down: bool) -> list[int]:
-    """When a broker sends its next heartbeats: filled in as they arrive."""
+    """Return a list that collects the times of a broker's heartbeats."""
     times: list[int] = []
     for controller in live.cluster.controllers:
         node = live.cluster.nodes[controller]
@@ -53,7 +53,7 @@ def test_the_active_controller_resigns_when_it_is_shut_down(combined: bool) -> N
     next_us = next(
         event.time_us for event in recorder.events
         if event.f == "controller-claimed" and event.time_us > 2 * SECOND)
-    assert next_us - stopped_us < 50 * MS, "nobody waits for a time-out"
+    assert next_us - stopped_us < 50 * MS, "the failover does not wait for a timeout"
 
 
 def test_a_controlled_shutdown_asks_once_after_50_ms_and_then_with_every_heartbeat() -> None:
@@ -77,10 +77,10 @@ def test_a_shutdown_that_is_never_granted_ends_after_five_minutes() -> None:
     live.cluster.shut_down(1)
     live.run(31 * SECOND)
     (stopped_us,) = stopped(live.recorder.events, 1)
-    assert 30 * SECOND <= stopped_us - begun_us < 30.1 * SECOND, "a tenth of them"
+    assert 30 * SECOND <= stopped_us - begun_us < 30.1 * SECOND, "a tenth of five minutes"
 
 
-def test_without_controlled_shutdown_a_broker_asks_nobody() -> None:
+def test_without_controlled_shutdown_a_broker_does_not_ask_the_controller() -> None:
     live = LiveCluster(controlled_shutdown_enable="false")
     times = heartbeats(live, 1, shutting_down=True)
     live.cluster.shut_down(1)
@@ -96,7 +96,7 @@ def test_a_broker_that_has_not_started_ends_at_once() -> None:
     live.cluster.shut_down(1)
     assert live.events("node-stopped")[-1].value == {"how": "kill"}
     live.run(5 * SECOND)
-    assert not live.cluster.is_running(1), "somebody asked for it"
+    assert not live.cluster.is_running(1), "the stop was requested"
 
 
 def test_a_broker_that_cannot_register_in_time_ends_and_is_started_again() -> None:

@@ -1,4 +1,4 @@
-"""The directory of replicas' logs: found by topic-partition, those from before the process and those opened later."""
+"""Finding logs by topic-partition: those that were on disk at the start, and those opened later."""
 
 from kernel_nodes import two_nodes
 

@@ -1,4 +1,4 @@
-"""Offsets expire when nobody has used them for the retention, and the rules tell that from a loss."""
+"""Unused offsets expire after the retention period, and the rules do not report that as a loss."""
 
 from dataclasses import replace
 
@@ -38,7 +38,7 @@ def test_a_group_keeps_the_offsets_of_the_topics_that_it_reads(broker):
     assert (broker.committed(), broker.committed(CLICKS)) == (5, -1)
 
 
-def test_the_retention_begins_when_the_last_member_leaves_and_outlasts_a_fail_over(broker):
+def test_the_retention_begins_when_the_last_member_leaves_and_outlasts_a_failover(broker):
     (member,) = broker.form_group(None)
     broker.commit_offset(5, member, 1)
     broker.run(9 * SECOND)

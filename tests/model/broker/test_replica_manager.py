@@ -1,4 +1,4 @@
-"""The data plane against requests: replication, fencing, ISRs, truncation, idempotence; and logs by themselves."""
+"""Replication in a running cluster (fencing, ISRs, truncation, idempotence), and unit tests of the log."""
 
 from typing import Any
 
@@ -48,10 +48,10 @@ def test_acks_all_is_refused_before_the_append_when_the_isr_is_too_small(live: L
     assert live.replica(leader).isr == (leader,)
     assert live.produce("x").error == errors.NOT_ENOUGH_REPLICAS
     assert live.values(leader) == []
-    assert live.produce("y", acks=1).error is None, "acks=1 asks for nobody else"
+    assert live.produce("y", acks=1).error is None, "acks=1 needs no follower"
 
 
-def test_the_high_watermark_does_not_wait_for_who_has_never_caught_up(live: LiveCluster) -> None:
+def test_the_high_watermark_ignores_a_follower_that_never_caught_up(live: LiveCluster) -> None:
     """Also early in a run, when the wall clock is not much above 0."""
     leader = live.replica(live.leader())
     behind = leader.isr[-1] if leader.isr[-1] != live.leader() else leader.isr[0]
@@ -75,8 +75,8 @@ def test_fetches_are_fenced_by_leader_epoch(live: LiveCluster, shift: int, error
     assert live.ask(live.leader(), fetch(-1)).error is None, "no epoch, no check"
 
 
-def test_the_topic_id_is_looked_at_before_the_epoch(live: LiveCluster) -> None:
-    """Else a follower of a topic that was created anew would be fenced for good by a leader that has the old one."""
+def test_the_topic_id_is_checked_before_the_epoch(live: LiveCluster) -> None:
+    """Otherwise a leader of the old topic would permanently fence a follower of the re-created one."""
     live.create_topic("payments")
     payments = live.replica(live.leader("payments-0"), "payments-0").topic_id
     wrong = {payments: errors.INCONSISTENT_TOPIC_ID, "orders@another": errors.UNKNOWN_TOPIC_ID}
@@ -105,7 +105,7 @@ def test_only_the_leader_serves(live: LiveCluster) -> None:
     assert live.ask(follower, unknown).error == errors.UNKNOWN_TOPIC_OR_PARTITION
 
 
-def test_who_has_no_replica_says_whether_others_have_one(live: LiveCluster) -> None:
+def test_the_error_for_a_missing_replica_depends_on_whether_the_partition_exists(live: LiveCluster) -> None:
     arguments = {"name": "elsewhere", "assignments": [[1, 2]], "configs": {}}
     assert live.ask(1, AdminRequest("create-topic", arguments)).error is None
     live.run(200 * MS)
@@ -122,7 +122,7 @@ def test_who_has_no_replica_says_whether_others_have_one(live: LiveCluster) -> N
 
 @pytest.mark.parametrize(("epoch", "error"), [
     (0, errors.UNKNOWN_LEADER_EPOCH), (-1, errors.NOT_LEADER_OR_FOLLOWER)])
-def test_who_is_no_replica_cannot_follow(live: LiveCluster, epoch: int, error: str) -> None:
+def test_a_non_replica_cannot_fetch_as_a_follower(live: LiveCluster, epoch: int, error: str) -> None:
     partition = live.replica(live.leader())
     assert partition.fetch(fetch(epoch, replica=7)).error == error
 
@@ -218,7 +218,7 @@ def test_an_idempotent_batch_is_written_once_and_its_sequence_must_follow(live: 
     assert live.values(live.leader()) == ["a", "b", "c"]
 
 
-def test_what_a_new_leader_knows_of_producers_comes_from_its_log(live: LiveCluster) -> None:
+def test_a_new_leader_rebuilds_the_producer_state_from_its_log(live: LiveCluster) -> None:
     live.produce("a", producer_id=7, producer_epoch=0, base_sequence=0)
     live.cluster.kill(live.leader())
     live.run(3 * SECOND)
@@ -281,7 +281,7 @@ def test_a_log_that_goes_back_to_older_epochs_keeps_its_cache_ascending() -> Non
     assert log.epochs == [(1, 2), (5, 3)]
 
 
-def test_an_epoch_that_was_cut_off_when_the_log_was_opened_does_not_come_back() -> None:
+def test_an_epoch_that_was_truncated_on_opening_does_not_come_back() -> None:
     node = two_nodes()[2]
     log = ReplicaLog(node, "orders-0/id")
     log.append(Record(0, 1, None, "r0"))

@@ -1,4 +1,4 @@
-"""What an answer means: every error of every request, and what a client that has no answer writes down."""
+"""The classification of every error of every request, and of operations without a response."""
 
 import pytest
 
@@ -15,7 +15,7 @@ from fencepost.model.client.classification import (
 )
 from fencepost.model.protocol import errors
 
-#: contracts.md: these may come after an append, a write or a join, so nobody knows.
+#: These errors can follow an append, a write or a join, so they are indeterminate.
 NEVER_CERTAIN = (
     errors.REQUEST_TIMED_OUT, errors.DISCONNECTED, errors.TIMED_OUT, errors.KAFKA_STORAGE_ERROR,
     errors.UNKNOWN_SERVER_ERROR, errors.NOT_LEADER_OR_FOLLOWER, errors.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
@@ -31,7 +31,7 @@ NEVER_CERTAIN = (
     (PRODUCE, errors.TOPIC_AUTHORIZATION_FAILED, False, "fail"),
     (PRODUCE, errors.INVALID_PRODUCER_EPOCH, False, "fail"),
     (PRODUCE, errors.OUT_OF_ORDER_SEQUENCE_NUMBER, True, "info"),
-    # A delayed produce answers this when the topic goes.
+    # A delayed produce gets this when the topic is deleted.
     (PRODUCE, errors.UNKNOWN_TOPIC_OR_PARTITION, False, "info"),
     (COMMIT, errors.ILLEGAL_GENERATION, False, "fail"),
     (COMMIT, errors.UNKNOWN_MEMBER_ID, False, "fail"),
@@ -50,13 +50,13 @@ NEVER_CERTAIN = (
     (ADMINISTRATION, errors.INVALID_CONFIG, False, "fail"),
     (ADMINISTRATION, errors.CLUSTER_AUTHORIZATION_FAILED, False, "fail"),
 ])
-def test_what_an_answer_means(request_: str, error: str | None, in_doubt: bool, expected: str) -> None:
+def test_the_outcome_of_each_error(request_: str, error: str | None, in_doubt: bool, expected: str) -> None:
     assert outcome(request_, error, in_doubt) == expected
 
 
 @pytest.mark.parametrize("request_", sorted(DEFINITE))
 @pytest.mark.parametrize("error", NEVER_CERTAIN)
-def test_what_may_follow_an_append_is_never_a_failure(request_: str, error: str) -> None:
+def test_an_error_that_can_follow_an_append_is_never_a_failure(request_: str, error: str) -> None:
     assert not is_definite(request_, error)
     assert outcome(request_, error, False) == "info"
 

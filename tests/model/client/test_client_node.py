@@ -1,4 +1,4 @@
-"""Histories of whole runs obey Jepsen's rules: one open operation a process, `info` retires it, all completes."""
+"""Histories follow Jepsen's rules: a process has one open operation, `info` retires it, every operation completes."""
 
 from typing import Any
 
@@ -47,7 +47,7 @@ def test_operations_complete_in_bounded_time(execution: Execution) -> None:
                 assert completion.time_us - invocation.time_us <= limit_us
 
 
-def test_an_info_is_a_process_last_word_and_its_client_goes_on_as_the_next(execution: Execution) -> None:
+def test_an_info_retires_the_process_and_the_client_takes_the_next_id(execution: Execution) -> None:
     histories = by_process(execution)
     retired = [process for process, events in histories.items() if events[-1].type == INFO]
     assert retired

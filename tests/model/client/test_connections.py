@@ -1,4 +1,4 @@
-"""Which broker a client asks when any would do."""
+"""The choice of a broker for a request that any broker can answer."""
 
 from types import SimpleNamespace
 from typing import Any
@@ -13,7 +13,7 @@ def connections() -> tuple[Connections, Any]:
     return Connections(client), client  # type: ignore[arg-type]
 
 
-def test_the_least_loaded_of_those_that_answer_is_asked() -> None:
+def test_the_least_loaded_connected_broker_is_chosen() -> None:
     known, _ = connections()
     for broker in (1, 2):
         known.note_request(broker)
@@ -22,13 +22,13 @@ def test_the_least_loaded_of_those_that_answer_is_asked() -> None:
     assert known.least_loaded((1, 2, 3)) == 2
 
 
-def test_without_any_a_connection_that_is_being_made_is_waited_for() -> None:
+def test_without_a_connected_broker_a_connecting_one_is_chosen() -> None:
     known, _ = connections()
     known.note_request(2)
     assert known.least_loaded((1, 2, 3)) == 2
 
 
-def test_a_connection_that_broke_is_not_waited_for_though_more_was_asked_over_it() -> None:
+def test_a_broken_connection_is_not_chosen_even_with_requests_in_flight() -> None:
     known, client = connections()
     known.note_request(1)
     known.note_request(1)

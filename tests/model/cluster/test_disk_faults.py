@@ -1,4 +1,4 @@
-"""What becomes of a process whose disk is slow, stalled, full, broken, torn, damaged or gone."""
+"""The effects of a slow, stalled, full, broken, torn, corrupt or lost disk on a process."""
 
 from typing import Any
 
@@ -40,7 +40,7 @@ def test_a_slow_disk_takes_longer_until_it_is_quick_again():
     assert one.seen == [("timer", 1, 1_000), ("timer", 0, 10_000)]
 
 
-def test_a_stall_ends_with_the_last_of_those_that_overlap_and_is_forgotten_by_the_dead():
+def test_overlapping_stalls_end_together_and_a_dead_process_drops_its_syncs():
     simulation, _, one, _ = two_nodes()
     one.disk.stall()
     one.disk.stall()
@@ -94,7 +94,7 @@ def test_a_torn_tail_is_the_last_write_only():
     assert lost(one) == [("x", {"from_offset": 4, "end_offset": 6, "torn": True})]
 
 
-def test_a_damaged_entry_is_cut_off_with_all_that_follows_when_the_process_has_ended():
+def test_a_log_is_truncated_at_a_corrupt_entry_when_the_process_has_ended():
     _, _, one, _ = two_nodes()
     log = one.disk.log("x")
     for entry in "abcd":
@@ -165,7 +165,7 @@ def test_a_broker_without_its_log_directory_halts_and_comes_back_with_what_was_w
     assert live.values(leader) == ["a"]
 
 
-def test_a_damaged_record_stops_whoever_fetches_it(live: LiveCluster):
+def test_a_corrupt_record_blocks_every_fetch_of_it(live: LiveCluster):
     live.produce("a")
     leader = live.leader()
     follower = followers(live)[0]
@@ -230,7 +230,7 @@ def test_a_wiped_voter_comes_back_and_follows(live: LiveCluster):
     assert live.cluster.last_copy_on(other, None) is None, "it has caught up"
 
 
-def test_a_damaged_metadata_log_is_cut_and_filled_again(live: LiveCluster):
+def test_a_corrupt_metadata_log_is_truncated_and_fetched_again(live: LiveCluster):
     (leader,) = live.cluster.roles()["raft-leader"]
     voter = next(node for node in live.cluster.controllers if node != leader)
     assert live.cluster.last_copy_on(voter, LOG_FILE) is None
@@ -251,7 +251,7 @@ def test_a_controller_that_cannot_write_ends_and_another_one_leads(live: LiveClu
     live.run(3 * SECOND)
     assert not live.cluster.is_running(leader)
     assert live.cluster.roles()["raft-leader"] != [leader]
-    assert not live.events("raft-fatal"), "a full disk is no contradiction"
+    assert not live.events("raft-fatal"), "a full disk is not an illegal state"
 
 
 def test_a_wiped_zookeeper_server_comes_back_and_follows():

@@ -1,4 +1,4 @@
-"""Clusters whose topics were there before their first start: nothing is elected anew, nothing is lost, work goes on."""
+"""A cluster with initial topics starts without elections or data loss, and accepts new work."""
 
 from collections import Counter
 
@@ -65,7 +65,7 @@ def test_every_partition_is_led_as_it_was(mode):
                 (0, 1, 1)}
     changed = [event for event in recorder.events if event.f == "metadata-write" and any(
         name.startswith("Partition") for name, _ in event.value["records"])]
-    assert changed == [], "nobody decided anything about the topics"
+    assert changed == [], "the controller changed no topic"
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
@@ -83,7 +83,7 @@ def test_writes_and_new_topics_go_on_from_there(mode):
     assert replicas(cluster, f"{TOPICS[0].name}-0") == {}
 
 
-def test_replicas_go_round_the_brokers():
+def test_replicas_are_striped_over_the_brokers():
     topics = striped_topics(300, 7, (1, 2, 3, 4, 5), 3)
     assert sum(len(topic.replicas) for topic in topics) == 300
     assert {len(topic.replicas) for topic in topics[:-1]} == {7}

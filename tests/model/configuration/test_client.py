@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 from replica_story import KEY, Story
-from scripted_brokers import Scene
+from scripted_brokers import ScriptedClient
 
 from fencepost.harness.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.runs.run import run
@@ -55,12 +55,12 @@ def test_a_spec_keeps_client_properties_and_reports_acks() -> None:
 
 @pytest.mark.parametrize(("retries", "requests"), [(0, 1), (2, 3), (9, 6)])
 def test_an_idempotent_producer_retries_as_configured(retries: int, requests: int) -> None:
-    scene = Scene([{"at_us": 0, "f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": -1,
+    setup = ScriptedClient([{"at_us": 0, "f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": -1,
                     "idempotent": True}])
-    scene.client.producer_config = replace(scene.client.config, retries=retries)
-    scene.broker.answers[ProduceRequest] = [ProduceResponse(errors.NOT_ENOUGH_REPLICAS) for _ in range(5)]
-    scene.run_until(5 * SECOND)
-    assert len(scene.broker.of(ProduceRequest)) == requests
+    setup.client.producer_config = replace(setup.client.config, retries=retries)
+    setup.broker.answers[ProduceRequest] = [ProduceResponse(errors.NOT_ENOUGH_REPLICAS) for _ in range(5)]
+    setup.run_until(5 * SECOND)
+    assert len(setup.broker.of(ProduceRequest)) == requests
 
 
 @pytest.mark.parametrize(("acks", "verdict"), [("1", "invalid"), ("all", "valid")])

@@ -140,8 +140,8 @@ def test_with_eligible_leader_replicas_an_unclean_incarnation_leaves_isr_and_elr
     assert world.partition().eligible_leader_replicas == ()
 
 
-def test_nobody_knows_how_a_broker_ended_that_was_unregistered_meanwhile() -> None:
-    """So it is no eligible leader replica any more, whatever epoch it names."""
+def test_the_shutdown_of_an_unregistered_broker_counts_as_unclean() -> None:
+    """So it is no longer an eligible leader replica, whatever previous epoch it sends."""
     world = ControllerWorld(replace(CONFIG, eligible_leader_replicas_enable=True))
     world.start_brokers(1, 2, 3)
     world.create_topic(1, 2, 3)
@@ -277,7 +277,7 @@ def test_a_fenced_broker_may_go_at_once_and_is_noted_as_fenced_again() -> None:
     assert world.raft.batches[-1].records == (BrokerRegistrationChangeRecord(1, epoch, fenced=True),)
 
 
-def test_a_fail_over_forgets_the_wait_of_a_controlled_shutdown() -> None:
+def test_a_failover_forgets_the_wait_of_a_controlled_shutdown() -> None:
     world = ControllerWorld()
     world.start_brokers(1, 2)
     world.create_topic(1, 2)
@@ -309,7 +309,7 @@ def test_producer_ids_are_refused_to_a_stale_epoch() -> None:
 # --- unregistering ----------------------------------------------------------------------------------------------------
 
 
-def test_an_unregistered_broker_leads_nothing_leaves_the_isrs_and_registers_anew() -> None:
+def test_an_unregistered_broker_leads_nothing_leaves_the_isrs_and_registers_again() -> None:
     world = ControllerWorld()
     world.start_brokers(1, 2, 3)
     world.create_topic(1, 2, 3)

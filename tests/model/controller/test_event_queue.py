@@ -1,4 +1,4 @@
-"""The controller's event queue: optimistic state, deferred answers, taking and leaving office, snapshots."""
+"""The controller's event queue: optimistic state, deferred responses, activation, stepping down, snapshots."""
 
 from dataclasses import replace
 
@@ -78,7 +78,7 @@ def test_a_read_with_nothing_pending_is_answered_at_once() -> None:
     assert reply.response.error == errors.TOPIC_ALREADY_EXISTS
 
 
-def test_a_controller_that_does_not_wait_shows_what_never_came_to_be() -> None:
+def test_a_controller_that_does_not_wait_exposes_uncommitted_state() -> None:
     class AnswersFromUncommittedState(QuorumController):
         def must_wait_for_pending(self) -> bool:
             return False

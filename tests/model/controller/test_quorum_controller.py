@@ -47,7 +47,7 @@ class QuorumNode(Node):
 
 
 class Broker(Node):
-    """Registers, heartbeats, and asks for topics and configurations, of whichever controller answers."""
+    """Registers, sends heartbeats, and changes topics and configurations through any controller that answers."""
 
     def __init__(self, node_id: int, simulation: Simulation, network: Network) -> None:
         super().__init__(node_id, f"broker {node_id}", simulation, network)

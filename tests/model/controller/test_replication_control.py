@@ -51,7 +51,7 @@ def test_a_retry_after_a_lost_answer_gets_invalid_update_version() -> None:
     assert world.ask(request).error == errors.INVALID_UPDATE_VERSION
 
 
-#: Each request is wrong in this and in everything that is checked later.
+#: Each request fails this check and all later ones.
 REFUSALS = [
     (errors.STALE_BROKER_EPOCH, {"broker_epoch": 999, "topic_id": "nowhere"}),
     (errors.UNKNOWN_TOPIC_ID, {"topic_id": "nowhere", "leader_epoch": 9}),
@@ -137,7 +137,7 @@ def test_known_bug_903_another_incarnation_is_taken_in() -> None:
         assert world.ask(delayed).error == error
 
 
-def test_known_bug_14154_a_zombie_fences_who_is_ahead() -> None:
+def test_known_bug_14154_a_zombie_controller_fences_a_newer_leader() -> None:
     world = world_with_topic(FencesNewerLeader)
     assert world.alter_partition(1, 2, leader_epoch=5).error == errors.FENCED_LEADER_EPOCH
     assert world.alter_partition(1, 2, partition_epoch=5).error == errors.INVALID_UPDATE_VERSION
@@ -270,7 +270,7 @@ def test_another_order_of_the_same_replicas_takes_effect_at_once() -> None:
     assert (world.partition().leader, world.partition().leader_epoch) == (1, 0)
 
 
-def test_a_reassignment_can_be_taken_back() -> None:
+def test_a_reassignment_can_be_cancelled() -> None:
     world = world_with_topic()
     world.admin("reassign", topic="orders", partition=0, replicas=[4, 2, 3])
     assert world.admin("reassign", topic="orders", partition=0, replicas=None).error is None
@@ -296,7 +296,7 @@ def test_a_second_reassignment_that_is_fulfilled_ends_the_first() -> None:
     assert (partition.replicas, partition.adding_replicas, partition.removing_replicas) == ((1, 2), (), ())
 
 
-def test_a_replaced_reassignment_may_still_add_what_is_to_leave() -> None:
+def test_a_replaced_reassignment_may_still_add_a_replica_that_is_being_removed() -> None:
     world = world_with_topic()
     world.admin("reassign", topic="orders", partition=0, replicas=[1, 2, 3, 4])
     world.lose_session_of(2)
@@ -305,7 +305,7 @@ def test_a_replaced_reassignment_may_still_add_what_is_to_leave() -> None:
     assert (partition.replicas, partition.adding_replicas, partition.removing_replicas) == ((1, 2, 3, 4), (4,), (3, 4))
 
 
-def test_taking_back_needs_an_isr_member_of_before() -> None:
+def test_cancelling_needs_an_original_replica_in_the_isr() -> None:
     world = ControllerWorld()
     world.start_brokers(1, 2)
     world.create_topic(1)
@@ -335,7 +335,7 @@ def elr_world() -> ControllerWorld:
     return world
 
 
-def test_below_the_minimum_who_leaves_in_order_stays_eligible() -> None:
+def test_below_min_isr_a_replica_that_leaves_cleanly_stays_eligible() -> None:
     world = elr_world()
     world.lose_session_of(3)
     assert (world.partition().isr, world.partition().eligible_leader_replicas) == ((1, 2), ())
@@ -359,7 +359,7 @@ def test_an_eligible_replica_is_elected_when_the_isr_is_empty() -> None:
     assert partition.last_known_elr == ()
 
 
-def test_at_the_minimum_nobody_is_merely_eligible() -> None:
+def test_at_min_isr_the_elr_is_empty() -> None:
     world = elr_world()
     world.lose_session_of(3)
     world.lose_session_of(2)
@@ -389,7 +389,7 @@ def test_with_nothing_left_the_last_known_leader_is_elected_uncleanly() -> None:
     assert (world.partition().leader, world.partition().leader_recovery_state) == (last, "RECOVERING")
 
 
-def test_a_lower_minimum_clears_who_is_merely_eligible() -> None:
+def test_a_lower_min_isr_clears_the_elr() -> None:
     world = elr_world()
     world.lose_session_of(3)
     world.lose_session_of(2)
