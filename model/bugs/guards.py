@@ -13,7 +13,7 @@ class Guard(NamedTuple):
 
     file: its path in the source tree, such as `model/broker/partition.py`.
     method: `Class.method`.
-    decides: the first sentence of its docstring.
+    decides: the first sentence of its docstring or, if it has none, of its class docstring.
     """
 
     file: str
@@ -36,6 +36,6 @@ def guards_of(bug: KnownBug) -> list[Guard]:
 
 def _guard(component: type, name: str) -> Guard:
     file = component.__module__.removeprefix(_PACKAGE).replace(".", "/") + ".py"
-    paragraph = inspect.cleandoc(vars(component)[name].__doc__ or "").split("\n\n")[0]
+    paragraph = inspect.cleandoc(vars(component)[name].__doc__ or component.__doc__ or "").split("\n\n")[0]
     sentence, stop, _ = " ".join(paragraph.split()).partition(". ")
     return Guard(file, f"{component.__name__}.{name}", sentence + stop.strip())
