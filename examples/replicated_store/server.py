@@ -12,7 +12,7 @@ from store import ReplicatedStore
 
 
 def main(reads):
-    """Answer until the standard input ends."""
+    """Answer requests until standard input ends."""
     store = ReplicatedStore(reads)
     writing = threading.Lock()
 
@@ -27,7 +27,7 @@ def main(reads):
 
 
 def _carry_out(operation):
-    """What the operation returns; threads are interrupted anywhere, so it need not give way."""
+    """Run an operation to its end. Its yields are not needed, because threads can be interrupted anywhere."""
     while True:
         try:
             next(operation)

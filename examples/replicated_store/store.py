@@ -1,14 +1,15 @@
 """A small replicated key-value store, as an example of a system under test.
 
-Every replica keeps for each key a value and its version. A put asks a majority for the highest version and writes a
-higher one to a majority; a get asks a majority, and writes what it found back to it before it answers (the register of
-Attiya, Bar-Noy and Dolev, JACM 1995). Two bugs can be had, and many a store has had them, to be fast:
+Every replica stores a value and a version for each key. A put reads the highest version from a majority, and writes a
+higher one to a majority. A get reads from a majority, and writes the result back before it returns. This is the
+register of Attiya, Bar-Noy and Dolev (JACM 1995), and the default, `reads="written back"`.
 
-- `reads="nearest"`: a get believes the nearest replica alone, which may have missed the latest put;
-- `reads="majority"`: a get asks a majority and does not write back, so that of two gets during a put the earlier may
-  see the new value and the later the old one.
+Two common optimisations break it:
 
-Each `yield` stands for a message on its way: others go on meanwhile.
+- `reads="nearest"`: a get reads only the nearest replica, which may have missed the latest put.
+- `reads="majority"`: a get does not write back. During a put, one get can see the new value and a later get the old.
+
+Each `yield` stands for a message in flight, during which other clients run.
 """
 
 import threading
@@ -22,12 +23,12 @@ class Replica:
         self._held = {}
 
     def read(self, key):
-        """The version and the value that it holds."""
+        """Return the version and the value."""
         with self._lock:
             return self._held.get(key, ((0, 0), ""))
 
     def write(self, key, version, value):
-        """Keep the value if it is newer than what is held."""
+        """Store the value if its version is higher than the stored one."""
         with self._lock:
             if version > self._held.get(key, ((0, 0), ""))[0]:
                 self._held[key] = (version, value)
@@ -41,7 +42,7 @@ class ReplicatedStore:
         self._replicas = [Replica() for _ in range(replicas)]
 
     def put(self, client, argument):
-        """Write (key, value); returns when a majority holds it."""
+        """Write (key, value) to a majority."""
         key, value = argument
         (number, _), _ = yield from self._newest(client, key)
         yield from self._write(client, key, (number + 1, client), value)

@@ -19,7 +19,7 @@ sys.path.insert(0, str(HERE))
 from store import ReplicatedStore  # noqa: E402
 
 READS = os.environ.get("READS", "written back")
-#: One key is enough, for keys do not concern each other here.
+#: One key is enough, because keys are independent.
 KEY = st.just("x")
 FUNCTIONS = {"put": st.tuples(KEY, st.sampled_from("123")), "get": KEY}
 
@@ -28,11 +28,9 @@ class Store(System):
     """The store in this process."""
 
     def start(self):
-        """Bring it up, empty."""
         self.store = ReplicatedStore(READS)
 
     def invoke(self, client, f, argument):
-        """Put or get."""
         return getattr(self.store, f)(client, argument)
 
 
@@ -45,14 +43,14 @@ class StoreProcess(ProcessSystem):
 @settings(max_examples=3_000, deadline=None)
 @given(interleavings(FUNCTIONS))
 def test_in_turns(interleaving):
-    """Deterministic: what fails, fails again and is shrunk."""
+    """Deterministic: a failure is reproducible and shrinks well."""
     exercise(Store(), interleaving).assert_linearizable("kv")
 
 
 @settings(deadline=None)
 @given(plans(FUNCTIONS))
 def test_in_threads(plan):
-    """With real threads: rounds of calls at once."""
+    """With real threads: rounds of concurrent calls."""
     exercise(Store(), plan).assert_linearizable("kv")
 
 

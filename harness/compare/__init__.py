@@ -1,6 +1,6 @@
-"""What each architecture costs: the same cluster on ZooKeeper and on a quorum, measured in virtual time.
+"""Benchmarks the same cluster with ZooKeeper and with KRaft, in virtual time.
 
-A measurement starts a cluster with topics already there, lets it come to rest, does one thing to it and watches how
-long the cluster takes: with the whole model underneath, under Kafka's own time-outs, and with what the world and the
-work are assumed to take (`assumptions`) said beside the figures.
+A measurement starts a cluster whose topics already exist, waits until it is idle, injects one fault or request, and
+measures the reaction. It runs the full model with Kafka's default timeouts. `assumptions` holds the latencies and
+processing times, which are printed with the results.
 """

@@ -1,4 +1,4 @@
-"""A cluster with topics that were there before it started, brought to rest, watched and asked from outside."""
+"""A cluster for benchmarks: its topics exist before it starts, and it is observed and administered from outside."""
 
 from collections.abc import Callable
 from typing import Any
@@ -20,12 +20,12 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.protocol.controller import AdminRequest
 
 MODES = ("zk", "kraft")
-#: The way from the one to the other: a measurement and a mode of its own.
+#: The migration from ZooKeeper to KRaft is both a measurement and a mode.
 MIGRATION = "migration"
 SECOND_US = 1_000_000
-#: Nothing takes longer than this in virtual time, or it never ends.
-PATIENCE_US = 7_200 * SECOND_US
-#: Between everybody leading and following, and the measurement: longer than any of Kafka's sessions.
+#: The virtual time after which a measurement is considered stuck.
+TIMEOUT_US = 7_200 * SECOND_US
+#: The idle time between startup and the measurement. It is longer than any session timeout.
 REST_US = 30 * SECOND_US
 PROBE_ID = 2001
 
@@ -34,12 +34,12 @@ Listener = Callable[[int, int | None, str | None, Any], None]
 
 
 def modes_of(what: str) -> tuple[str, ...]:
-    """The modes in which something is measured."""
+    """Return the modes in which a measurement is made."""
     return (MIGRATION,) if what == MIGRATION else MODES
 
 
-class Watch(Recorder):
-    """A recorder that keeps nothing, and passes on the observations that somebody listens to."""
+class ListeningRecorder(Recorder):
+    """A recorder that stores nothing and passes observations to listeners."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -49,26 +49,24 @@ class Watch(Recorder):
         self, time_us: int, f: str, node: int | None, key: str | None, value: Any, error: str | None,
         epochs: dict[str, int] | None,
     ) -> None:
-        """See `Recorder.observe`."""
         listener = self.listeners.get(f)
         if listener is not None:
             listener(time_us, node, key, value)
 
 
 class Probe(Node):
-    """A host that administers the cluster. It sends one request at a time, again after each refusal.
+    """An admin client. It sends one request at a time, and retries after each error.
 
-    answered_us: when the present request was answered without an error; None before.
+    answered_us: the time at which the current request succeeded, or None.
     """
 
     RETRY_US = 20_000
 
     def on_start(self) -> None:
-        """Nothing to do before it is asked."""
         self.answered_us: int | None = None
 
     def administer(self, broker_id: int, operation: str, arguments: Callable[[int], dict[str, Any]]) -> None:
-        """Have a broker do something until it is done; `arguments(attempt)` of each attempt, counted from 0."""
+        """Send an operation to a broker until it succeeds. arguments: called with the attempt's number, from 0."""
         self.answered_us = None
         self._ask(broker_id, operation, arguments, 0)
 
@@ -77,7 +75,7 @@ class Probe(Node):
     ) -> None:
         request = AdminRequest(operation, arguments(attempt))
         self.request(
-            broker_id, "probe", request, PATIENCE_US, self._on_answer, broker_id, operation, arguments, attempt)
+            broker_id, "probe", request, TIMEOUT_US, self._on_answer, broker_id, operation, arguments, attempt)
 
     def _on_answer(
         self, response: Any, broker_id: int, operation: str, arguments: Callable[[int], dict[str, Any]], attempt: int,
@@ -88,10 +86,10 @@ class Probe(Node):
             self.schedule(self.RETRY_US, self._ask, broker_id, operation, arguments, attempt + 1)
 
 
-class Scene:
-    """One cluster of a mode with so many partitions. `watch` hears what happens, `probe` asks for things.
+class Benchmark:
+    """One cluster with a given mode and number of partitions. `watch` observes it, and `probe` sends it requests.
 
-    reload_us: what the controller that took office at the start needed until it was ready; with KRaft it is at once.
+    reload_us: the time that the first controller needed from its election until it was ready; 0 with KRaft.
     """
 
     def __init__(self, mode: str, partitions: int, seed: int) -> None:
@@ -99,13 +97,13 @@ class Scene:
         self.partitions = partitions
         self.reload_us = 0
         self._claimed_us = 0
-        self.watch = Watch()
+        self.watch = ListeningRecorder()
         self.watch.listeners.update({"controller-claimed": self._on_claimed, "controller-ready": self._on_ready})
         self.cluster = _make_cluster(mode, partitions, seed, self.watch)
         self.probe = Probe(PROBE_ID, "probe", self.cluster.simulation, self.cluster.network)
 
-    def come_to_rest(self) -> None:
-        """Start everything and wait until every partition is led and nothing is left to be done."""
+    def start_and_settle(self) -> None:
+        """Start the cluster, and wait until every partition has a leader and the cluster is idle."""
         self.cluster.start()
         self.probe.start()
         self.wait_for(self._is_led)
@@ -124,7 +122,6 @@ class Scene:
 
     @property
     def now_us(self) -> int:
-        """Virtual time."""
         return self.cluster.now_us
 
     def run(self, duration_us: int) -> None:
@@ -132,34 +129,34 @@ class Scene:
         self.cluster.run_until(self.now_us + duration_us)
 
     def wait_for(self, done: Callable[[], bool]) -> None:
-        """Let virtual time pass until something is so. Raises FencepostError when it never comes."""
-        deadline_us = self.now_us + PATIENCE_US
+        """Run until the condition holds. Raises FencepostError if it never does."""
+        deadline_us = self.now_us + TIMEOUT_US
         while not done():
             if self.now_us >= deadline_us:
                 raise FencepostError(
-                    f"compare: {self.mode} with {self.partitions} partitions did not come to rest in "
-                    f"{PATIENCE_US // SECOND_US} virtual seconds; please report it")
+                    f"compare: {self.mode} with {self.partitions} partitions did not become idle in "
+                    f"{TIMEOUT_US // SECOND_US} virtual seconds; please report it")
             self.run(SECOND_US)
 
-    # --- who is who -----------------------------------------------------------------------------------------------
+    # --- roles ----------------------------------------------------------------------------------------------------
 
     def controllers(self) -> list[int]:
-        """Who believes to be the active controller."""
+        """Return the nodes that consider themselves the active controller."""
         return self.cluster.roles()["active-controller"]
 
     def led_by(self, broker_id: int) -> list[str]:
-        """The partitions that a broker believes to lead."""
+        """Return the partitions that a broker leads in its own view."""
         broker = self.cluster.running_brokers().get(broker_id)
         partitions = {} if broker is None else broker.replica_manager.partitions
         return [name for name, partition in partitions.items() if partition.role == LEADER]
 
     def bystander(self) -> int:
-        """A broker that is not in control (and with KRaft no controller at all), to be struck or to be asked."""
+        """Return a broker that is neither the active controller nor a KRaft voter."""
         taken = (*self.controllers(), *self.cluster.controllers)
         return next(broker_id for broker_id in reversed(self.cluster.brokers) if broker_id not in taken)
 
 
-def _make_cluster(mode: str, partitions: int, seed: int, watch: Watch) -> SimulatedCluster:
+def _make_cluster(mode: str, partitions: int, seed: int, watch: ListeningRecorder) -> SimulatedCluster:
     kafka, client, world = assumptions.kafka_config(), ClientConfig(), assumptions.world()
     topics = striped_topics(
         partitions, assumptions.PARTITIONS_PER_TOPIC, tuple(range(1, 1 + assumptions.BROKERS)),
@@ -169,7 +166,7 @@ def _make_cluster(mode: str, partitions: int, seed: int, watch: Watch) -> Simula
         on_zookeeper = ZkCluster(
             seed, shape, kafka, client, assumptions.zookeeper_config(), OldConsumerConfig(), world, Composer(), watch)
         for server in on_zookeeper.ensemble.values():
-            server.on_committed = None  # evidence for checkers, of which there are none here
+            server.on_committed = None  # only checkers need this callback
         write_zookeeper_topics(on_zookeeper, topics)
         return on_zookeeper
     shape = Shape(controllers=assumptions.VOTERS, brokers=assumptions.BROKERS, clients=0, combined=True)

@@ -1,12 +1,11 @@
-"""A comparison: every measurement asked for, in both modes, at each number of partitions.
+"""Runs the requested measurements in both modes, for each number of partitions.
 
-One process does one mode at one number of partitions: it starts the cluster once and branches off for each
-measurement, so that no measurement feels another. The figures are a function of the seed alone, whatever else is
-measured.
+One process handles one mode and one number of partitions. It starts the cluster once and forks for each measurement, so
+measurements cannot affect each other. The results depend only on the seed.
 
-What a single fail-over takes depends on the moment: a session runs out later if its client was heard of just before, an
-election is split or not. So each measurement is made at several moments, evenly spread over the periods of the cluster,
-and the mean is told; of large clusters fewer have to do.
+The length of a failover depends on when it starts: a session expires later after a recent heartbeat, and an election
+may split. So each measurement is repeated at several offsets within the cluster's periods, and the mean is reported.
+Large clusters get fewer repetitions.
 """
 
 import gc
@@ -15,25 +14,25 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from fencepost.harness.compare.benchmark import MIGRATION, MODES, Scene, modes_of
+from fencepost.harness.compare.benchmark import MIGRATION, MODES, Benchmark, modes_of
 from fencepost.harness.compare.forking import CAN_FORK, run_in_fork
 from fencepost.harness.compare.measurements import MEASUREMENTS, Figures
 from fencepost.harness.compare.migration import standard_cluster, time_migration
 from fencepost.harness.runtime.pool import Pool, report
 from fencepost.histories.errors import FencepostError
 
-#: Each trial begins so much later than the one before. Together five cover the six seconds between a ZooKeeper client's
-#: pings, and evenly the two between heartbeats, and between ticks.
+#: The offset between repetitions. Five of them cover the 6 s between a ZooKeeper client's pings, and spread evenly over
+#: the 2 s between heartbeats and between ticks.
 STAGGER_US = 1_200_000
-TRIALS = 5
-#: Above so many partitions there are fewer trials.
+REPETITIONS = 5
+#: Above this number of partitions there are fewer repetitions.
 MANY_PARTITIONS = 20_000
-TRIALS_OF_MANY = {"zk": 1, "kraft": 3}
+REPETITIONS_IF_LARGE = {"zk": 1, "kraft": 3}
 
 
 @dataclass(frozen=True, slots=True)
-class Order:
-    """What is asked for. partitions: ascending. what: names of measurements. jobs: how many processes."""
+class ComparisonConfig:
+    """partitions: in ascending order. what: the names of the measurements. jobs: the number of processes."""
 
     partitions: tuple[int, ...]
     what: tuple[str, ...]
@@ -41,7 +40,7 @@ class Order:
     jobs: int
 
 
-class Item(NamedTuple):
+class WorkItem(NamedTuple):
     """The work of one process: one cluster."""
 
     mode: str
@@ -51,7 +50,7 @@ class Item(NamedTuple):
 
 
 class Measured(NamedTuple):
-    """One measurement. trials: the figures of each trial, in virtual microseconds; see `measurements`."""
+    """One measurement. trials: the figures of each repetition, in virtual microseconds (see `measurements`)."""
 
     what: str
     mode: str
@@ -66,29 +65,29 @@ class Measured(NamedTuple):
 
 @dataclass(slots=True)
 class Comparison:
-    """A comparison under way, or done. started, ended: monotonic wall-clock seconds."""
+    """A running or finished comparison. started, ended: monotonic wall-clock seconds."""
 
-    order: Order
+    config: ComparisonConfig
     measured: list[Measured] = field(default_factory=list)
     started: float = 0.0
     ended: float = 0.0
 
     def figures(self, what: str, mode: str, partitions: int) -> Figures:
-        """One measurement's figures."""
+        """Return the mean figures of one measurement."""
         return next(
             each.figures_us for each in self.measured
             if (each.what, each.mode, each.partitions) == (what, mode, partitions))
 
     def work(self) -> tuple[int, int]:
-        """(done, in all), in partitions measured."""
+        """Return the progress as (done, total), in partitions measured."""
         done = sum(each.partitions for each in self.measured)
-        return done, sum(self.order.partitions) * sum(len(modes_of(what)) for what in self.order.what)
+        return done, sum(self.config.partitions) * sum(len(modes_of(what)) for what in self.config.what)
 
 
-def compare(order: Order, progress: Callable[[Comparison], None]) -> Comparison:
-    """Measure all of it. Raises FencepostError when a measurement fails; `progress` is called after each."""
-    comparison = Comparison(order, started=time.monotonic())
-    outcomes = Pool(order.jobs, measure).run(_items(order))
+def compare(config: ComparisonConfig, progress: Callable[[Comparison], None]) -> Comparison:
+    """Run all measurements, and call `progress` after each. Raises FencepostError if one fails."""
+    comparison = Comparison(config, started=time.monotonic())
+    outcomes = Pool(config.jobs, measure).run(_items(config))
     try:
         for outcome in outcomes:
             if outcome.error is not None:
@@ -103,46 +102,49 @@ def compare(order: Order, progress: Callable[[Comparison], None]) -> Comparison:
     finally:
         outcomes.close()  # type: ignore[attr-defined]
     comparison.measured.sort(key=lambda each: (
-        order.what.index(each.what), modes_of(each.what).index(each.mode), each.partitions))
+        config.what.index(each.what), modes_of(each.what).index(each.mode), each.partitions))
     comparison.ended = time.monotonic()
     return comparison
 
 
-def _items(order: Order) -> Iterator[Item]:
-    """The longest first, so that no process is left alone with it at the end."""
-    for partitions in reversed(order.partitions):
+def _items(config: ComparisonConfig) -> Iterator[WorkItem]:
+    """Yield the largest clusters first, so that the workers finish at about the same time."""
+    for partitions in reversed(config.partitions):
         for mode in (MIGRATION, *MODES):
-            what = tuple(each for each in order.what if mode in modes_of(each))
+            what = tuple(each for each in config.what if mode in modes_of(each))
             if what:
-                yield Item(mode, partitions, what, order.seed)
+                yield WorkItem(mode, partitions, what, config.seed)
 
 
-def measure(item: Item) -> list[Measured]:
-    """One process's work; each measurement is reported as soon as it is done."""
+def measure(item: WorkItem) -> list[Measured]:
+    """Run the measurements of one cluster, and report each one as soon as it is done."""
     measured: list[Measured] = run_in_fork(_measure_all, item) if CAN_FORK else _measure_all(item)
     return measured
 
 
-def _measure_all(item: Item) -> list[Measured]:
-    """Nothing that a cluster is made of becomes garbage in cycles while it lives, and there is much of it: to look for
-    such garbage would take most of the time. The branch ends without taking the cluster to pieces."""
+def _measure_all(item: WorkItem) -> list[Measured]:
+    """Measure with the garbage collector off.
+
+    A live cluster has very many objects and creates no cyclic garbage, so collection would only waste most of the time.
+    The forked process exits without freeing the cluster.
+    """
     gc.disable()
     if item.mode == MIGRATION:
         figures_us = time_migration(standard_cluster(item.partitions, item.seed))
         migrated = Measured(MIGRATION, MIGRATION, item.partitions, (figures_us,))
         report(migrated)
         return [migrated]
-    scene = _scene(item)
-    trials = TRIALS if item.partitions <= MANY_PARTITIONS else TRIALS_OF_MANY[item.mode]
+    benchmark = _idle_benchmark(item)
+    trials = REPETITIONS if item.partitions <= MANY_PARTITIONS else REPETITIONS_IF_LARGE[item.mode]
     measured = []
     for what in item.what:
         figures = []
-        for trial in range(trials):
+        for repetition in range(trials):
             if CAN_FORK:
-                figures.append(run_in_fork(_tell, what, scene, trial))
+                figures.append(run_in_fork(_measure_once, what, benchmark, repetition))
             else:
-                figures.append(_tell(what, scene, trial))
-                scene = _scene(item)
+                figures.append(_measure_once(what, benchmark, repetition))
+                benchmark = _idle_benchmark(item)
         measured.append(Measured(what, item.mode, item.partitions, tuple(figures)))
         report(measured[-1])
     if not CAN_FORK:
@@ -150,12 +152,12 @@ def _measure_all(item: Item) -> list[Measured]:
     return measured
 
 
-def _tell(what: str, scene: Scene, trial: int) -> Figures:
-    scene.run(trial * STAGGER_US)
-    return MEASUREMENTS[what](scene)
+def _measure_once(what: str, benchmark: Benchmark, repetition: int) -> Figures:
+    benchmark.run(repetition * STAGGER_US)
+    return MEASUREMENTS[what](benchmark)
 
 
-def _scene(item: Item) -> Scene:
-    scene = Scene(item.mode, item.partitions, item.seed)
-    scene.come_to_rest()
-    return scene
+def _idle_benchmark(item: WorkItem) -> Benchmark:
+    benchmark = Benchmark(item.mode, item.partitions, item.seed)
+    benchmark.start_and_settle()
+    return benchmark

@@ -1,6 +1,6 @@
-"""A task in a copy of this process: what it does to a cluster is gone afterwards, and the cluster need not start anew.
+"""Runs a task in a forked process. The task can then change a cluster without affecting the original.
 
-Where processes cannot fork, `CAN_FORK` says so, and whoever asks has to make the cluster again.
+`CAN_FORK` is False on platforms without `fork`. There the caller must build the cluster again for each task.
 """
 
 import os
@@ -17,7 +17,7 @@ CAN_FORK = hasattr(os, "fork")
 
 
 def run_in_fork(task: Callable[..., Any], *args: Any) -> Any:
-    """The task's value, which must pickle. Raises FencepostError: the task's own, or what became of the copy."""
+    """Return the task's result, which must be picklable. Raises FencepostError if the task does or the child dies."""
     reading, writing = os.pipe()
     child = os.fork()
     if child == 0:
@@ -36,7 +36,7 @@ def run_in_fork(task: Callable[..., Any], *args: Any) -> Any:
     finally:
         signal.signal(signal.SIGTERM, before)
     if code != 0:
-        raise FencepostError(f"a measuring process ended with {code} (killed for want of memory, perhaps)")
+        raise FencepostError(f"a measuring process exited with {code}; it may have run out of memory")
     value, error = pickle.loads(answer)
     if error is not None:
         raise error
@@ -44,7 +44,7 @@ def run_in_fork(task: Callable[..., Any], *args: Any) -> Any:
 
 
 def _answer(writing: int, task: Callable[..., Any], args: tuple[Any, ...]) -> None:
-    """The copy's life; it never returns."""
+    """The main function of the child process. It never returns."""
     code = 1
     try:
         try:
@@ -61,5 +61,5 @@ def _answer(writing: int, task: Callable[..., Any], args: tuple[Any, ...]) -> No
 
 
 def _end(number: int, frame: FrameType | None) -> None:
-    """The copy must not outlive its original."""
+    """Exit through an exception on SIGTERM, so that the child is killed too."""
     sys.exit(128 + number)

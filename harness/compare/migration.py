@@ -1,6 +1,6 @@
-"""A cluster with topics that moves from ZooKeeper to KRaft, timed step by step in virtual time.
+"""Times each step of a migration from ZooKeeper to KRaft, in virtual time.
 
-Nobody waits between two steps: what is told is what the cluster needs, not its operator. The steps:
+The operator never waits between steps, so the figures are the time that the cluster needs. The steps:
 
 - start: the controllers are started.
 - enable: each broker is restarted, still on ZooKeeper, and registers with the quorum.
@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.harness.compare import assumptions
-from fencepost.harness.compare.benchmark import PATIENCE_US, SECOND_US, Watch
+from fencepost.harness.compare.benchmark import SECOND_US, TIMEOUT_US, ListeningRecorder
 from fencepost.histories.errors import FencepostError
 from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topics
 from fencepost.model.cluster.initial_topics.topics import striped_topics
@@ -25,17 +25,17 @@ from fencepost.model.migration.migration_cluster import MigrationCluster
 from fencepost.model.migration.steps import FINALISE, HYBRID, KRAFT, START
 
 STEPS = ("start", "enable", "take-over", "restart", "finalise")
-#: What the operator begins -> the step. The take-over begins by itself.
+#: the operator's action -> the step that it starts. The take-over starts automatically.
 _BEGUN_BY = {START: "start", HYBRID: "enable", KRAFT: "restart", FINALISE: "finalise"}
-#: How often the end is looked for.
-_LOOK_US = SECOND_US // 50
-#: Between the election of ZooKeeper's controller and the first step.
+#: The polling interval for the end of a step.
+_POLL_US = SECOND_US // 50
+#: The time between the election of the ZooKeeper-mode controller and the first step.
 _REST_US = 10 * SECOND_US
 
 
 @dataclass(frozen=True, slots=True)
 class BenchmarkCluster:
-    """The cluster that migrates. topics: how many the partitions are spread over, evenly."""
+    """The cluster to migrate. The partitions are spread evenly over `topics` topics."""
 
     shape: Shape
     kafka: KafkaConfig
@@ -46,46 +46,46 @@ class BenchmarkCluster:
 
 
 def standard_cluster(partitions: int, seed: int) -> BenchmarkCluster:
-    """The cluster of a comparison."""
+    """Return the cluster that `fencepost compare` migrates."""
     shape = Shape(assumptions.VOTERS, assumptions.BROKERS, 0, zookeepers=assumptions.VOTERS)
     topics = -(-partitions // assumptions.PARTITIONS_PER_TOPIC)
     return BenchmarkCluster(shape, assumptions.kafka_config(), assumptions.zookeeper_config(), partitions, topics, seed)
 
 
 class Migration:
-    """One migration under way.
+    """A running migration.
 
-    begun_us: when each step began, and "end". leaderless_us: the longest time that a partition had no leader.
-    frozen_us: the longest time that nobody could change metadata.
+    begun_us: the start time of each step, and of "end". leaderless_us: the longest time that a partition had no leader.
+    frozen_us: the longest time in which metadata could not be changed.
     """
 
-    def __init__(self, plant: BenchmarkCluster) -> None:
+    def __init__(self, setup: BenchmarkCluster) -> None:
         self.begun_us: dict[str, int] = {}
         self.leaderless_us = self.frozen_us = 0
         self._claimed_us: int | None = None
         self._leaders: dict[str, int | None] = {}
-        self._away: dict[str, int] = {}
-        watch = Watch()
+        self._leaderless_since_us: dict[str, int] = {}
+        watch = ListeningRecorder()
         watch.listeners.update({
             "migration-step": self._on_step, "migration-state": self._on_state, "migration-claimed": self._on_claimed,
             "controller-claimed": self._on_controller, "controller-ready": self._on_controller,
             "leader-start": self._on_leader, "follower-start": self._on_no_leader,
             "replica-stopped": self._on_no_leader, "node-stopped": self._on_stopped})
         self.cluster = MigrationCluster(
-            plant.seed, plant.shape, plant.kafka, ClientConfig(), plant.zookeeper, OldConsumerConfig(),
+            setup.seed, setup.shape, setup.kafka, ClientConfig(), setup.zookeeper, OldConsumerConfig(),
             assumptions.world(), Composer(), watch, 0)
         for server in self.cluster.ensemble.values():
-            server.on_committed = None  # evidence for checkers, of which there are none here
+            server.on_committed = None  # only checkers need this callback
         write_zookeeper_topics(self.cluster, striped_topics(
-            plant.partitions, -(-plant.partitions // plant.topics), plant.shape.broker_ids(),
-            plant.kafka.default_replication_factor, plant.shape.node_racks()))
+            setup.partitions, -(-setup.partitions // setup.topics), setup.shape.broker_ids(),
+            setup.kafka.default_replication_factor, setup.shape.node_racks()))
         self.cluster.start()
-        self._come_to_rest()
+        self._settle()
 
-    def _come_to_rest(self) -> None:
-        """The operator waits until ZooKeeper's controller has done all that there was to do."""
+    def _settle(self) -> None:
+        """Hold the migration until the ZooKeeper-mode controller has finished its startup work."""
         self.cluster.hold_migration(None, True)
-        while not self.cluster.roles()["active-controller"] and self.cluster.now_us < PATIENCE_US:
+        while not self.cluster.roles()["active-controller"] and self.cluster.now_us < TIMEOUT_US:
             self.run(SECOND_US)
         self.run(_REST_US)
         self.cluster.hold_migration(None, False)
@@ -93,14 +93,14 @@ class Migration:
     # --- time ---------------------------------------------------------------------------------------------------------
 
     def run_to(self, step: str) -> None:
-        """Go on until a step has begun, or to the "end". Raises FencepostError when that never comes."""
+        """Run until a step, or "end", has begun. Raises FencepostError if it never does."""
         operator = self.cluster.operator
         assert operator is not None
         while step not in self.begun_us:
-            if self.cluster.now_us >= PATIENCE_US:
-                raise FencepostError(f"a migration did not come to its {step} in {PATIENCE_US // SECOND_US} virtual "
+            if self.cluster.now_us >= TIMEOUT_US:
+                raise FencepostError(f"a migration did not reach the step {step} in {TIMEOUT_US // SECOND_US} virtual "
                                      "seconds; please report it")
-            self.run(_LOOK_US)
+            self.run(_POLL_US)
             if operator.is_done:
                 self.begun_us.setdefault("end", self.cluster.now_us)
 
@@ -109,14 +109,14 @@ class Migration:
         self.cluster.run_until(self.cluster.now_us + duration_us)
 
     def run_to_claim(self) -> None:
-        """Go on until the quorum has claimed /controller, while it takes over."""
+        """Run until the quorum has claimed /controller during the take-over."""
         while self._claimed_us is None and "restart" not in self.begun_us:
-            self.run(_LOOK_US)
+            self.run(_POLL_US)
 
     def kill(self, node: int, controls: bool) -> None:
-        """A node dies, and the operator takes no further step; what is away is counted from now on.
+        """Kill a node, hold the migration, and start to measure downtime from zero.
 
-        controls: it is the active controller, so that nobody can change metadata until there is another.
+        controls: the node is the active controller, so metadata is frozen until there is a new one.
         """
         self.cluster.hold_migration(None, True)
         self.leaderless_us = self.frozen_us = 0
@@ -129,30 +129,31 @@ class Migration:
         return list(self._leaders.values()).count(broker_id)
 
     def figures_us(self) -> dict[str, int]:
-        """What each step took, the whole, and for how long something was away; call it at the end."""
+        """Return the duration of each step, the total and the downtimes. Call it after the migration has ended."""
         moments = [self.begun_us[step] for step in (*STEPS, "end")]
         took = {step: end - begin for step, begin, end in zip(STEPS, moments, moments[1:], strict=False)}
         return {**took, "total": moments[-1] - moments[0], "frozen": self.frozen_us, "leaderless": self.leaderless()}
 
     def leaderless(self) -> int:
-        """See the class; a partition that still has none counts up to now."""
-        return max([self.leaderless_us, *(self.cluster.now_us - since_us for since_us in self._away.values())])
+        """Return `leaderless_us`, including partitions that still have no leader."""
+        return max([self.leaderless_us,
+                    *(self.cluster.now_us - since_us for since_us in self._leaderless_since_us.values())])
 
     def frozen(self) -> int:
-        """See the class; if nobody can change metadata yet, up to now."""
+        """Return `frozen_us`, including a freeze that has not ended."""
         return max(self.frozen_us, 0 if self._claimed_us is None else self.cluster.now_us - self._claimed_us)
 
     @property
     def has_outage(self) -> bool:
-        """Whether a partition has no leader, or nobody can change metadata."""
-        return bool(self._away) or self._claimed_us is not None
+        """Whether a partition has no leader, or metadata cannot be changed."""
+        return bool(self._leaderless_since_us) or self._claimed_us is not None
 
-    # --- what is observed ---------------------------------------------------------------------------------------------
+    # --- listeners ----------------------------------------------------------------------------------------------------
 
     def _on_step(self, time_us: int, node: int | None, key: str | None, value: Any) -> None:
         step = _BEGUN_BY.get(value["step"])
         if step == "start" and step not in self.begun_us:
-            self.leaderless_us = 0  # nobody counts how long the cluster took to start
+            self.leaderless_us = 0  # the cluster's startup is not downtime
         if step is not None:
             self.begun_us.setdefault(step, time_us)
 
@@ -163,7 +164,7 @@ class Migration:
             self._thaw(time_us)
 
     def _on_controller(self, time_us: int, node: int | None, key: str | None, value: Any) -> None:
-        """Before the take-over ZooKeeper's controller decides, once it is elected; after it the quorum's."""
+        """A new controller ends a freeze: a ZooKeeper-mode one before the take-over, a KRaft one after it."""
         if ("restart" in self.begun_us) if node in self.cluster.controllers else ("take-over" not in self.begun_us):
             self._thaw(time_us)
 
@@ -179,20 +180,20 @@ class Migration:
     def _on_leader(self, time_us: int, node: int | None, key: str | None, value: Any) -> None:
         assert key is not None
         self._leaders[key] = node
-        self.leaderless_us = max(self.leaderless_us, time_us - self._away.pop(key, time_us))
+        self.leaderless_us = max(self.leaderless_us, time_us - self._leaderless_since_us.pop(key, time_us))
 
     def _on_no_leader(self, time_us: int, node: int | None, key: str | None, value: Any) -> None:
         if key is not None and self._leaders.get(key) == node:
             self._leaders[key] = None
-            self._away[key] = time_us
+            self._leaderless_since_us[key] = time_us
 
     def _on_stopped(self, time_us: int, node: int | None, key: str | None, value: Any) -> None:
         for name in [name for name, leader in self._leaders.items() if leader == node]:
             self._on_no_leader(time_us, node, name, value)
 
 
-def time_migration(plant: BenchmarkCluster) -> dict[str, int]:
-    """The figures of one undisturbed migration, in virtual microseconds: see `Migration.figures_us`."""
-    migration = Migration(plant)
+def time_migration(setup: BenchmarkCluster) -> dict[str, int]:
+    """Run one migration without faults, and return its `Migration.figures_us`."""
+    migration = Migration(setup)
     migration.run_to("end")
     return migration.figures_us()

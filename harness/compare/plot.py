@@ -1,4 +1,4 @@
-"""The plot of a comparison, by matplotlib (the extra `fencepost[report]`)."""
+"""Plots a comparison with matplotlib (the extra `fencepost[report]`)."""
 
 from importlib.util import find_spec
 from pathlib import Path
@@ -14,7 +14,7 @@ _INCHES_EACH = (4.8, 3.4)
 
 
 def check_plot(path: Path) -> None:
-    """Refuse, before anything is measured, a plot that cannot be made. Raises InputError."""
+    """Raise InputError if the plot cannot be written. Call this before measuring."""
     if path.suffix.lower() not in SUFFIXES:
         raise InputError(f"--plot {path}: the file's name must end with {' or '.join(SUFFIXES)}")
     if not path.absolute().parent.is_dir():
@@ -24,10 +24,10 @@ def check_plot(path: Path) -> None:
 
 
 def draw(comparison: Comparison, path: Path) -> None:
-    """One panel a measurement: its headline figure over the number of partitions. Raises StoreError."""
+    """Plot each measurement's main figure against the number of partitions. Raises StoreError."""
     from matplotlib.figure import Figure
 
-    what = comparison.order.what
+    what = comparison.config.what
     columns = min(2, len(what))
     rows = -(-len(what) // columns)
     figure = Figure(figsize=(columns * _INCHES_EACH[0], rows * _INCHES_EACH[1]), layout="constrained")
@@ -36,9 +36,9 @@ def draw(comparison: Comparison, path: Path) -> None:
         for mode in modes_of(name):
             seconds = [
                 comparison.figures(name, mode, partitions)[table.headline] / 1_000_000
-                for partitions in comparison.order.partitions]
+                for partitions in comparison.config.partitions]
             panel.plot(
-                comparison.order.partitions, seconds, marker="o", color=_COLOURS[mode], label=MODE_NAMES[mode])
+                comparison.config.partitions, seconds, marker="o", color=_COLOURS[mode], label=MODE_NAMES[mode])
         words = next(column.words for column in table.columns if column.figure == table.headline)
         panel.set_title(f"{name}: {words}", fontsize="medium")
         panel.set_xlabel("partitions")

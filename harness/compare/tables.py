@@ -1,4 +1,4 @@
-"""A comparison's figures as rows of text, and how they grow in words."""
+"""The columns of a comparison's tables, and the lines that say how the figures grow."""
 
 from typing import NamedTuple
 
@@ -10,9 +10,12 @@ MODE_NAMES = {"zk": "ZooKeeper", "kraft": "KRaft", "migration": "migration"}
 
 
 class Column(NamedTuple):
-    """A figure of a measurement: short, for the head of a column, and in words. since: the figure from which its growth
-    is counted, for what comes before it is a time-out that does not grow. scatter_us: so much the mean of the trials
-    still depends on the moments at which heartbeats and retries happen to fall."""
+    """One figure of a measurement.
+
+    head: the column's heading. words: the description.
+    since: the figure from which growth is counted, because the time before it is a constant timeout.
+    scatter_us: the noise that remains in the mean, caused by the timing of heartbeats and retries.
+    """
 
     figure: str
     head: str
@@ -31,7 +34,7 @@ class Table(NamedTuple):
 
 TABLES: dict[str, Table] = {
     "failover": Table(
-        "the active controller, a broker too, is killed", (
+        "the active controller, which is also a broker, is killed", (
             Column("elected", "elected", "another controller elected", None, 2_000_000),
             Column("first_change", "first change", "the first change of metadata acknowledged", "elected", 200_000),
             Column("last_writable", "writable", "the last of its partitions writable again", "elected", 200_000)),
@@ -42,16 +45,16 @@ TABLES: dict[str, Table] = {
         "create"),
     "broker-crash": Table(
         "a broker is killed", (
-            Column("detected", "detected", "its death detected", None, 2_000_000),
+            Column("detected", "detected", "the crash detected", None, 2_000_000),
             Column("recovered", "writable", "the last of its partitions writable again", "detected", 20_000)),
         "recovered"),
     "controlled-shutdown": Table(
-        "a broker is asked to end", (
+        "a broker shuts down cleanly", (
             Column("moved", "moved", "its last leadership moved", None, 20_000),
             Column("ended", "ended", "ended", None, 1_000_000)),
         "ended"),
     "migration": Table(
-        "the cluster moves from ZooKeeper to KRaft; its operator loses no time", (
+        "the cluster migrates from ZooKeeper to KRaft, without pauses between steps", (
             Column("enable", "enable", "every broker is registered with the quorum", None, 1_000_000),
             Column("take-over", "take-over", "the quorum has taken over", None, 100_000),
             Column("restart", "restart", "every broker is back in KRaft mode", None, 1_000_000),
@@ -63,23 +66,23 @@ TABLES: dict[str, Table] = {
 
 
 def growth_lines(comparison: Comparison, what: str) -> list[str]:
-    """For each figure that can grow: what a thousand partitions more add, in either mode."""
+    """Return one line for each figure that can grow, with the cost of 1,000 more partitions in each mode."""
     lines = []
     for column in TABLES[what].columns:
         slopes = [growth_us(comparison, what, mode, column.figure, column.since) for mode in modes_of(what)]
         is_timeout = any(other.since == column.figure for other in TABLES[what].columns)
         if not is_timeout and None not in slopes:
             since = f", once {column.since}" if column.since else ""
-            span = comparison.order.partitions[-1] - comparison.order.partitions[0]
-            told = ", ".join(
+            span = comparison.config.partitions[-1] - comparison.config.partitions[0]
+            costs = ", ".join(
                 f"{MODE_NAMES[mode]} {_more(slope, span, column.scatter_us)}"
                 for mode, slope in zip(modes_of(what), slopes, strict=True) if slope is not None)
-            lines.append(f"1,000 partitions more{since}, until {column.words}: {told}")
+            lines.append(f"1,000 more partitions{since}, until {column.words}: {costs}")
     return lines
 
 
 def _more(us_per_partition: float, span: int, scatter_us: int) -> str:
-    """What a thousand partitions add: as many milliseconds as one adds microseconds."""
+    """Format the cost of 1,000 partitions. Microseconds per partition equal milliseconds per 1,000."""
     if abs(us_per_partition * span) < scatter_us or abs(us_per_partition) < 0.05:
-        return "nothing beyond the scatter"
+        return "no measurable change"
     return f"{us_per_partition:+,.1f} ms"

@@ -1,5 +1,4 @@
-"""Fencepost in people's own property tests: strategies, a cluster to test against, and drivers for other systems.
+"""Property testing with Fencepost: Hypothesis strategies, a simulated cluster for tests, and drivers for other systems.
 
-Users import from `fencepost.strategies` and `fencepost.testing`; the plugin is
-`fencepost.harness.property.pytest_plugin`.
+Users import from `fencepost.strategies` and `fencepost.testing`. pytest loads `pytest_plugin` by its entry point.
 """

@@ -12,30 +12,30 @@ from collections.abc import Hashable
 from hypothesis import currently_in_test_context, event, reject
 
 from fencepost.checkers.core.decision import Evidence
-from fencepost.harness.property.pytest_plugin import given
+from fencepost.harness.property.context import context
 
 
 def note_tested(subject: Hashable) -> None:
     """Count an example that has tested the subject, such as a system with a model."""
-    if given.examples is not None and currently_in_test_context():
-        given.examples.setdefault(subject, Evidence()).check("examples")
+    if context.examples is not None and currently_in_test_context():
+        context.examples.setdefault(subject, Evidence()).check("examples")
 
 
 def defer(subject: Hashable, reason: str) -> bool:
-    """Leave out an example that has not tested the subject, for that reason.
+    """Set aside an example that did not test the subject, and record the reason.
 
-    Returns False outside of Hypothesis: no other example follows, so the caller has to fail.
+    Returns False outside Hypothesis. No other example follows then, so the caller must fail.
     """
     if not currently_in_test_context():
         return False
     event(reason)
-    if given.examples is None:
+    if context.examples is None:
         reject()
     expect(subject, reason)
     return True
 
 
 def expect(subject: Hashable, reason: str) -> None:
-    """Have the pytest plugin fail the test with that reason, unless one of its examples tests the subject."""
-    if given.examples is not None and currently_in_test_context():
-        given.examples.setdefault(subject, Evidence()).leave_out(reason)
+    """Make the pytest plugin fail the test with this reason, unless one of its examples tests the subject."""
+    if context.examples is not None and currently_in_test_context():
+        context.examples.setdefault(subject, Evidence()).leave_out(reason)

@@ -1,19 +1,20 @@
-"""The pytest plugin: a `cluster` to test against, a marker that says what it is like, and two options.
+"""The pytest plugin: the `cluster` fixture, the `fencepost` marker that configures it, and two options.
 
     @pytest.mark.fencepost(mode="kraft", brokers=3, seeds=5)
     def test_nothing_is_lost(cluster):
         cluster.run().assert_valid()
 
-It registers itself when Fencepost is installed, so it imports nothing of Fencepost's before a test asks for `cluster`.
+pytest loads the plugin wherever Fencepost is installed. So it imports the simulator only when a test uses `cluster`.
 """
 
 import argparse
 from collections.abc import Generator, Hashable
-from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
+
+from fencepost.harness.property.context import context
 
 if TYPE_CHECKING:
     from fencepost.checkers.core.decision import Evidence
@@ -21,63 +22,41 @@ if TYPE_CHECKING:
 
 _MARKER = (
     "fencepost(mode='kraft', seeds=1, brokers=3, controllers=1, zookeepers=1, clients=2, duration='4s', bug=None, "
-    "properties={}, topic_config={}, profile='campaign'): what the `cluster` of a test is like; one test for each seed."
+    "properties={}, topic_config={}, profile='campaign'): configure the `cluster` fixture; one test for each seed."
 )
-#: The fixture between `cluster` and its parameters; nobody else has one of that name.
+#: The parametrised fixture behind `cluster`. Its name is unlikely to collide with a user's fixture.
 _SPEC = "fencepost_spec"
 
 
-@dataclass(slots=True)
-class CommandLine:
-    """What the command line says: the only seed, if any, and where failing runs are kept; and the test under way.
-
-    folder: where pytest was started, which the store's path begins from. test: the id that pytest gives it.
-    width: what is left of a line on the terminal for the words of a failure; None where there is none.
-    examples: while a test runs, the evidence of its Hypothesis examples, by what they test (see `property.examples`).
-    """
-
-    seed: int | None = None
-    store: Path = Path(".fencepost")
-    folder: Path = Path()
-    test: str = ""
-    width: int | None = None
-    examples: "dict[Hashable, Evidence] | None" = None
-
-
-#: For tests that no fixture reaches, such as those of a state machine.
-given = CommandLine()
-
-
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Two options in a group of their own."""
     group = parser.getgroup("fencepost", "fencepost: simulated Kafka clusters")
-    group.addoption("--fencepost-seed", type=_seed, metavar="N", help="Run the tests of clusters with this seed only.")
+    group.addoption("--fencepost-seed", type=_seed, metavar="N", help="Run cluster tests with only this seed.")
     group.addoption("--fencepost-store", default=".fencepost", metavar="DIR",
-                    help="Where the runs of failing tests are kept (default: .fencepost).")
+                    help="Where the runs of failing tests are stored (default: .fencepost).")
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Say what the marker is, and note what the command line says."""
+    """Register the marker and store the options."""
     config.addinivalue_line("markers", _MARKER)
-    given.seed, given.store = config.getoption("fencepost_seed"), Path(config.getoption("fencepost_store"))
-    given.folder = Path.cwd()
+    context.seed, context.store = config.getoption("fencepost_seed"), Path(config.getoption("fencepost_store"))
+    context.folder = Path.cwd()
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Note which test is under way: `cluster` may be that of a whole class."""
-    given.test = item.nodeid
+    """Store the id of the running test, because one `cluster` can serve a whole class."""
+    context.test = item.nodeid
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call() -> Generator[None, None, None]:
     """Fail a Hypothesis test whose examples all passed, if none of them tested anything."""
-    outer, examples = given.examples, dict[Hashable, "Evidence"]()
-    given.examples = examples
+    outer, examples = context.examples, dict[Hashable, "Evidence"]()
+    context.examples = examples
     try:
         yield
     finally:
-        given.examples = outer
+        context.examples = outer
     if examples:
         from fencepost.checkers.core.decision import VALID, decide
 
@@ -90,14 +69,14 @@ def pytest_runtest_call() -> Generator[None, None, None]:
 
 
 def pytest_sessionstart(session: pytest.Session) -> None:
-    """Note how wide the terminal is."""
+    """Store the terminal's width."""
     reporter = session.config.pluginmanager.get_plugin("terminalreporter")
     if reporter is not None and reporter.isatty:
-        given.width = session.config.get_terminal_writer().fullwidth - len("E   ")
+        context.width = session.config.get_terminal_writer().fullwidth - len("E   ")
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """One test for each seed, if it uses `cluster`. What the marker gives wrongly is told in one line."""
+    """Parametrise a test that uses `cluster` by seed. Report an invalid marker without a traceback."""
     if _SPEC not in metafunc.fixturenames:
         return
     from fencepost.harness.property.cluster.marker import specs_of
@@ -128,7 +107,7 @@ def fencepost_spec(request: pytest.FixtureRequest) -> Any:
 def cluster(fencepost_spec: Any) -> "ClusterUnderTest":
     """A simulated Kafka cluster: `cluster.run(faults=..., workload=...).assert_valid()`.
 
-    It holds nothing between two runs, so Hypothesis may call a test with it again and again.
+    It keeps no state between runs, so all examples of a Hypothesis test can share it.
     """
     from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 

@@ -1,23 +1,23 @@
-"""Keeping Hypothesis from following every line of a simulation.
+"""Turns off Hypothesis' line tracing during a simulation.
 
-Once a test has failed, Hypothesis notes each line that runs, to name those that only failing examples run. That makes a
-simulated run ten times slower, and the lines that it would name are Fencepost's own, not those of the test.
+After a test has failed, Hypothesis traces every line to report those that only failing examples run. That makes a
+simulation ten times slower, and the reported lines would be Fencepost's, not the test's.
 
-Hypothesis offers no switch for a part of a test, so its tracer is known by its name. Under a name that is not known
-here it goes on, which costs time and changes no result.
+Hypothesis has no switch for part of a test, so its tracer is recognised by name. If that name changes, tracing
+continues, which costs time but changes no result.
 """
 
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-#: How Hypothesis has called itself in `sys.monitoring`, which came with Python 3.12 and has six places for tools.
+#: The names that Hypothesis has used in `sys.monitoring` (Python 3.12 and later), which has six tool slots.
 _NAMES, _PLACES = ("hypothesis", "scrutineer"), range(6)
 
 
 @contextmanager
 def untraced() -> Iterator[None]:
-    """Hypothesis follows no line in here. Debuggers and coverage are left alone."""
+    """Suspend Hypothesis' tracer inside the block. Debuggers and coverage tools are unaffected."""
     if sys.version_info >= (3, 12):
         monitoring = sys.monitoring
         followed = {tool: monitoring.get_events(tool) for tool in _PLACES if monitoring.get_tool(tool) in _NAMES}

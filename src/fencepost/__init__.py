@@ -1,19 +1,19 @@
 """Fencepost: fault injection and consistency checking for Kafka's control plane and the data it protects.
 
-The short way in from Python::
+Run a simulation::
 
     from fencepost import RunSpec, run
 
     result = run(RunSpec(seed=7))
     print(result.verdict, result.digest)
 
-and to look at any moment of a stored run::
+Inspect any moment of a stored run::
 
     from fencepost import open_run
 
     print(open_run("store/zk-7").at("12.5s").partition("orders-0").isr)
 
-and to check a history of any system::
+Check a history of any system::
 
     from fencepost import check_history
 

@@ -1,4 +1,4 @@
-"""Property tests: of a system of one's own, which clients drive, and of a simulated cluster as a state machine.
+"""Property tests for your own system, and for a simulated Kafka cluster as a state machine.
 
     from hypothesis import given, strategies as st
     from fencepost.testing import System, exercise, plans
@@ -7,7 +7,7 @@
     def test_linearizable(plan):
         exercise(Store(), plan).assert_linearizable("kv")
 
-`Store` is a `System`: it says how to start, stop and invoke. For the cluster see `ClusterMachine`.
+`Store` is a `System`, which defines `start`, `stop` and `invoke`. For Kafka, see `ClusterMachine`.
 """
 
 from fencepost.harness.property.systems.exercise import exercise

@@ -10,8 +10,8 @@ from command_line import Command, in_process
 from power_loss import POWER_LOSS, SMALL_SPEC
 
 from fencepost.harness.compare import plot
-from fencepost.harness.property import pytest_plugin
 from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterRun
+from fencepost.harness.property.context import context
 from fencepost.harness.runs import run as runs
 from fencepost.harness.search import campaign as campaigns
 from fencepost.harness.search.campaign import Campaign, CampaignConfig
@@ -86,7 +86,7 @@ def test_a_comparison_whose_plot_cannot_be_written_is_told(
 
 @pytest.mark.usefixtures("full_disk")
 def test_a_failing_test_tells_what_broke(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    monkeypatch.setattr(pytest_plugin.given, "store", tmp_path / "kept")
+    monkeypatch.setattr(context, "store", tmp_path / "kept")
     trial = ClusterRun(runs.run(SMALL_SPEC), "test_kafka.py::test_power")
     with pytest.raises(ClusterFailure) as caught:
         trial.assert_valid()

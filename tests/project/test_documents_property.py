@@ -53,10 +53,10 @@ def test_the_readmes_property_test_fails_with_the_bug(tmp_path: Path) -> None:
     replay = re.search(r"fencepost replay (\S+)", output)
     assert replay is not None
     shown = page[found.end():].partition("    ClusterFailure")[2].partition("\n\n")[0]
-    told = without_figures(output)
+    printed = without_figures(output)
     lines = f"ClusterFailure{shown}".splitlines()
     for line in lines if SHRINKS else [line for line in lines if "Fault(" not in line]:
-        assert without_figures(line.partition("...")[0]).strip() in told
+        assert without_figures(line.partition("...")[0]).strip() in printed
     assert replay[0] in shown
     assert (tmp_path / replay[1] / "spec.json").is_file()
 
@@ -85,12 +85,12 @@ def test_the_counter_of_the_how_to_loses_an_update(tmp_path: Path) -> None:
 
 
 @pytest.mark.soak
-def test_the_counter_of_the_how_to_can_be_mended_as_it_says(tmp_path: Path) -> None:
+def test_the_how_tos_fix_for_the_counter_works(tmp_path: Path) -> None:
     counter, _ = python_files(HOW_TO / "own-system.md")
-    mend = "self.value += argument"
-    assert f"`{mend}` fixes the bug" in words((HOW_TO / "own-system.md").read_text(encoding="utf-8"))
-    mended = counter.replace("self.value = seen + argument", mend).replace("max_examples=1000", "max_examples=100")
-    code, output = paste(tmp_path, mended)
+    fix = "self.value += argument"
+    assert f"`{fix}` fixes the bug" in words((HOW_TO / "own-system.md").read_text(encoding="utf-8"))
+    fixed = counter.replace("self.value = seen + argument", fix).replace("max_examples=1000", "max_examples=100")
+    code, output = paste(tmp_path, fixed)
     assert (code, "1 passed" in output) == (0, True), output
 
 

@@ -1,4 +1,4 @@
-"""A stored run in which a zombie controller's orders are obeyed: it was paused while another one took its place."""
+"""A stored run in which a zombie controller's requests are accepted. It was replaced during a pause."""
 
 from pathlib import Path
 from typing import Any

@@ -1,4 +1,4 @@
-"""`fencepost compare`: what ZooKeeper and KRaft cost on the same cluster."""
+"""`fencepost compare`: benchmark the same cluster with ZooKeeper and with KRaft."""
 
 from pathlib import Path
 
@@ -9,13 +9,13 @@ from fencepost.harness.cli.values import IntRange, Name
 from fencepost.histories.errors import EXIT_VALID, StoreError
 from fencepost.histories.suggestions import did_you_mean
 
-#: The names in the order in which they are told; `fencepost.harness.compare.measurements` says what they are.
+#: The measurements, in the order in which they are printed (see `fencepost.harness.compare.measurements`).
 WHAT = ("failover", "topic-create", "broker-crash", "controlled-shutdown", "migration")
 MOST_PARTITIONS = 1_000_000
 
 
 def _partitions(context: click.Context, parameter: click.Parameter, value: str) -> tuple[int, ...]:
-    """Numbers with commas between, ascending, each once."""
+    """Parse comma-separated numbers. Return them sorted and without duplicates."""
     counts = []
     for text in value.split(","):
         number = text.strip()
@@ -27,7 +27,7 @@ def _partitions(context: click.Context, parameter: click.Parameter, value: str) 
 
 
 def _what(context: click.Context, parameter: click.Parameter, value: str) -> tuple[str, ...]:
-    """Names of measurements with commas between."""
+    """Parse comma-separated names of measurements."""
     names = [text.strip() for text in value.split(",")]
     for name in names:
         if name not in WHAT:
@@ -35,19 +35,19 @@ def _what(context: click.Context, parameter: click.Parameter, value: str) -> tup
     return tuple(name for name in WHAT if name in names)
 
 
-@click.command(short_help="Measure what ZooKeeper and KRaft cost.")
+@click.command(short_help="Compare the failover times of ZooKeeper and KRaft.")
 @click.option("--partitions", callback=_partitions, default="10,100,1000,10000", show_default=True,
-              help="How many partitions the cluster has, one after the other.")
+              help="The cluster sizes to measure, in partitions.")
 @click.option("--what", type=Name("name,...", lambda _: WHAT, WHAT[0], many=True), callback=_what,
-              default=",".join(WHAT), show_default=True, help="What is measured.")
-@click.option("--seed", type=IntRange(0, 7), default=0, show_default=True, help="Of the cluster's random draws.")
-@click.option("--jobs", type=IntRange(1, 4), help="How many processes.  [default: one a processor]")
+              default=",".join(WHAT), show_default=True, help="The measurements to make.")
+@click.option("--seed", type=IntRange(0, 7), default=0, show_default=True, help="The simulation's random seed.")
+@click.option("--jobs", type=IntRange(1, 4), help="Worker processes.  [default: one per CPU]")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
-@click.option("--plot", type=path_type(), help="Draw the figures into a .png or .svg file.")
+@click.option("--plot", type=path_type(), help="Plot the results to a .png or .svg file.")
 def compare(
     partitions: tuple[int, ...], what: tuple[str, ...], seed: int, jobs: int | None, as_json: bool, plot: Path | None,
 ) -> int:
-    """Measure what ZooKeeper and KRaft cost: the same cluster in both modes, in virtual time."""
+    """Compare the failover, shutdown and admin times of ZooKeeper and KRaft on the same cluster, in virtual time."""
     from fencepost.harness.cli.commands import compare_output
     from fencepost.harness.compare import comparison as comparisons
     from fencepost.harness.compare import plot as plots
@@ -57,9 +57,9 @@ def compare(
 
     if plot is not None:
         plots.check_plot(plot)
-    order = comparisons.Order(partitions, what, seed, jobs or available_cpus())
+    config = comparisons.ComparisonConfig(partitions, what, seed, jobs or available_cpus())
     with Progress() as watch:
-        done = comparisons.compare(order, compare_output.telling(watch, order))
+        done = comparisons.compare(config, compare_output.progress_callback(watch, config))
     unstored = []
     if plot is not None:
         try:

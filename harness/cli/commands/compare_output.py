@@ -1,4 +1,4 @@
-"""What a comparison shows: how far it is, then a table and bars for each measurement, and what it assumed."""
+"""The output of `fencepost compare`: progress, a table and bars for each measurement, and the assumptions."""
 
 from collections.abc import Callable
 from dataclasses import asdict
@@ -7,7 +7,7 @@ from typing import Any
 
 from fencepost.harness.compare import assumptions
 from fencepost.harness.compare.benchmark import modes_of
-from fencepost.harness.compare.comparison import Comparison, Order
+from fencepost.harness.compare.comparison import Comparison, ComparisonConfig
 from fencepost.harness.compare.published import CLAIMS, growth_us
 from fencepost.harness.compare.tables import MODE_NAMES, TABLES, growth_lines
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -19,9 +19,9 @@ from fencepost.histories.durations import clock, measured_duration
 BAR = 50
 
 
-def telling(watch: ProgressListener, order: Order) -> Callable[[Comparison], None]:
-    """What to call after every measurement."""
-    watch.begin("measuring", "partitions", Comparison(order).work()[1])
+def progress_callback(watch: ProgressListener, config: ComparisonConfig) -> Callable[[Comparison], None]:
+    """Start the progress display, and return the callback that updates it."""
+    watch.begin("measuring", "partitions", Comparison(config).work()[1])
     return lambda comparison: watch.at(comparison.work()[0])
 
 
@@ -29,9 +29,9 @@ def telling(watch: ProgressListener, order: Order) -> Callable[[Comparison], Non
 
 
 def print_comparison(comparison: Comparison, plot: Path | None) -> None:
-    """The whole comparison in words, tables and bars."""
+    """Print the comparison as text."""
     page = Printer()
-    for what in comparison.order.what:
+    for what in comparison.config.what:
         _print_measurement(page, comparison, what)
     page.line("assumed", style="bold")
     for assumption in assumptions.listed():
@@ -39,7 +39,7 @@ def print_comparison(comparison: Comparison, plot: Path | None) -> None:
     if plot is not None:
         page.listed("plot", [str(plot)])
     page.line(f"measured in {clock(comparison.ended - comparison.started)} of wall-clock time, seed "
-              f"{comparison.order.seed}")
+              f"{comparison.config.seed}")
 
 
 def _print_measurement(page: Printer, comparison: Comparison, what: str) -> None:
@@ -48,7 +48,7 @@ def _print_measurement(page: Printer, comparison: Comparison, what: str) -> None
     rows = [
         [f"{partitions:,}", MODE_NAMES[mode],
          *(measured_duration(comparison.figures(what, mode, partitions)[column.figure]) for column in table.columns)]
-        for partitions in comparison.order.partitions for mode in modes_of(what)]
+        for partitions in comparison.config.partitions for mode in modes_of(what)]
     page.line()
     page.table(["partitions", "mode", *(column.head for column in table.columns)], rows, indent=2)
     page.line()
@@ -66,14 +66,14 @@ def _print_measurement(page: Printer, comparison: Comparison, what: str) -> None
 
 
 def bars(comparison: Comparison, what: str, page: Printer) -> list[str]:
-    """The headline figure as bars of one scale."""
+    """Return a bar chart of the measurement's main figure."""
     headline = TABLES[what].headline
     values = [
         (partitions, mode, comparison.figures(what, mode, partitions)[headline])
-        for partitions in comparison.order.partitions for mode in modes_of(what)]
+        for partitions in comparison.config.partitions for mode in modes_of(what)]
     longest = max(value for _, _, value in values) or 1
-    width = max(len(f"{partitions:,}") for partitions in comparison.order.partitions)
-    # Beside a bar stand the number of partitions, the mode and the figure.
+    width = max(len(f"{partitions:,}") for partitions in comparison.config.partitions)
+    # Leave room for the number of partitions, the mode and the value.
     room = BAR if page.width is None else min(BAR, page.width - width - 24)
     return [
         f"{f'{partitions:,}' if mode == modes_of(what)[0] else '':>{width}} {MODE_NAMES[mode]:<9} "
@@ -85,10 +85,10 @@ def bars(comparison: Comparison, what: str, page: Printer) -> list[str]:
 
 
 def comparison_data(comparison: Comparison) -> dict[str, Any]:
-    """The comparison as plain data; all but `wall_seconds` is a function of the order."""
-    order = comparison.order
+    """Return the comparison as JSON data. Everything except `wall_seconds` is deterministic."""
+    config = comparison.config
     return {
-        "seed": order.seed, "partitions": list(order.partitions), "what": list(order.what),
+        "seed": config.seed, "partitions": list(config.partitions), "what": list(config.what),
         "assumed": [asdict(assumption) for assumption in assumptions.listed()],
         "measured": [
             {"what": each.what, "mode": each.mode, "partitions": each.partitions, "figures_us": each.figures_us,
@@ -97,14 +97,13 @@ def comparison_data(comparison: Comparison) -> dict[str, Any]:
         "growth": [
             {"what": what, "mode": mode, "figure": column.figure, "since": column.since,
              "us_per_partition": growth_us(comparison, what, mode, column.figure, column.since)}
-            for what in order.what for mode in modes_of(what) for column in TABLES[what].columns],
+            for what in config.what for mode in modes_of(what) for column in TABLES[what].columns],
         "published": [
             {"what": claim.what, "says": claim.says, "source": claim.source, "here": claim.here(comparison)}
-            for claim in CLAIMS if claim.what in order.what],
+            for claim in CLAIMS if claim.what in config.what],
         "wall_seconds": round(comparison.ended - comparison.started, 3),
     }
 
 
 def print_json(comparison: Comparison) -> None:
-    """One JSON object on standard output."""
     output.print_json(comparison_data(comparison))

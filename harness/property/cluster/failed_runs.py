@@ -1,8 +1,7 @@
-"""Where the failing runs of tests are kept: each test has a directory of its own, so that a replay line replays the run
-that it was printed for.
+"""Stores the failing runs of tests. Each test has its own directory, so a printed replay command replays the right run.
 
-A test that runs again in a later session replaces what it kept. So does each smaller example that Hypothesis finds.
-What one test keeps besides (a second failure, another attempt) gets a number.
+A later pytest session replaces the test's run, and so does each smaller example that Hypothesis finds. Further runs of
+one test, such as a second failure, get numbered directories.
 """
 
 import re
@@ -13,49 +12,49 @@ from typing import Any
 from hypothesis import currently_in_test_context
 from hypothesis.control import current_build_context
 
-from fencepost.harness.property.pytest_plugin import given
+from fencepost.harness.property.context import context
 from fencepost.harness.report.writing import report_failure
 from fencepost.harness.runs.run import RunResult, report, store_run
 
-#: Longer names are cut; a number tells those apart that are then the same.
+#: Longer directory names are truncated. Names that then collide get a number.
 _LONGEST = 120
 
 
-def keep(result: RunResult, test: str) -> Path:
-    """Store a run of a test. Returns its directory, as `fencepost replay` takes it where pytest was started.
+def store_failed_run(result: RunResult, test: str) -> Path:
+    """Store a test's run. Return its directory, relative to where pytest was started.
 
     test: pytest's id, such as `tests/test_orders.py::TestOrders::test_one[seed0]`. Raises StoreError.
     """
-    number = _present.number(test, result.digest)
+    number = _current.number(test, result.digest)
     owner = test if number == 1 else f"{test} run {number}"
-    directory = store_run(result, given.folder / given.store, name=_name(owner), test=owner)
-    if _present.is_told:
+    directory = store_run(result, context.folder / context.store, name=_name(owner), test=owner)
+    if _current.is_shown:
         report_failure(result, report(result))
-    return given.store / directory.name
+    return context.store / directory.name
 
 
 def _name(owner: str) -> str:
-    """The module, the class if any, the test and its parameters, as a directory's name."""
+    """Return a directory name made of the test's module, class, name and parameters."""
     path, _, rest = owner.partition("::")
     module = path.rpartition("/")[2].removesuffix(".py")
     return re.sub(r"[^A-Za-z0-9_.]+", "-", f"{module}-{rest}")[:_LONGEST].strip("-.") or "test"
 
 
 @dataclass(slots=True)
-class _Present:
-    """The test under way: which runs it has kept that nothing may replace, by their digests, and in which example."""
+class _CurrentTest:
+    """The running test, its current Hypothesis example, and the digests of its runs that must not be replaced."""
 
     test: str = ""
     example: Any = None
     digests: list[str] = field(default_factory=list)
 
     @property
-    def is_told(self) -> bool:
-        """Whether anybody will read of this run: of Hypothesis' examples only the final ones."""
+    def is_shown(self) -> bool:
+        """Whether the user will see this run. Hypothesis shows only its final examples."""
         return self.example is None or _is_final(self.example)
 
     def number(self, test: str, digest: str) -> int:
-        """The how-manieth run of the test this is. Of Hypothesis' examples only the final ones are told to anybody."""
+        """Return the run's number within its test, from 1. A new example starts again, unless both are final."""
         example = current_build_context() if currently_in_test_context() else None
         is_next = example is not self.example and not (_is_final(example) and _is_final(self.example))
         if test != self.test or is_next:
@@ -70,4 +69,4 @@ def _is_final(example: Any) -> bool:
     return example is not None and example.is_final
 
 
-_present = _Present()
+_current = _CurrentTest()

@@ -1,6 +1,6 @@
-"""A simulated cluster to test against: run it with faults and operations, and assert that no rule was broken.
+"""The object behind the `cluster` fixture: it runs a simulated cluster and asserts that no rule was violated.
 
-A run that fails is stored before the assertion is raised, so that the replay line in its message works.
+A failing run is stored before the assertion is raised, so that the replay command in the message works.
 """
 
 from collections.abc import Iterable, Mapping
@@ -11,12 +11,12 @@ from typing import Any
 from fencepost.checkers.core.findings import VALID
 from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
 from fencepost.harness.analysis.skips import skip_line
-from fencepost.harness.property.cluster.failed_runs import keep
+from fencepost.harness.property.cluster.failed_runs import store_failed_run
 from fencepost.harness.property.cluster.given_faults import Faults, check_written, read_faults
 from fencepost.harness.property.cluster.given_operations import check_fields
 from fencepost.harness.property.cluster.marker import read_properties
+from fencepost.harness.property.context import context
 from fencepost.harness.property.examples import defer, note_tested
-from fencepost.harness.property.pytest_plugin import given
 from fencepost.harness.property.strategies.faults import GeneratedFaults
 from fencepost.harness.property.strategies.operations import framed
 from fencepost.harness.property.untraced import untraced
@@ -29,22 +29,22 @@ from fencepost.histories.recorder import event_line
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.schedule.reading import fault_from_data
 
-#: How many faults, operations and events an assertion shows, and how much of a line.
+#: The maximum number of faults and of events in an error message, and the maximum length of their lines.
 _SHOWN, _LINE = 8, 200
-#: What the examples of a Hypothesis test have to test together.
+#: The subject that at least one example of a Hypothesis test must test.
 _FAULTS = "faults"
 
 
 class ClusterFailure(AssertionError):
-    """A run that is not valid: the verdict, the rules broken, what led to it, and the line that replays it."""
+    """A run is not valid. The message has the verdict, the violated rules, the causes and the replay command."""
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterRun:
-    """One run of a cluster under test, judged.
+    """One checked run of a cluster under test.
 
-    result: all that the run gave. test: whose run it is; it is kept under that name if it fails.
-    expects_faults: its schedule was generated, so a test needs an example in which it is not empty.
+    result: the full result. test: the test's id, under which a failing run is stored.
+    expects_faults: the schedule was generated, so the test needs an example in which it is not empty.
     """
 
     result: RunResult
@@ -63,14 +63,14 @@ class ClusterRun:
 
     @property
     def rules(self) -> list[str]:
-        """The rules that were broken, each once."""
+        """The violated rules, without duplicates."""
         broken = (violation.rule for one in self.result.results for violation in one.violations)
         return list(dict.fromkeys(broken))
 
     def assert_valid(self) -> "ClusterRun":
-        """Raise ClusterFailure unless the verdict is `valid`; `unknown` is no pass.
+        """Raise ClusterFailure unless the verdict is `valid`. The verdict `unknown` also fails.
 
-        A Hypothesis example in which no generated fault was injected is left out. The test fails if all are.
+        A Hypothesis example in which no generated fault was injected is set aside. The test fails if all examples are.
         """
         __tracebackhide__ = True
         only_skipped = self.result.evidence.reasons == [NO_FAULT_INJECTED] and not self.rules
@@ -94,25 +94,24 @@ class ClusterRun:
         """Store the run, and return the command that replays it. Raises StoreError."""
         from fencepost.harness.terminal.output import replay_line
 
-        return replay_line(str(keep(self.result, self.test)))
+        return replay_line(str(store_failed_run(self.result, self.test)))
 
     def replay(self) -> tuple[str, bool]:
-        """Store the run, and return the command that replays it and True; or why it could not be stored, and False."""
+        """Store the run. Return (the replay command, True), or (the error message, False)."""
         try:
             return self.kept(), True
         except StoreError as error:
             return str(error).replace("--store", "--fencepost-store"), False
 
     def _words(self) -> str:
-        """What the assertion says: as `fencepost run` prints it, with what was done to the cluster."""
-        from fencepost.harness.property.pytest_plugin import given
+        """Return the error message: the output of `fencepost run`, plus the violation's events and the faults."""
         from fencepost.harness.terminal.output import print_replay_lines, print_report_line, print_verdict
         from fencepost.harness.text.printer import Printer
 
         spec, data = self.result.spec, report(self.result)
         replay, is_stored = self.replay()
         text = StringIO()
-        page = Printer(text, given.width)
+        page = Printer(text, context.width)
         print_verdict(page, data)
         if not data["violations"]:
             page.listed("skipped", [skip_line(skip) for skip in data["skipped"][:_SHOWN]], 2)
@@ -127,23 +126,23 @@ class ClusterRun:
             print_replay_lines(page, replay, bool(data["violations"]))
             if self.result.run_directory is not None:
                 name = self.result.run_directory.name
-                print_report_line(page, self.result.run_directory, shown=given.store / name)
+                print_report_line(page, self.result.run_directory, shown=context.store / name)
         else:
             page.line(f"  {replay}")
         return text.getvalue().rstrip()
 
 
 class ClusterUnderTest:
-    """A simulated cluster that a test runs as often as it likes; each run starts from nothing.
+    """A simulated cluster that a test can run any number of times. Each run starts with a new cluster.
 
-    spec: what every run has in common.
+    spec: the settings that all runs share.
     """
 
     def __init__(self, spec: RunSpec) -> None:
         self.spec = spec
 
     def __repr__(self) -> str:
-        """As Hypothesis shows it beside what it drew."""
+        """The text that Hypothesis prints next to an example."""
         return f"<{_test_name()}: a cluster in {self.spec.mode} mode, {count(self.spec.shape.brokers, 'broker')}>"
 
     def run(
@@ -151,13 +150,13 @@ class ClusterUnderTest:
         workload: Iterable[dict[str, Any]] | None = None, *, seed: int | None = None, shape: Shape | None = None,
         properties: Mapping[str, Any] | None = None,
     ) -> ClusterRun:
-        """Run the cluster and judge its history.
+        """Run the cluster and check its history.
 
-        faults: `Fault`s, or dicts as in schedule files; None: generated from the seed. The verdict is `unknown` if a
-            hand-written fault cannot be injected.
-        workload: the clients' operations; topics are created before, and everything is read at the end. None: drawn.
-        seed, shape, properties: instead of those that the marker gives.
-        Raises InputError, in one line, for what cannot be run, such as a fault that `fencepost run` refuses.
+        faults: `Fault`s, or dicts as in schedule files; None generates them from the seed. The verdict is `unknown` if
+        a hand-written fault cannot be injected.
+        workload: the clients' operations; None generates them. Topic creation and final reads are added.
+        seed, shape, properties: override the marker's values.
+        Raises InputError for invalid input, such as a fault that `fencepost run` rejects.
         """
         spec = replace(
             self.spec, seed=self.spec.seed if seed is None else seed, shape=shape or self.spec.shape,
@@ -169,17 +168,17 @@ class ClusterUnderTest:
         if spec.workload is not None:
             check_fields(spec.workload, _test_name())
             spec = replace(spec, workload=framed(spec.workload, spec))
-        test = given.test if seed is None else f"{given.test} seed{seed}"
-        return try_out(spec, test, isinstance(faults, GeneratedFaults))
+        test = context.test if seed is None else f"{context.test} seed{seed}"
+        return run_for_test(spec, test, isinstance(faults, GeneratedFaults))
 
 
 def _test_name() -> str:
-    """The test under way, without its module."""
-    return given.test.partition("::")[2] or "cluster"
+    """Return the running test's name, without its module."""
+    return context.test.partition("::")[2] or "cluster"
 
 
-def try_out(spec: RunSpec, test: str, expects_faults: bool = False) -> ClusterRun:
-    """Run a spec, without Hypothesis following every line."""
+def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False) -> ClusterRun:
+    """Run a spec with Hypothesis' line tracing turned off."""
     with untraced():
         return ClusterRun(run(spec), test, expects_faults)
 

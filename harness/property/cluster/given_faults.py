@@ -1,4 +1,4 @@
-"""The faults that a test passes to a cluster, read by the same rules as a schedule file on the command line."""
+"""Reads the faults that a test passes to a cluster, with the same rules as for a schedule file."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
@@ -15,9 +15,9 @@ Faults = Iterable[Fault | Mapping[str, Any]] | Mapping[str, Any]
 
 
 def read_faults(faults: Faults, mode: str, where: str) -> list[dict[str, Any]]:
-    """The faults as a spec stores them. Those that were not generated are `asked`: the run needs each of them.
+    """Return the faults in the format of a spec. Hand-written ones are marked `asked`: they must be injected.
 
-    Raises InputError, in one line, for a fault that cannot be read.
+    Raises InputError for a fault that cannot be read.
     """
     if isinstance(faults, Mapping) and isinstance(faults.get("faults"), list):
         mode_for(dict(faults), mode, where)
@@ -30,7 +30,7 @@ def read_faults(faults: Faults, mode: str, where: str) -> list[dict[str, Any]]:
 
 
 def check_written(spec: RunSpec, where: str) -> None:
-    """Raise InputError, in one line, for a spec that `fencepost run` would refuse."""
+    """Raise InputError for a spec that `fencepost run` would reject."""
     try:
         check_spec(spec, where, hand_written=True)
     except InputError as error:

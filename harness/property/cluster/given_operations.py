@@ -1,4 +1,4 @@
-"""The operations that a test passes to a cluster. A field that no client reads is a mistake in the test."""
+"""Validates the operations that a test passes to a cluster. An unknown field is a mistake in the test."""
 
 from collections.abc import Sequence
 from difflib import get_close_matches
@@ -21,5 +21,5 @@ def check_fields(workload: Sequence[dict[str, Any]], where: str) -> None:
         for name in operation:
             if name not in _FIELDS:
                 close = get_close_matches(str(name), _FIELDS, 1)
-                advice = f"did you mean {close[0]}?" if close else "take it out"
+                advice = f"did you mean {close[0]}?" if close else "remove it"
                 raise InputError(f"{where}: operation {index}: unknown field {name!r:.60}; {advice}")

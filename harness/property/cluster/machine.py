@@ -1,4 +1,4 @@
-"""A simulated cluster as a state machine: Hypothesis draws the steps, users add rules and assertions of their own.
+"""A simulated cluster as a Hypothesis state machine, to which users add their own rules and invariants.
 
     from hypothesis.stateful import invariant
     from fencepost.testing import ClusterMachine
@@ -12,13 +12,12 @@
 
     TestOrders = Orders.TestCase
 
-Its rules produce, poll, commit, strike with a fault and wait. Each step takes ten milliseconds of virtual time, so that
-an operation is under way while the next begins; `wait` lets more pass. When the steps are over, everything is healed,
-and Fencepost's own checkers judge what happened.
+The built-in rules produce, poll, commit, inject a fault and wait. Each step takes 10 ms of virtual time, so operations
+overlap; `wait` takes longer. After the last step all faults are healed, and Fencepost's checkers check the history.
 
-Steps are only written down. A rule or an invariant that looks at the cluster has the run up to that moment carried out,
-from the beginning if there are new steps; what is judged in the end is one run of all steps. So what was seen is what
-the run directory of a failure replays.
+A step is only recorded. When a rule or an invariant inspects the cluster, the simulation runs up to that time, from the
+start if there are new steps. The final check is of one run with all steps. So a stored failure replays exactly what the
+rules saw.
 """
 
 import sys
@@ -31,11 +30,11 @@ from hypothesis import strategies as st
 from hypothesis.errors import HypothesisException
 from hypothesis.stateful import RuleBasedStateMachine, rule
 
-from fencepost.harness.property import pytest_plugin
-from fencepost.harness.property.cluster.fixture import ClusterRun, try_out
+from fencepost.harness.property.cluster.fixture import ClusterRun, run_for_test
 from fencepost.harness.property.cluster.given_faults import check_written, read_faults
 from fencepost.harness.property.cluster.given_operations import check_fields
 from fencepost.harness.property.cluster.marker import OPTIONS, specs_of
+from fencepost.harness.property.context import context
 from fencepost.harness.property.defaults import BEGIN_US, DURATION, SHAPE, TOPICS, partition_names
 from fencepost.harness.property.examples import expect, note_tested
 from fencepost.harness.property.strategies.faults import fault_at, later
@@ -50,16 +49,16 @@ from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.schedule.reading import fault_from_data
 
-#: Each step takes so long; a run has at least so many microseconds in which steps may fall.
+#: The duration of one step, and the minimum length of the fault period.
 STEP_US, _SHORTEST_US = 10_000, 2_000_000
-#: Topics are created at this time, whatever follows.
+#: Topics are always created at this time, so that later steps cannot change the past.
 _CREATED_US = 150_000
-#: No step comes after this: a run up to a moment heals later, and so is not healed at that moment.
+#: The heal time of a partial run. It is later than any step, so that inspecting the cluster never heals it.
 _FAR_US = 24 * 3_600_000_000
 
 
 def _by_machine(strategy: Callable[["ClusterMachine"], st.SearchStrategy[Any]]) -> st.SearchStrategy[Any]:
-    """A strategy that depends on the attributes of the machine that draws."""
+    """Return a strategy that depends on the attributes of the running machine."""
     return st.runner().flatmap(strategy)
 
 
@@ -70,14 +69,14 @@ _FAULTS = _by_machine(lambda machine: fault_at(
 
 
 class ClusterMachine(RuleBasedStateMachine):
-    """Extend it with rules and invariants (see `hypothesis.stateful`), and have pytest collect its `TestCase`.
+    """Subclass it, add rules and invariants (see `hypothesis.stateful`), and let pytest collect its `TestCase`.
 
-    mode, brokers, controllers, zookeepers, clients, bug, properties, topic_config, profile: as for the marker
-    `fencepost`. seed: of everything that is not drawn; `--fencepost-seed` comes first.
-    topics: those that there are, with two partitions each. kinds: of the faults that are drawn; None: all.
-    A rule that is not wanted is set to None.
+    mode, brokers, controllers, zookeepers, clients, bug, properties, topic_config, profile: as for the `fencepost`
+    marker.
+    seed: the seed of all choices that Hypothesis does not make; `--fencepost-seed` overrides it.
+    topics: the topics, each with two partitions. kinds: the kinds of fault to generate; None for all.
 
-    Raises InputError, in one line, for an attribute that cannot be.
+    Set a rule to None to remove it. Raises InputError for an invalid attribute.
     """
 
     mode: str = "kraft"
@@ -95,15 +94,15 @@ class ClusterMachine(RuleBasedStateMachine):
 
     def __init__(self) -> None:
         super().__init__()
-        #: What was being handled when this machine was made; anything else in `teardown` is a rule's failure.
+        #: The exception that was being handled at construction. Any other one in `teardown` comes from a rule.
         self._before = sys.exception()
         given = {name: getattr(self, name) for name in OPTIONS if name not in ("seeds", "duration")}
-        seed = self.seed if pytest_plugin.given.seed is None else pytest_plugin.given.seed
+        seed = self.seed if context.seed is None else context.seed
         (self._base,) = specs_of({**given, "seeds": (seed,)}, None, type(self).__name__)
         self._now_us = BEGIN_US
         self._faults: list[dict[str, Any]] = []
         self._operations: list[dict[str, Any]] = []
-        self._seen: Execution | None = None
+        self._execution: Execution | None = None
         #: The cluster is not healed before the last fault has begun.
         self._last_fault_us = 0
         name = type(self).__name__
@@ -117,19 +116,19 @@ class ClusterMachine(RuleBasedStateMachine):
         self, client: int = 0, partition: str = TOPICS[0] + "-0", count: int = 1, acks: int = -1,
         idempotent: bool = False,
     ) -> None:
-        """A client writes so many records to a partition. acks: -1 (all), 1 or 0."""
+        """A client writes `count` records to a partition. acks: -1 (all), 1 or 0."""
         topic, _, index = partition.rpartition("-")
         self.operate("produce", client, topic=topic, partition=int(index), count=count, acks=acks,
                      idempotent=idempotent and acks == -1)
 
     @rule(client=_CLIENTS)
     def poll(self, client: int = 0) -> None:
-        """A client reads on in its group, which it joins if it has not."""
+        """A client polls, after joining its group if necessary."""
         self.operate("poll", client, **{**membership(client), "topics": list(self.topics)})
 
     @rule(client=_CLIENTS)
     def commit(self, client: int = 0) -> None:
-        """A client commits as far as it has read; it does nothing if it has read nothing."""
+        """A client commits its position. It does nothing if it has not read anything."""
         self.operate("commit-offsets", client, **{**membership(client), "topics": list(self.topics)})
 
     @rule(fault=_FAULTS)
@@ -152,11 +151,11 @@ class ClusterMachine(RuleBasedStateMachine):
 
     @rule(milliseconds=st.sampled_from([100, 300, 1_000]))
     def wait(self, milliseconds: int) -> None:
-        """Virtual time passes."""
+        """Let virtual time pass."""
         self._now_us += milliseconds * 1_000
 
     def operate(self, f: str, client: int = 0, **fields: Any) -> None:
-        """A client does an operation, as a workload in `spec.json` holds it. Raises InputError for one that is not."""
+        """Start any operation, with the fields of a workload in `spec.json`. Raises InputError if it is invalid."""
         operation = {"at_us": self._now_us, "client": client, "f": f, **fields}
         check_workload([operation], self.clients, type(self).__name__)
         check_fields([operation], type(self).__name__)
@@ -164,10 +163,10 @@ class ClusterMachine(RuleBasedStateMachine):
 
     def _step(self, steps: list[dict[str, Any]], step: dict[str, Any]) -> None:
         steps.append(step)
-        self._seen = None
+        self._execution = None
         self._now_us += STEP_US
 
-    # --- looking --------------------------------------------------------------------------------------------------
+    # --- inspection -----------------------------------------------------------------------------------------------
 
     @property
     def now_us(self) -> int:
@@ -176,44 +175,44 @@ class ClusterMachine(RuleBasedStateMachine):
 
     @property
     def cluster(self) -> SimulatedCluster:
-        """The cluster at this moment, to be looked at (`leaders_of`, `roles`, `describe`) and changed by steps only."""
-        return self._look().cluster
+        """The cluster at this moment. Inspect it (`leaders_of`, `roles`, `describe`), but change it only by steps."""
+        return self._simulation().cluster
 
     @property
     def events(self) -> tuple[Event, ...]:
         """The history up to this moment."""
-        return tuple(self._look().recorder.events)
+        return tuple(self._simulation().recorder.events)
 
     def answers(self, f: str | None = None) -> list[Event]:
-        """How the clients' operations (of this function) have ended up to this moment: `ok`, `fail` or `info`."""
+        """Return the completions (`ok`, `fail` or `info`) so far, of all operations or only of the function `f`."""
         return [event for event in self.events if event.type in COMPLETIONS and f in (None, event.f)]
 
-    def _look(self) -> Execution:
-        """The run as far as it is; carried out anew if there are new steps."""
+    def _simulation(self) -> Execution:
+        """Return the simulation at the current time. It restarts if there are new steps."""
         with untraced():
-            if self._seen is None:
-                self._seen = Execution(self._spec(_FAR_US))
-            self._seen.run_until(self._now_us)
-        return self._seen
+            if self._execution is None:
+                self._execution = Execution(self._spec(_FAR_US))
+            self._execution.run_until(self._now_us)
+        return self._execution
 
     # --- the end --------------------------------------------------------------------------------------------------
 
     def teardown(self) -> None:
-        """Heal everything and judge what happened. Raises ClusterFailure unless it is valid.
+        """Heal all faults and check the history. Raises ClusterFailure unless it is valid.
 
-        When a rule or an invariant has failed, its error is left as it is and told how to replay the run.
+        If a rule or an invariant has already failed, only add the replay command to that error.
         """
         note_tested(type(self).__name__)
         failure = sys.exception()
         if failure is self._before:
             self._run().assert_valid()
         elif isinstance(failure, Exception) and not isinstance(failure, HypothesisException):
-            failure.add_note(f"The run up to here, healed: {self._run().replay()[0]}")
+            failure.add_note(f"To replay the steps up to this failure: {self._run().replay()[0]}")
 
     def _run(self) -> ClusterRun:
         spec = self._spec(max(self._now_us, self._last_fault_us + STEP_US, _SHORTEST_US))
-        test = pytest_plugin.given.test.removesuffix("::runTest") or type(self).__module__
-        return try_out(spec, f"{test}::{type(self).__name__}[seed{spec.seed}]", callable(self.inject))
+        test = context.test.removesuffix("::runTest") or type(self).__module__
+        return run_for_test(spec, f"{test}::{type(self).__name__}[seed{spec.seed}]", callable(self.inject))
 
     def _spec(self, heal_us: int) -> RunSpec:
         spec = replace(self._base, duration_us=heal_us, faults=list(self._faults))

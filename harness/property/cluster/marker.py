@@ -1,4 +1,4 @@
-"""From the arguments of `@pytest.mark.fencepost` to specs, one for each seed."""
+"""Converts the arguments of `@pytest.mark.fencepost` into specs, one for each seed."""
 
 import warnings
 from collections.abc import Iterable, Mapping
@@ -15,7 +15,7 @@ from fencepost.model.configuration.effective import PROFILES
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.shape import Shape
 
-#: The arguments that the marker takes, and the attributes that a ClusterMachine has.
+#: The marker's arguments and their defaults. `ClusterMachine` has them as attributes.
 OPTIONS: Mapping[str, Any] = {
     "mode": "kraft", "seeds": 1, "brokers": SHAPE.brokers, "controllers": SHAPE.controllers,
     "zookeepers": SHAPE.zookeepers, "clients": SHAPE.clients, "duration": DURATION, "bug": None, "properties": {},
@@ -24,13 +24,13 @@ OPTIONS: Mapping[str, Any] = {
 
 
 def specs_of(options: Mapping[str, Any], only_seed: int | None, where: str) -> list[RunSpec]:
-    """The specs that the options ask for. only_seed: instead of the seeds in the options.
+    """Return one spec for each seed. only_seed: overrides the seeds in the options.
 
-    Raises InputError, in one line that begins with `where`, for an argument that is not known or that cannot be.
+    Raises InputError, prefixed with `where`, for an unknown or invalid argument.
     """
     for name in options:
         if name not in OPTIONS:
-            raise InputError(f"{where}: there is no {name}; it takes {', '.join(OPTIONS)}")
+            raise InputError(f"{where}: unknown argument {name}; it takes {', '.join(OPTIONS)}")
     given = {**OPTIONS, **options}
     seeds = [only_seed] if only_seed is not None else _seeds(given["seeds"], where)
     _check(given, where)
@@ -42,7 +42,7 @@ def specs_of(options: Mapping[str, Any], only_seed: int | None, where: str) -> l
 
 
 def read_properties(properties: Mapping[str, Any], where: str) -> dict[str, str]:
-    """The broker properties that the model uses; warns of the others. Raises InputError for a wrong name or value."""
+    """Return the modelled broker properties, and warn about the others. Raises InputError for a bad name or value."""
     return _modelled(read_server_properties(_named(properties, where)), where)
 
 
@@ -54,7 +54,7 @@ def _modelled(properties: GivenProperties, where: str) -> dict[str, str]:
 
 
 def _check(given: Mapping[str, Any], where: str) -> None:
-    """Refuse what is of a wrong kind."""
+    """Raise InputError for an argument of the wrong type."""
     for name, names in (("mode", MODES), ("profile", tuple(PROFILES))):
         if given[name] not in names:
             raise InputError(f"{where}: {name}={given[name]!r}: must be {' or '.join(names)}")

@@ -1,9 +1,9 @@
 """Strategies for faults and schedules.
 
-A drawn fault shrinks to an earlier, shorter and milder one (a cut link is milder than a killed process, a moment in
-time plainer than a point of the protocol), and a schedule to one of fewer faults.
+A fault shrinks to an earlier, shorter and milder one: a cut link is milder than a kill, and a fixed time is simpler
+than a failpoint. A schedule shrinks to fewer faults.
 
-A generated fault has `draws`, like one that the nemesis generates. That marks it as one that may be skipped.
+A generated fault has `draws`, like the faults of the nemesis. That marks it as a fault that may be skipped.
 """
 
 from collections.abc import Sequence
@@ -15,7 +15,7 @@ from typing import Any
 from hypothesis import strategies as st
 
 from fencepost.harness.property.defaults import BEGIN_US, DURATION, SHAPE, TOPICS, partition_names
-from fencepost.harness.property.strategies.random_source import HypothesisDraws
+from fencepost.harness.property.strategies.random_source import HypothesisRandomSource
 from fencepost.harness.simulation.execution import fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import phases
@@ -32,27 +32,27 @@ from fencepost.nemesis.schedule.reading import kinds_of, unknown_kind, without_d
 from fencepost.nemesis.sequences.kraft import KRAFT_SEQUENCES
 from fencepost.nemesis.sequences.zookeeper import ZK_SEQUENCES
 
-#: Times are drawn on these grids.
+#: Start times and durations are multiples of these.
 _AT_US, _DURATION_US = 10_000, 50_000
 _OFFSETS_PARTITION = f"{OFFSETS_TOPIC}-0"
-#: Whom faults strike besides the replicas of a partition.
+#: The targets other than a partition's replicas.
 _ROLES = ("broker", "broker", "active-controller", "standby-controller", "client")
-#: Of a point, which passing is meant.
+#: The possible values of a trigger's `count`.
 _COUNTS = (1, 2, 3, 5, 8)
-#: One of so many faults of a story is left out; shrinking leaves out what the failure does not need.
-_KEPT = 15
+#: Each fault of a sequence is dropped with a chance of about 1 in this number. Shrinking drops the unneeded ones.
+_DROP_ONE_IN = 15
 
 
 class GeneratedTarget(dict[str, Any]):
-    """A target that a strategy chose: a fault for which no node fits it does not fail a test."""
+    """A target that a strategy generated. If no node matches it, the fault is skipped and the test does not fail."""
 
 
 class GeneratedFaults(list[Fault]):
-    """A schedule that a strategy chose. An empty one tests nothing, unlike a `[]` that somebody wrote."""
+    """A schedule that a strategy generated. An empty one tests nothing, whereas a hand-written `[]` is intended."""
 
 
 def targets(mode: str = "kraft", topics: Sequence[str] = TOPICS) -> st.SearchStrategy[dict[str, Any]]:
-    """Whom a fault strikes, by the role that it has at that moment."""
+    """Generate a fault's target: a role, which is resolved to a node when the fault is injected."""
     partitions = (*partition_names(tuple(topics)), _OFFSETS_PARTITION)
     in_mode = ("zookeeper", "zookeeper-leader", "zookeeper-follower") if mode == "zk" else ("controller",)
     return st.sampled_from((
@@ -61,7 +61,7 @@ def targets(mode: str = "kraft", topics: Sequence[str] = TOPICS) -> st.SearchStr
 
 
 def triggers(mode: str = "kraft", from_us: int = BEGIN_US) -> st.SearchStrategy[Trigger]:
-    """A moment of the protocol: the n-th time that a named point of the model is passed from a time on."""
+    """Generate a trigger: the n-th hit of a failpoint after `from_us`."""
     return st.sampled_from([
         Trigger(point, count, from_us, is_generated=True) for count in _COUNTS for point in _points(mode)])
 
@@ -69,11 +69,11 @@ def triggers(mode: str = "kraft", from_us: int = BEGIN_US) -> st.SearchStrategy[
 def faults(
     mode: str = "kraft", duration: str = DURATION, topics: Sequence[str] = TOPICS, kinds: Sequence[str] | None = None
 ) -> st.SearchStrategy[Fault]:
-    """One fault of the mode's vocabulary.
+    """Generate one fault that the mode supports.
 
-    duration: of the time in which faults may strike, such as "4s": that of the run.
-    topics: those whose replicas may be aimed at.
-    kinds: which kinds may be drawn; None: all.
+    duration: the run's fault period, such as "4s".
+    topics: the topics whose replicas can be targets.
+    kinds: the kinds of fault to choose from; None for all.
     """
     duration_us = read_duration(duration)
     times = _grid(BEGIN_US, duration_us - _AT_US, _AT_US)
@@ -85,9 +85,9 @@ def fault_at(
     draw: st.DrawFn, times: st.SearchStrategy[int], mode: str, duration_us: int, topics: Sequence[str],
     kinds: Sequence[str] | None,
 ) -> Fault:
-    """One fault at one of these times, or at a moment of the protocol after it.
+    """Generate one fault that starts at one of these times, or at a failpoint after it.
 
-    Every fault takes the same few draws, for Hypothesis takes only short stretches of draws out of an example at once.
+    Every fault uses the same few draws, because Hypothesis shrinks by deleting only short runs of draws.
     """
     kind, fields, point = draw(st.sampled_from(_variants(mode, tuple(kinds or kinds_of(mode)), _points(mode))))
     at_us, target = draw(times), draw(targets(mode, topics))
@@ -100,7 +100,7 @@ def fault_at(
 
 
 def later(fault: Fault, by_us: int) -> Fault:
-    """The same fault, so much later."""
+    """Return a copy of the fault that starts `by_us` later."""
     if fault.at_point is not None:
         return replace(fault, at_point=replace(fault.at_point, from_us=fault.at_point.from_us + by_us))
     return replace(fault, at_us=fault.begin_us + by_us)
@@ -110,13 +110,14 @@ def later(fault: Fault, by_us: int) -> Fault:
 def _variants(
     mode: str, kinds: tuple[str, ...], points: tuple[str, ...]
 ) -> list[tuple[str, dict[str, Any], tuple[str, int] | None]]:
-    """Every kind with what it needs besides a target; then the same at the points, one in four at the node itself."""
+    """List the choices as (kind, fields, failpoint). A quarter of those with a failpoint target the node that hits it.
+    """
     for name in kinds:
         if name not in KINDS:
             raise InputError(f"kinds: {unknown_kind(name, KINDS)}")
     fields = {kind: _own_fields(kind, mode) for kind in KINDS if KINDS[kind].needs}
     longest = max(len(variants) for variants in fields.values())
-    # Every kind has equally many, and three faults in four have no point.
+    # Each kind has the same number of variants, and three faults in four have no failpoint.
     plain = [
         (kind, variants[place % len(variants)], None) for place in range(longest) for kind in kinds
         for variants in [fields.get(kind, [{}])]]
@@ -129,7 +130,7 @@ def _variants(
 
 
 def _own_fields(kind: str, mode: str) -> list[dict[str, Any]]:
-    """Every combination of examples of the fields that a kind needs, the mildest first."""
+    """Return every combination of example values for the fields that a kind needs, the mildest first."""
     quorum = "zookeepers" if mode == "zk" else "controllers"
     needs = KINDS[kind].needs
     values = [[quorum if value == "controllers" else value for value in FIELDS[name].examples] for name in needs]
@@ -144,13 +145,13 @@ def _points(mode: str) -> tuple[str, ...]:
 def stories(
     draw: st.DrawFn, mode: str = "kraft", duration: str = DURATION, topics: Sequence[str] = TOPICS
 ) -> list[Fault]:
-    """A few faults that follow each other as the nemesis' storylines tell it."""
+    """Generate one of the nemesis' fault sequences: a few faults that belong together."""
     duration_us = read_duration(duration)
     partition = draw(st.sampled_from([*partition_names(tuple(topics)), _OFFSETS_PARTITION]))
-    story = draw(st.sampled_from(ZK_SEQUENCES if mode == "zk" else KRAFT_SEQUENCES))
+    generate = draw(st.sampled_from(ZK_SEQUENCES if mode == "zk" else KRAFT_SEQUENCES))
     at_us = draw(_grid(BEGIN_US, max(BEGIN_US, duration_us // 2), _AT_US))
-    told = story(HypothesisDraws(draw), _rhythm(mode, duration_us), partition, at_us)
-    return numbered(without_dangling(fault for fault in told if draw(st.integers(0, _KEPT))))
+    sequence = generate(HypothesisRandomSource(draw), _fault_timing(mode, duration_us), partition, at_us)
+    return numbered(without_dangling(fault for fault in sequence if draw(st.integers(0, _DROP_ONE_IN))))
 
 
 @st.composite
@@ -158,9 +159,9 @@ def schedules(
     draw: st.DrawFn, mode: str = "kraft", duration: str = DURATION, topics: Sequence[str] = TOPICS,
     kinds: Sequence[str] | None = None, max_size: int = 6,
 ) -> list[Fault]:
-    """Schedules: up to `max_size` single faults and stories of faults together, in the order of their times.
+    """Generate a schedule: up to `max_size` single faults and fault sequences, in time order.
 
-    See `faults` for the other arguments; with `kinds` no stories are told, for they choose their own.
+    `faults` documents the other arguments. With `kinds` there are no sequences, because they choose their own kinds.
     """
     single = faults(mode, duration, topics, kinds).map(_alone)
     parts = draw(st.lists(single if kinds else single | stories(mode, duration, topics), max_size=max_size))
@@ -168,7 +169,7 @@ def schedules(
 
 
 def numbered(schedule: Sequence[Fault]) -> GeneratedFaults:
-    """The faults, each with a random stream of its own."""
+    """Give each fault its own random stream."""
     return GeneratedFaults(replace(fault, draws=place) for place, fault in enumerate(schedule))
 
 
@@ -180,7 +181,7 @@ def _grid(low: int, high: int, step: int) -> st.SearchStrategy[int]:
     return st.integers(0, max(0, high - low) // step).map(lambda steps: low + steps * step)
 
 
-def _rhythm(mode: str, duration_us: int) -> FaultTiming:
+def _fault_timing(mode: str, duration_us: int) -> FaultTiming:
     spec = RunSpec(seed=0, mode=mode, shape=SHAPE, duration_us=duration_us)
     config = config_of(spec)
     return fault_timing_of(spec, config, phases(mode, duration_us, config))

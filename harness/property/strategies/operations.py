@@ -1,7 +1,7 @@
-"""Strategies for workloads: what the clients of a small cluster do, as the plain data that a spec stores.
+"""Strategies for workloads: the clients' operations, as the dicts that a spec stores.
 
-Each operation shrinks to an earlier one of a lower client, and a workload to fewer operations. `framed` puts around a
-workload what a run needs to be judged: topics that exist, late writes that must succeed, and the final reads.
+An operation shrinks to an earlier one of a lower-numbered client, and a workload to fewer operations. `framed` adds
+what the checkers need: topic creation, late writes that must succeed, and the final reads.
 """
 
 from collections.abc import Iterable, Sequence
@@ -27,21 +27,21 @@ from fencepost.histories.durations import read_duration, seconds
 from fencepost.histories.errors import InputError
 
 _AT_US = 10_000
-#: A burst has at most so many operations, so far from each other.
+#: The maximum number of operations in a burst, and the time between them.
 _BURST, _BURST_GAP_US = 20, 20_000
 #: (acks, idempotent) of writes that wait for the ISR.
 _DURABLE = ((-1, False), (-1, True))
-#: Operations that a client may be drawn to do, the plainest first.
+#: The functions that can be generated, the simplest first.
 FUNCTIONS = (
     "produce", "poll", "commit-offsets", "fetch-offsets", "subscribe", "describe-topics", "describe-config",
     "alter-config", "elect-leader", "reassign",
 )
-#: In the proportions of most applications: mostly writing.
+#: The default mix. As in most applications, most operations are writes.
 USUAL = (*("produce",) * 15, *("poll",) * 4, *("commit-offsets",) * 3, *FUNCTIONS)
 
 
 class ClientOperation(dict[str, Any]):
-    """One operation of a workload: a dict as `spec.json` holds it, which Hypothesis shows in one line."""
+    """One operation of a workload, as in `spec.json`. Hypothesis prints it on one line."""
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
         printer.text(repr(self))
@@ -52,10 +52,10 @@ def operations(
     draw: st.DrawFn, clients: int = SHAPE.clients, brokers: int = SHAPE.brokers, duration: str = DURATION,
     topics: Sequence[str] = TOPICS, functions: Sequence[str] = USUAL,
 ) -> ClientOperation:
-    """One operation of one client.
+    """Generate one operation of one client.
 
-    clients, brokers: how many there are. duration: of the time in which faults may strike, such as "4s".
-    topics: their names. functions: what clients may do; one that is named twice is drawn twice as often.
+    clients, brokers: their numbers. duration: the run's fault period, such as "4s". topics: the topics' names.
+    functions: the functions to choose from. Repeat a name to make it more frequent.
     """
     steps = max(1, (read_duration(duration) - BEGIN_US) // _AT_US)
     at_us = BEGIN_US + _AT_US * draw(st.integers(0, steps - 1))
@@ -66,7 +66,7 @@ def operations(
 def operation_at(
     draw: st.DrawFn, at_us: int, clients: int, brokers: int, topics: Sequence[str], functions: Sequence[str]
 ) -> ClientOperation:
-    """One operation at that time. It takes two draws, whatever it is: see `fault_strategies.fault_at`."""
+    """Generate one operation at a given time. It always uses two draws; `faults.fault_at` explains why."""
     f, fields = draw(st.sampled_from(_templates(tuple(functions), brokers, tuple(topics))))
     client = draw(st.integers(0, clients - 1))
     if f in ("poll", "commit-offsets", "subscribe"):
@@ -79,9 +79,9 @@ def workloads(
     draw: st.DrawFn, clients: int = SHAPE.clients, brokers: int = SHAPE.brokers, duration: str = DURATION,
     topics: Sequence[str] = TOPICS, functions: Sequence[str] = USUAL, max_size: int = 10,
 ) -> list[ClientOperation]:
-    """Workloads: up to `max_size` bursts of the same operation, all in the order of their times.
+    """Generate a workload: up to `max_size` bursts of one operation each, in time order.
 
-    See `operations` for the other arguments.
+    `operations` documents the other arguments.
     """
     one = operations(clients, brokers, duration, topics, functions)
     parts = draw(st.lists(bursts(one), max_size=max_size))
@@ -90,7 +90,7 @@ def workloads(
 
 @st.composite
 def bursts(draw: st.DrawFn, operation: st.SearchStrategy[ClientOperation]) -> list[ClientOperation]:
-    """The same operation one or more times, in quick succession; writes go to the partitions in turn."""
+    """Repeat one operation in quick succession. Writes rotate through the partitions."""
     first, size = draw(operation), draw(st.integers(1, _BURST))
     burst = []
     for place in range(size):
@@ -102,9 +102,9 @@ def bursts(draw: st.DrawFn, operation: st.SearchStrategy[ClientOperation]) -> li
 
 
 def framed(workload: Iterable[dict[str, Any]], spec: RunSpec) -> Operations:
-    """The workload with its frame: its topics are created first, written to late in the quiet phase, and read.
+    """Return the workload with topic creation before it, and late writes and final reads after it.
 
-    spec: the run's; its own workload does not matter. Raises InputError for an operation that would never be invoked.
+    spec: the run's spec; its own workload is ignored. Raises InputError for an operation that is too late to run.
     """
     given = [dict(operation) for operation in workload]
     topics = tuple(dict.fromkeys([*TOPICS, *(topic for operation in given for topic in _topics(operation))]))
@@ -119,7 +119,7 @@ def framed(workload: Iterable[dict[str, Any]], spec: RunSpec) -> Operations:
 def framed_from(
     created_us: int, workload: Sequence[dict[str, Any]], topics: Sequence[str], spec: RunSpec
 ) -> Operations:
-    """As `framed`, for these topics, which are created at that time."""
+    """Like `framed`, but with given topics and a given creation time."""
     config = config_of(spec)
     times = phases(spec.mode, spec.duration_us, config)
     factor = min(config.kafka.default_replication_factor, spec.shape.brokers)
@@ -129,7 +129,7 @@ def framed_from(
 
 
 def _topics(operation: dict[str, Any]) -> list[str]:
-    """The topics that an operation takes for granted."""
+    """Return the topics that an operation needs."""
     if operation.get("f") == "produce":
         return [str(operation.get("topic"))]
     return [str(topic) for topic in operation.get("topics", ())]
@@ -137,10 +137,10 @@ def _topics(operation: dict[str, Any]) -> list[str]:
 
 @cache
 def _templates(functions: tuple[str, ...], brokers: int, topics: tuple[str, ...]) -> list[tuple[str, dict[str, Any]]]:
-    """For each function, as often as it is named, what such an operation may be besides its time and client."""
+    """List the choices as (function, fields), without time and client. Repeated functions are more frequent."""
     variants = _variants(brokers, topics)
     longest = max(len(variants[f]) for f in functions)
-    # Each function has equally many, whatever the number of its variants.
+    # Each function gets the same number of entries, regardless of its number of variants.
     return [(f, variants[f][place % len(variants[f])]) for place in range(longest) for f in functions]
 
 
@@ -150,7 +150,7 @@ def _variants(brokers: int, topics: tuple[str, ...]) -> dict[str, list[dict[str,
         {"topic": topic, "partition": index, "count": count, "acks": acks, "idempotent": idempotent}
         for acks, idempotent in (*_DURABLE * 4, (1, False), (0, False)) for count in (1, 3) for topic in topics
         for index in range(PARTITIONS)]
-    # Never a single replica where there can be more: its loss of power would lose what was acknowledged, rightly.
+    # Avoid a single replica where possible, because its power loss would legitimately lose acknowledged records.
     replicas = [
         [(first + place) % brokers + 1 for place in range(size)]
         for size in range(min(2, brokers), min(3, brokers) + 1) for first in range(brokers)]

@@ -1,4 +1,4 @@
-"""Strategies for what the clients of a system of one's own do: `plans` of rounds, and `interleavings`."""
+"""Strategies for the clients of a user's own system: `plans` and `interleavings`."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -9,14 +9,15 @@ from fencepost.harness.property.systems.interleaving import Interleaving
 from fencepost.harness.property.systems.system import Call
 from fencepost.histories.errors import InputError
 
-#: A call is left for others at most so often, each time after at most so many turns of its own.
+#: The maximum number of switches away from one call, and of its own turns before each switch.
 _CHANGES, _LONGEST = 2, 8
 
 
 def calls(functions: Mapping[str, st.SearchStrategy[Any]], clients: int = 3) -> st.SearchStrategy[Call]:
-    """One call. functions: each by name, with a strategy for its argument. Shrinks to the first, of client 0.
+    """Generate one call. It shrinks to the first function and to client 0.
 
-    Raises InputError where there is no function or no client.
+    functions: a strategy for the argument of each function, by name.
+    Raises InputError if there is no function or no client.
     """
     if not functions or clients < 1:
         raise InputError(f"functions={dict(functions)!r}, clients={clients!r}: there must be at least one of each")
@@ -27,9 +28,9 @@ def calls(functions: Mapping[str, st.SearchStrategy[Any]], clients: int = 3) -> 
 def plans(
     functions: Mapping[str, st.SearchStrategy[Any]], clients: int = 3, max_calls: int = 12
 ) -> st.SearchStrategy[list[list[Call]]]:
-    """Plans for `exercise`: rounds of at most one call of each client, which run at once. See `calls`.
+    """Generate a plan for `exercise`: rounds of concurrent calls, at most one for each client.
 
-    They shrink to few calls, one after the other.
+    A plan shrinks to a few sequential calls. `calls` documents the arguments.
     """
     step = st.tuples(calls(functions, clients), st.booleans())
     return st.lists(step, max_size=max_calls).map(_rounds)
@@ -38,9 +39,10 @@ def plans(
 def interleavings(
     functions: Mapping[str, st.SearchStrategy[Any]], clients: int = 3, max_calls: int = 8
 ) -> st.SearchStrategy[Interleaving]:
-    """Calls, and who has the next turn each time that one gives way; shrinks to few calls and few changes. See `calls`.
+    """Generate calls and the switches between them. An interleaving shrinks to few calls and few switches.
 
-    Most bugs need few changes at the right places (Burckhardt and others, ASPLOS 2010), so few are drawn.
+    Most bugs need only a few switches at the right places (Burckhardt et al., ASPLOS 2010), so few are generated.
+    `calls` documents the arguments.
     """
     change = st.tuples(st.just(0) | st.integers(0, _LONGEST), st.integers(1, max(1, clients - 1)))
     none: st.SearchStrategy[list[int]] = st.builds(list)
@@ -49,7 +51,7 @@ def interleavings(
 
 
 def _rounds(steps: list[tuple[Call, bool]]) -> list[list[Call]]:
-    """Each call in a round of its own, or together with those before it if it is to be, and its client is free."""
+    """Group calls into rounds. A call joins the last round if its flag is set and its client is not in that round."""
     rounds: list[list[Call]] = []
     for call, together in steps:
         if together and rounds and all(call.client != other.client for other in rounds[-1]):
@@ -60,7 +62,7 @@ def _rounds(steps: list[tuple[Call, bool]]) -> list[list[Call]]:
 
 
 def _turns(changes: list[tuple[int, int]]) -> list[int]:
-    """For a call: so often it goes on when it gives way, then another does, and so on."""
+    """Convert (own turns, the call to switch to) pairs into a list for `Interleaving.turns`."""
     return [turn for unchanged, other in changes for turn in (*(0,) * unchanged, other)]
 
 

@@ -1,19 +1,20 @@
-"""Random choices made by Hypothesis: what draws from a seed draws from a property test too, and can be shrunk."""
+"""A random source backed by Hypothesis. With it, the nemesis' generators work in property tests and can be shrunk."""
 
 from collections.abc import Sequence
 from typing import Any
 
 from hypothesis import strategies as st
 
-#: From this width on, numbers (of microseconds) are drawn in whole milliseconds, which are easier to read.
+#: In a range at least this wide, microseconds are drawn in whole milliseconds, which are easier to read.
 _COARSE = 20_000
 _MILLISECOND = 1_000
 
 
-class HypothesisDraws:
-    """Matches the `RandomSource` of the nemesis and of the workload. `draw` is that of `strategies.composite`.
+class HypothesisRandomSource:
+    """Implements the `RandomSource` of the nemesis and the workload. `draw` comes from `strategies.composite`.
 
-    Weights are not kept: Hypothesis looks for what breaks, not for what is usual, and shrinks to the first item.
+    Weights and probabilities are ignored, because Hypothesis searches for failures, not for typical cases. A choice
+    shrinks to the first item.
     """
 
     def __init__(self, draw: st.DrawFn) -> None:
@@ -29,21 +30,16 @@ class HypothesisDraws:
         return low + step * self._draw(st.integers(0, (high - low) // step))
 
     def chance(self, numerator: int, denominator: int) -> bool:
-        """True or False."""
         return numerator > 0 and self._draw(st.booleans())
 
     def choice(self, items: Sequence[Any]) -> Any:
-        """One item."""
         return items[self.below(len(items))]
 
     def weighted(self, items: Sequence[tuple[Any, int]]) -> Any:
-        """One item, whatever its weight."""
         return self.choice(items)[0]
 
     def shuffled(self, items: Sequence[Any]) -> list[Any]:
-        """A shuffled copy."""
         return self._draw(st.permutations(items))
 
     def sample(self, items: Sequence[Any], count: int) -> list[Any]:
-        """`count` different items."""
         return self.shuffled(items)[:count]

@@ -1,7 +1,7 @@
-"""A strategy for faults and operations together, on one line of time.
+"""A strategy for faults and operations on one timeline.
 
-Each step begins some time after the one before, so that taking a step out, or a wait, leaves what follows as it was to
-each other: a write just before the leader dies stays just before it. Such examples shrink to the few steps that matter.
+Each step's time is relative to the previous step. So when Hypothesis deletes a step, the later steps keep their
+distances: a write just before a leader's crash stays just before it. Such examples shrink to the few steps that matter.
 """
 
 from collections.abc import Sequence
@@ -15,12 +15,12 @@ from fencepost.harness.property.strategies.operations import USUAL, ClientOperat
 from fencepost.histories.durations import read_duration
 from fencepost.nemesis.core.faults import Fault
 
-#: How a step begins: whether it is a fault, and how long after the one before.
-_BEGINNINGS = [(strikes, pause_us) for pause_us in (10_000, 0, 30_000, 100_000, 300_000) for strikes in (False, True)]
+#: (whether the step is a fault, its delay after the previous step)
+_BEGINNINGS = [(is_fault, pause_us) for pause_us in (10_000, 0, 30_000, 100_000, 300_000) for is_fault in (False, True)]
 
 
 class Scenario(NamedTuple):
-    """What happens in a run: `cluster.run(*scenario)`."""
+    """The faults and the workload of a run: `cluster.run(*scenario)`."""
 
     faults: list[Fault]
     workload: list[ClientOperation]
@@ -32,9 +32,9 @@ def scenarios(
     duration: str = DURATION, topics: Sequence[str] = TOPICS, kinds: Sequence[str] | None = None,
     functions: Sequence[str] = USUAL, max_size: int = 10,
 ) -> Scenario:
-    """Up to `max_size` faults and bursts of operations, one after the other; a fault lasts while others follow.
+    """Generate a sequence of up to `max_size` faults and bursts of operations. A fault can overlap later steps.
 
-    See `faults` and `operations` for the other arguments.
+    `faults` and `operations` document the other arguments.
     """
     duration_us, at_us = read_duration(duration), BEGIN_US
     scenario = Scenario([], [])

@@ -14,7 +14,7 @@ from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.durations import read_duration
 from fencepost.model.configuration.shape import Shape
 
-#: Kafka's name of a property, and the values that are worth trying, the campaign profile's own first.
+#: Kafka property -> the values to try. The first one is the campaign profile's value.
 _VALUES = {
     "replica.lag.time.max.ms": ("3000", "1000"),
     "broker.session.timeout.ms": ("900", "2000"),
@@ -30,7 +30,7 @@ _VALUES = {
 def shapes(
     draw: st.DrawFn, mode: str = "kraft", max_brokers: int = 3, max_quorum: int = 3, max_clients: int = 3
 ) -> Shape:
-    """Clusters with up to so many brokers, controllers (or ZooKeeper servers: 1, 3, 5 or 7) and clients."""
+    """Generate a cluster's size, up to these limits. The quorum or ensemble has 1, 3, 5 or 7 members."""
     quorum = draw(st.sampled_from([size for size in (1, 3, 5, 7) if size <= max_quorum]))
     brokers, clients = draw(st.integers(1, max_brokers)), draw(st.integers(1, max_clients))
     if mode == "zk":
@@ -40,9 +40,9 @@ def shapes(
 
 @st.composite
 def configurations(draw: st.DrawFn, brokers: int = SHAPE.brokers) -> dict[str, str]:
-    """A few broker properties under Kafka's names, as for `RunSpec.properties`; those left out are the profile's.
+    """Generate a few broker properties for `RunSpec.properties`. The others keep the profile's values.
 
-    None of them allows Kafka to lose what was acknowledged. brokers: how many the cluster has.
+    None of them allows Kafka to lose acknowledged records. brokers: the number of brokers in the cluster.
     """
     chosen = draw(st.lists(st.sampled_from(sorted(_VALUES)), unique=True, max_size=3))
     properties = {name: draw(st.sampled_from(_VALUES[name])) for name in sorted(chosen)}
@@ -58,10 +58,10 @@ def specs(
     draw: st.DrawFn, mode: str = "kraft", duration: str = DURATION, topics: Sequence[str] = TOPICS,
     bugs: Sequence[str] = (),
 ) -> RunSpec:
-    """Whole runs of clusters of any small shape and configuration, for `fencepost.run`.
+    """Generate a complete spec for `fencepost.run`, with a small cluster of any shape and configuration.
 
-    A spec whose faults would all be skipped is left out, because its verdict would be `unknown`.
-    duration: of the time in which faults may strike. bugs: the known bugs that are switched on.
+    A spec whose faults would all be skipped is rejected, because its verdict would be `unknown`.
+    duration: the run's fault period. bugs: the known bugs to enable.
     """
     shape = draw(shapes(mode))
     spec = RunSpec(

@@ -1,9 +1,9 @@
-"""Carrying a plan out on a system: the calls of a round at once, each in a thread, or all in turns in one thread.
+"""Executes a plan on a system: with one thread for each concurrent call, or as an interleaving in one thread.
 
-A *plan* is a list of rounds, and a round is a list of calls of different clients. Those of one round run at once, and
-the next round begins when they have returned. So a plan says what is certain to come after what: a bug that needs no
-race is found by every run of its plan, and shrinks to a few calls. How the calls of one round overlap, nobody but the
-operating system decides; an `Interleaving` decides that, too.
+A *plan* is a list of rounds, and a round is a list of calls by different clients. The calls of a round run
+concurrently, and the next round starts when all have returned. So a bug that needs no race fails in every run of its
+plan, and shrinks to a few calls. The operating system decides how the calls of a round overlap; an `Interleaving`
+controls that too.
 """
 
 import inspect
@@ -14,29 +14,28 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.harness.property.systems.interleaving import Interleaving, Turns
-from fencepost.harness.property.systems.system import Call, Outcome, Recording, System, outcome_of
+from fencepost.harness.property.systems.system import Call, CallOutcome, Recording, System, outcome_of
 from fencepost.histories.errors import InputError
 
-#: After this long nobody waits for a call any longer.
 DEFAULT_TIMEOUT_S = 10.0
 
 Plan = Interleaving | Iterable[Iterable[Call | tuple[Any, ...]]]
 
 
 def exercise(system: System, plan: Plan, timeout_s: float = DEFAULT_TIMEOUT_S) -> Recording:
-    """Start the system, carry the plan out, stop the system, and return what was seen.
+    """Start the system, execute the plan, stop the system, and return the recorded history.
 
     plan: rounds of calls, or an Interleaving.
-    timeout_s: of a round. The outcome of a call that takes longer is unknown; its thread is left behind, and its client
-        does nothing more in this plan. In an Interleaving no time passes.
-    Raises InputError for a round with two calls of one client, and whatever `invoke` raised by mistake.
+    timeout_s: the limit for one round. A slower call is indeterminate: its thread is abandoned, and its client makes no
+    more calls. An Interleaving has no timeout.
+    Raises InputError if a round has two calls of one client. Unexpected exceptions from `invoke` are raised again.
     """
-    carried = plan if isinstance(plan, Interleaving) else _rounds(plan)
+    steps = plan if isinstance(plan, Interleaving) else _rounds(plan)
     try:
         system.start()
-        if isinstance(carried, Interleaving):
-            return Turns(system, carried).run()
-        return _carry_out(system, carried, timeout_s)
+        if isinstance(steps, Interleaving):
+            return Turns(system, steps).run()
+        return _run_rounds(system, steps, timeout_s)
     finally:
         system.stop()
 
@@ -47,15 +46,15 @@ def _rounds(plan: Iterable[Iterable[Call | tuple[Any, ...]]]) -> list[list[Call]
         clients = [call.client for call in calls]
         for client in clients:
             if clients.count(client) > 1:
-                raise InputError(f"round {number} of the plan has several calls of client {client}; a client does one "
-                                 "thing at a time: put them into rounds of their own")
+                raise InputError(f"round {number} of the plan has several calls of client {client}; a client makes one "
+                                 "call at a time, so put them into separate rounds")
     return rounds
 
 
-def _carry_out(system: System, rounds: list[list[Call]], timeout_s: float) -> Recording:
-    recording, lost, begin_ns = Recording(system=type(system).__qualname__), set[int](), time.monotonic_ns()
+def _run_rounds(system: System, rounds: list[list[Call]], timeout_s: float) -> Recording:
+    recording, timed_out, begin_ns = Recording(system=type(system).__qualname__), set[int](), time.monotonic_ns()
     for calls in rounds:
-        _round(system, [call for call in calls if call.client not in lost], timeout_s, recording, lost)
+        _round(system, [call for call in calls if call.client not in timed_out], timeout_s, recording, timed_out)
     recording.operations = sorted(
         (operation._replace(call=operation.call - begin_ns, ret=operation.ret and operation.ret - begin_ns)
          for operation in recording.operations), key=lambda operation: operation.call)
@@ -64,37 +63,37 @@ def _carry_out(system: System, rounds: list[list[Call]], timeout_s: float) -> Re
 
 @dataclass(slots=True)
 class _Attempt:
-    """One call under way; it is over when `returned` is set, with an outcome or a mistake. Times in nanoseconds."""
+    """A running call. Once `returned` is set, it has an outcome or an error. Times are in nanoseconds."""
 
     call: Call
     called: int = 0
     ended: int = 0
-    outcome: Outcome | None = None
-    mistake: BaseException | None = None
+    outcome: CallOutcome | None = None
+    error: BaseException | None = None
     returned: threading.Event = field(default_factory=threading.Event)
 
-    def carry_out(self, system: System, together: threading.Barrier) -> None:
-        """In the client's thread, when the others of the round are ready too."""
+    def run(self, system: System, together: threading.Barrier) -> None:
+        """Make the call in the client's thread, as soon as all threads of the round are ready."""
         together.wait()
         self.called = time.monotonic_ns()
         try:
             self.outcome = self._invoke(system)
-        except BaseException as mistake:  # it is raised where the test sees it
-            self.mistake = mistake
+        except BaseException as error:  # raised again in the test's thread
+            self.error = error
         self.ended = time.monotonic_ns()
         self.returned.set()
 
-    def _invoke(self, system: System) -> Outcome:
+    def _invoke(self, system: System) -> CallOutcome:
         try:
             made = system.invoke(*self.call)
-            gives_way = inspect.isgenerator(made) or inspect.iscoroutine(made)
-            return Outcome(True, True, _driven(made) if gives_way else made)
+            yields = inspect.isgenerator(made) or inspect.iscoroutine(made)
+            return CallOutcome(True, True, _run_to_end(made) if yields else made)
         except Exception as error:
             return outcome_of(system, error)
 
 
-def _driven(running: Any) -> Any:
-    """What a generator or a coroutine returns that need not give way, for its thread may be interrupted anywhere."""
+def _run_to_end(running: Any) -> Any:
+    """Run a generator or coroutine to its end and return its result. In a thread, its yields are not needed."""
     while True:
         try:
             running.send(None)
@@ -102,22 +101,22 @@ def _driven(running: Any) -> Any:
             return end.value
 
 
-def _round(system: System, calls: list[Call], timeout_s: float, recording: Recording, lost: set[int]) -> None:
+def _round(system: System, calls: list[Call], timeout_s: float, recording: Recording, timed_out: set[int]) -> None:
     attempts = [_Attempt(call) for call in calls]
     together = threading.Barrier(len(attempts) + 1)
     for attempt in attempts:
-        threading.Thread(target=attempt.carry_out, args=(system, together), daemon=True).start()
+        threading.Thread(target=attempt.run, args=(system, together), daemon=True).start()
     began, deadline = time.monotonic_ns(), time.monotonic() + timeout_s
     together.wait()
     for attempt in attempts:
         call = attempt.call
         if attempt.returned.wait(max(0.0, deadline - time.monotonic())):
-            if attempt.mistake is not None:
-                raise attempt.mistake
+            if attempt.error is not None:
+                raise attempt.error
             outcome, called, ended = attempt.outcome, attempt.called, attempt.ended
         else:
-            lost.add(call.client)
-            outcome = Outcome(False, True, why=f"no answer within {timeout_s:g} s")
+            timed_out.add(call.client)
+            outcome = CallOutcome(False, True, why=f"no answer within {timeout_s:g} s")
             called, ended = attempt.called or began, 0
         assert outcome is not None
         recording.keep(system, call, called, ended, outcome)

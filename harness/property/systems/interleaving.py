@@ -1,8 +1,8 @@
-"""Clients of a system in one thread, which take turns as it is drawn: what fails, fails again, and can be shrunk.
+"""Runs a system's clients in one thread, in a given interleaving. So a failure is reproducible and can be shrunk.
 
-`invoke` is a generator function (or an `async` one, which awaits `pause()`): it gives way at each `yield`, where a
-real client would wait for a message or a lock. Nothing else decides who goes on, so a run is a function of its plan,
-as long as the system reads no clock, draws nothing, and has no threads.
+`invoke` is a generator function, or an `async` function that awaits `pause()`. It yields wherever a real client would
+wait for a message or a lock. The plan alone decides which call continues. So a run is deterministic if the system uses
+no clock, no random numbers and no threads.
 """
 
 from collections.abc import Generator, Iterator, Sequence
@@ -11,34 +11,35 @@ from itertools import zip_longest
 from types import CoroutineType, GeneratorType
 from typing import Any
 
-from fencepost.harness.property.systems.system import Call, Outcome, Recording, System, outcome_of
+from fencepost.harness.property.systems.system import Call, CallOutcome, Recording, System, outcome_of
 
-#: A call that gave way so often in a row waits for another client, which then has its turn.
-_PATIENCE = 100
-#: A call that gave way so often does not return: its outcome is unknown.
-_LIMIT = 10_000
+#: A call that has yielded this many times in a row is assumed to wait for another client, which runs next.
+_MAX_CONSECUTIVE_TURNS = 100
+#: A call that has yielded this many times is abandoned as indeterminate.
+_MAX_TURNS = 10_000
 
 
 @dataclass(frozen=True, slots=True)
 class Interleaving:
-    """A plan whose clients take turns.
+    """A plan in which the clients take turns in one thread.
 
-    calls: in the order in which they begin, unless `turns` has it otherwise.
-    turns: for each call, what happens each time that it gives way, and when it is done. 0: it goes on; if it is done,
-        the next call begins, or if there is none, the one goes on that has waited longest. n: the n-th of the others
-        goes on, in this order. 0 where nothing is said. So [[0, 1]] puts the first call off when it gives way for the
-        second time, until all others are done.
+    calls: in the order in which they start, unless `turns` changes it.
+    turns: for each call, one number for each time that it yields or finishes. Missing numbers are 0.
+
+    The number indexes the calls that can run, in this order: the current call if it is unfinished, the next call of
+    each idle client, and the suspended calls, longest waiting first. So 0 continues the current call, and [[0, 1]]
+    suspends the first call at its second yield until all others have finished.
     """
 
     calls: Sequence[Call]
     turns: Sequence[Sequence[int]] = field(default=())
 
     def __repr__(self) -> str:
-        """As one would write it."""
-        said = [list(own) for own in self.turns]
-        while said and not any(said[-1]):
-            said.pop()
-        return f"Interleaving({list(self.calls)!r}{f', turns={said!r}' if said else ''})"
+        """Return Python code that creates this interleaving."""
+        turns = [list(own) for own in self.turns]
+        while turns and not any(turns[-1]):
+            turns.pop()
+        return f"Interleaving({list(self.calls)!r}{f', turns={turns!r}' if turns else ''})"
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
         """For Hypothesis and IPython."""
@@ -46,69 +47,69 @@ class Interleaving:
 
 
 class _Pause:
-    """What `pause` gives: awaited, it gives way once."""
+    """An awaitable that yields once."""
 
     def __await__(self) -> Generator[None, None, None]:
         yield
 
 
 def pause() -> _Pause:
-    """For `async` systems: `await pause()` where other clients may go on."""
+    """In an `async` system, `await pause()` wherever other clients may run."""
     return _Pause()
 
 
 @dataclass(slots=True)
 class _Task:
-    """A call and how far it is. last_ran: the step in which it had its last turn, 0 before it began."""
+    """A call and its progress. last_ran: the step of its last turn; 0 before it starts."""
 
     call: Call
     turns: Iterator[int]
     called: int = 0
     last_ran: int = 0
-    gave_way: int = 0
+    yields: int = 0
     in_a_row: int = 0
     running: Any = None
 
-    def run(self, system: System) -> Outcome | None:
-        """One turn: to the next place where it gives way (None), or to its end."""
+    def run(self, system: System) -> CallOutcome | None:
+        """Run one turn. Return None if the call yields, or its outcome if it finishes."""
         try:
             if self.running is None:
                 made = system.invoke(*self.call)
                 if not isinstance(made, (GeneratorType, CoroutineType)):
-                    return Outcome(True, True, made)
+                    return CallOutcome(True, True, made)
                 self.running = made
-            _give_way(self.running)
+            _advance(self.running)
         except StopIteration as end:
-            return Outcome(True, True, end.value)
+            return CallOutcome(True, True, end.value)
         except Exception as error:
             return outcome_of(system, error)
-        self.gave_way += 1
-        if self.gave_way < _LIMIT:
+        self.yields += 1
+        if self.yields < _MAX_TURNS:
             return None
         self.running.close()
-        return Outcome(False, True, why="it never ended")
+        return CallOutcome(False, True, why="it never returned")
 
 
-def _give_way(running: Any) -> None:
-    """Go on to the next `yield`."""
+def _advance(running: Any) -> None:
+    """Run to the next `yield`."""
     given = running.send(None)
     if given is not None:
-        raise TypeError(f"invoke gave {given!r} where it gives way; a plain `yield`, or `await pause()`, is meant")
+        raise TypeError(f"invoke yielded {given!r}; use a plain `yield`, or `await pause()`")
 
 
 class Turns:
-    """Carries one interleaving out. `operations` come in the order of their calls."""
+    """Executes one interleaving."""
 
     def __init__(self, system: System, interleaving: Interleaving) -> None:
         self._system = system
         turns = zip_longest(interleaving.calls, interleaving.turns[:len(interleaving.calls)], fillvalue=())
-        self._unbegun = [_Task(Call(*call), iter(own)) for call, own in turns]
+        self._pending = [_Task(Call(*call), iter(own)) for call, own in turns]
         self._open: list[_Task] = []
         self._current: _Task | None = None
         self._step = 0
 
     def run(self) -> Recording:
-        """All calls, to their ends."""
+        """Run all calls to their end. The operations are sorted by their start."""
         recording = Recording(unit="steps", system=type(self._system).__qualname__)
         try:
             while (ready := self._ready()):
@@ -124,9 +125,9 @@ class Turns:
         self._step += 1
         task.in_a_row = task.in_a_row + 1 if task is self._current else 1
         task.last_ran, self._current = self._step, task
-        if task in self._unbegun:
+        if task in self._pending:
             task.called = self._step
-            self._unbegun.remove(task)
+            self._pending.remove(task)
             self._open.append(task)
         outcome = task.run(self._system)
         if outcome is None:
@@ -135,10 +136,10 @@ class Turns:
         recording.keep(self._system, task.call, task.called, self._step, outcome)
 
     def _ready(self) -> list[_Task]:
-        """Who can go on: the one that had the last turn, each free client's next, and those that gave way before."""
+        """Return the calls that can run, in the order that `Interleaving` documents."""
         busy = {task.call.client for task in self._open}
         ready = [task for task in self._open if task is self._current]
-        for task in self._unbegun:
+        for task in self._pending:
             if task.call.client not in busy:
                 busy.add(task.call.client)
                 ready.append(task)
@@ -146,7 +147,7 @@ class Turns:
 
     def _choose(self, ready: list[_Task]) -> _Task:
         turn = next(self._current.turns, None) if self._current is not None else 0
-        if turn is None and ready[0].in_a_row >= _PATIENCE:
+        if turn is None and ready[0].in_a_row >= _MAX_CONSECUTIVE_TURNS:
             return min(ready, key=_last_ran)
         return ready[(turn or 0) % len(ready)]
 

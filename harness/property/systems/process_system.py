@@ -1,13 +1,13 @@
-"""A system that is a process of its own, in any language, and talks in lines of JSON over standard input and output.
+"""A system in a separate process, written in any language, that exchanges JSON lines on standard input and output.
 
-A request is `{"id": 1, "client": 0, "f": "put", "argument": ["x", "1"]}`. Its answer has the same id and one of
+A request is `{"id": 1, "client": 0, "f": "put", "argument": ["x", "1"]}`. The response has the same id:
 
-    {"id": 1, "result": null}         it was done, and this is its result
+    {"id": 1, "result": null}         it succeeded with this result
     {"id": 1, "refused": "why"}       it certainly had no effect
-    {"id": 1, "unclear": "why"}       nobody knows
+    {"id": 1, "unclear": "why"}       it is indeterminate
 
-Answers come in any order: the process should begin a request before it has answered the one before, or its clients will
-never be concurrent. What it was asked when it ends is unclear. It ends when its standard input does.
+Responses may come in any order. The process should handle requests concurrently, or its clients never overlap. Requests
+that are open when it exits are indeterminate. It must exit when its standard input closes.
 """
 
 import itertools
@@ -22,16 +22,16 @@ from typing import IO, Any
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.harness.property.systems.system import Refused, System, Unclear
 
-#: So long a process may take to end by itself.
-_PATIENCE_S = 5.0
+#: The time that the process has to exit before it is killed.
+_EXIT_TIMEOUT_S = 5.0
 
 Answer = dict[str, Any]
 
 
 class ProcessSystem(System):
-    """Set `command`, such as [sys.executable, "server.py"]; `start` runs it afresh for each plan.
+    """Set `command`, such as [sys.executable, "server.py"]. `start` runs it again for each plan.
 
-    process: the one that runs, to be signalled or killed by a fault. Its standard error is the test's own.
+    process: the running process, which a fault can signal or kill. It shares the test's standard error.
     """
 
     command: Sequence[str] = ()
@@ -44,31 +44,31 @@ class ProcessSystem(System):
         self._lock = threading.Lock()
         self._waiting: dict[int, SimpleQueue[Answer | None]] = {}
         self._over = False
-        self._nonsense: str | None = None
+        self._invalid_line: str | None = None
         self.process = subprocess.Popen(
             list(self.command), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, encoding="utf-8")
         self._reader = threading.Thread(target=self._read, args=(self.process.stdout,), daemon=True)
         self._reader.start()
 
     def stop(self) -> None:
-        """Close its input and wait until it has ended; after five seconds it is killed."""
+        """Close the process's input and wait for it to exit. Kill it after five seconds."""
         process = self.process
         if process is None:
             return
         assert process.stdin is not None
-        with suppress(BrokenPipeError):  # it has ended already
+        with suppress(BrokenPipeError):  # it has already exited
             process.stdin.close()
         try:
-            process.wait(_PATIENCE_S)
+            process.wait(_EXIT_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             process.kill()
             process.wait()
         self._reader.join()
 
     def invoke(self, client: int, f: str, argument: Any) -> Any:
-        """Send one request and wait for its answer; lists in a result become tuples.
+        """Send one request and wait for the response. Lists in the result become tuples.
 
-        Raises ValueError when the process writes what is no answer.
+        Raises ValueError if the process writes a line that is not a valid response.
         """
         answer = self._ask({"client": client, "f": f, "argument": argument})
         if "refused" in answer:
@@ -92,19 +92,19 @@ class ProcessSystem(System):
         answer = answers.get()
         if answer is not None:
             return answer
-        if self._nonsense is not None:
-            raise ValueError(f"{self.command[0]} wrote {self._nonsense}, which is no answer to a request")
+        if self._invalid_line is not None:
+            raise ValueError(f"{self.command[0]} wrote {self._invalid_line}, which is not a response to a request")
         raise Unclear(f"{self.command[0]} has ended")
 
     def _read(self, lines: IO[str]) -> None:
-        """Give each answer to whoever waits for it; in the end, wake all others."""
+        """Pass each response to the thread that waits for it. When the output ends, wake all remaining threads."""
         with lines:
             for line in lines:
                 answer = _answer(line)
                 with self._lock:
                     waiting = None if answer is None else self._waiting.pop(answer["id"], None)
                 if waiting is None:
-                    self._nonsense = repr(line)
+                    self._invalid_line = repr(line)
                     break
                 waiting.put(answer)
         with self._lock:
@@ -114,7 +114,7 @@ class ProcessSystem(System):
 
 
 def _answer(line: str) -> Answer | None:
-    """The answer that a line holds, or None."""
+    """Parse a response. Return None if the line is not one."""
     try:
         answer = json.loads(line)
     except ValueError:

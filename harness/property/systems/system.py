@@ -1,4 +1,4 @@
-"""A system of the user's own: the adaptor, what a plan for its clients is, and what is recorded of them.
+"""The adaptor for a user's own system, its calls, and the history that is recorded from them.
 
     class Store(System):
         def start(self): self.store = ReplicatedStore()
@@ -7,9 +7,11 @@
 
     exercise(Store(), [[Call(0, "put", ("x", "1"))], [Call(0, "put", ("x", "2")), Call(1, "get", "x")]])
 
-What a call that raises means: `Refused` - it certainly had no effect, and is left out of the history; `Unclear`, or
-what `System.unclear` declares - nobody knows, and the history has it as one of unknown outcome; anything else is a
-mistake, of the adaptor or of the system, and is raised.
+An exception from a call means:
+
+- `Refused`: the call certainly had no effect. It is left out of the history.
+- `Unclear`, or a type in `System.unclear`: the call is indeterminate.
+- Any other: a bug in the adaptor or in the system. It is raised again.
 """
 
 from collections.abc import Sequence
@@ -31,9 +33,9 @@ from fencepost.harness.property.examples import defer, note_tested
 from fencepost.harness.property.untraced import untraced
 from fencepost.histories.escaping import printable
 
-#: So many operations are shown.
+#: The maximum number of operations in an error message.
 _SHOWN = 60
-#: A fault that raises one of these has not reached the system: a wrong path, no such process, no right, no listener.
+#: A fault that raises one of these did not reach the system: wrong path, no process, no permission or no listener.
 _NOT_REACHED = (FileNotFoundError, NotADirectoryError, PermissionError, ProcessLookupError, ConnectionRefusedError)
 
 
@@ -42,36 +44,35 @@ class Refused(Exception):
 
 
 class Unclear(Exception):
-    """Raised by `invoke`: nobody knows whether the call took effect."""
+    """Raised by `invoke`: the call is indeterminate. It may or may not have taken effect."""
 
 
 class NotLinearizable(AssertionError):
-    """What a system answered cannot be explained, or it tests nothing; the message has the counterexample or the
-    reason, and what the clients saw."""
+    """The history is not linearizable, or it tests nothing. The message has the reason and the history."""
 
 
 class System:
-    """The adaptor: a system that clients drive. Override `invoke`, and what else is needed.
+    """The adaptor for a system under test. Override `invoke`, and `start` and `stop` if needed.
 
-    unclear: exceptions that leave it open whether the call took effect. A broken connection and a time-out do.
-    faults: functions that are done to the system and are no operations of it (to stop a replica, to replicate); they
-        are invoked like any other and are not judged.
+    unclear: the exceptions that make a call indeterminate. The default covers broken connections and timeouts.
+    faults: the functions that act on the system instead of using it, such as stopping a replica. They are invoked like
+    other functions, but are not checked.
     """
 
     unclear: tuple[type[Exception], ...] = (OSError,)
     faults: Sequence[str] = ()
 
     def start(self) -> None:
-        """Bring the system up, empty. Called before each plan."""
+        """Start the system in its initial state. Called before each plan."""
 
     def stop(self) -> None:
-        """Take it down. Called after each plan, also when something was raised or `start` itself failed."""
+        """Stop the system. Called after each plan, even after an exception or a failed `start`."""
 
     def invoke(self, client: int, f: str, argument: Any) -> Any:
-        """Do one operation for a client and return its result, which must be hashable.
+        """Perform one operation for a client and return its result, which must be hashable.
 
-        It may be a generator function: each `yield` is then a place where other clients may go on (see
-        `Interleaving`). Otherwise, in a plan of rounds, it is called from a thread for each call of a round.
+        This may be a generator function. Other clients can then run at each `yield` (see `Interleaving`). In a plan of
+        rounds, each call runs in its own thread.
         """
         raise NotImplementedError
 
@@ -84,7 +85,7 @@ class Call(NamedTuple):
     argument: Any = None
 
     def __repr__(self) -> str:
-        """As one would write it."""
+        """Return Python code that creates this call."""
         argument = "" if self.argument is None else f", {self.argument!r}"
         return f"Call({self.client}, {self.f!r}{argument})"
 
@@ -95,13 +96,12 @@ class Call(NamedTuple):
 
 @dataclass(slots=True)
 class Recording:
-    """What the clients saw.
+    """The history that the clients recorded.
 
-    operations: in the order of their calls. unit: of their times, which count from the beginning of the plan.
-    disturbed: whether a fault was invoked, and not refused.
-    unclear: the last reason why the outcome of a call is unknown.
-    refused, refused_faults: the calls that raised `Refused`. refusal: the last reason. system: the name of its class.
-    fault_refusal: the last reason why a fault was not injected.
+    operations: sorted by invocation time. unit: the unit of their times, which start with the plan.
+    disturbed: whether at least one fault was injected.
+    refused, refused_faults: the calls that were refused. system: the name of the system's class.
+    unclear, refusal, fault_refusal: the reason of the last indeterminate call, refused call and refused fault.
     """
 
     operations: list[Operation] = field(default_factory=list)
@@ -116,10 +116,10 @@ class Recording:
 
     @property
     def is_dead(self) -> bool:
-        """Whether the system answered nothing though no fault was invoked: then nothing was tested."""
+        """Whether every call was indeterminate although no fault was injected. Then nothing was tested."""
         return bool(self.operations) and not self.disturbed and all(one.crashed for one in self.operations)
 
-    def keep(self, system: "System", call: "Call", called: int, returned: int, outcome: "Outcome") -> None:
+    def keep(self, system: "System", call: "Call", called: int, returned: int, outcome: "CallOutcome") -> None:
         """Record how a call ended."""
         if call.f in system.faults and not (outcome.kept and outcome.reached):
             self.refused_faults.append(call)
@@ -134,10 +134,10 @@ class Recording:
             self.unclear = outcome.why or self.unclear
 
     def check(self, model: str | Model, initial: Any = None) -> Analysis:
-        """Check the operations against a model, or one of Fencepost's by its name (`fencepost check --models`).
+        """Check the operations against a model, or against a built-in one by name (`fencepost check --models`).
 
-        initial: the object's first content, for a model that is named. Raises InputError for a name that none has.
-        The verdict is `unknown` if nothing was tested. To a register, None is a value like any other.
+        initial: the initial value for a built-in model. Raises InputError for an unknown name.
+        The verdict is `unknown` if nothing was tested. For a register, None is an ordinary value.
         """
         with untraced():
             made = _model(model, initial)
@@ -167,8 +167,8 @@ class Recording:
         return self
 
     def _untested(self, model: Model) -> str:
-        """Why this recording tests nothing; empty if it does, or if other examples of the test may."""
-        # Reads alone, or a plan without faults, are a test by themselves. They do not make up for other examples, in
+        """Return why this recording tests nothing. Empty if it tests something, or if other examples still can."""
+        # A plan with only reads, or without faults, is a valid test. But it does not compensate for other examples in
         # which every update or every fault was refused.
         has_updates = not all(map(model.readonly, self.operations))
         for subject, evidence, counts in (
@@ -184,7 +184,7 @@ class Recording:
         return ""
 
     def _evidence(self, model: Model) -> Evidence:
-        """What could have contradicted the model."""
+        """Return the evidence: the operations that could have contradicted the model."""
         evidence = evidence_of(self.operations, model, [call.f for call in self.refused])
         if self.is_dead:
             why = f" ({self.unclear})" if self.unclear else ""
@@ -197,7 +197,7 @@ class Recording:
         return evidence
 
     def _updates_without_effect(self, model: Model) -> list[str]:
-        """The functions that were called to change the object, if no call is known to have done so."""
+        """Return the updating functions that were called, if none of these calls is known to have taken effect."""
         returned = [one for one in self.operations if not one.crashed]
         others = [*(one for one in self.operations if one.crashed),
                   *(Operation(0, None, call.f, call.argument) for call in self.refused)]
@@ -215,7 +215,7 @@ class Recording:
         return evidence
 
     def words(self) -> str:
-        """The operations, one a line."""
+        """Return the operations, one on each line."""
         lines = [self._line(operation) for operation in self.operations[:_SHOWN]]
         more = len(self.operations) - len(lines)
         return "\n".join([*lines, *([f"  ... and {more} more"] if more else [])])
@@ -231,9 +231,11 @@ def _model(model: str | Model, initial: Any) -> Model:
     return replace(made, nil_reads="literal") if isinstance(made, Register) else made
 
 
-class Outcome(NamedTuple):
-    """How a call ended. known: whether anybody knows what it did. kept: whether the history has it. why: it is unknown,
-    or was refused. reached: False if the error shows that a fault cannot have been injected.
+class CallOutcome(NamedTuple):
+    """How a call ended.
+
+    known: False if it is indeterminate. kept: whether it belongs in the history.
+    why: the reason if it was refused or is indeterminate. reached: False if a fault cannot have been injected.
     """
 
     known: bool
@@ -243,16 +245,16 @@ class Outcome(NamedTuple):
     reached: bool = True
 
 
-def outcome_of(system: System, error: Exception) -> Outcome:
-    """What it means that a call raised this. Raises it again if that is a mistake."""
+def outcome_of(system: System, error: Exception) -> CallOutcome:
+    """Return the outcome of a call that raised this error. An unexpected error is raised again."""
     if isinstance(error, Refused):
-        return Outcome(True, False, why=str(error) or type(error).__name__)
+        return CallOutcome(True, False, why=str(error) or type(error).__name__)
     if isinstance(error, (Unclear, *system.unclear)):
-        return Outcome(False, True, why=str(error) or type(error).__name__, reached=not isinstance(error, _NOT_REACHED))
+        return CallOutcome(False, True, why=str(error) or type(error).__name__,
+                           reached=not isinstance(error, _NOT_REACHED))
     raise error
 
 
-def operation_of(call: Call, called: int, returned: int, outcome: Outcome) -> Operation:
-    """What the history has of a call."""
+def operation_of(call: Call, called: int, returned: int, outcome: CallOutcome) -> Operation:
     return Operation(
         called, returned if outcome.known else None, call.f, call.argument, outcome.result, call.client)

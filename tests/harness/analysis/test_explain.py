@@ -11,7 +11,7 @@ HEADER = {"controllers": [101, 102, 103], "brokers": [1, 2, 3], "clients": [1001
 
 
 def history() -> Recorder:
-    """A controller is paused, another claims; broker 2 loses its tail; broker 3, which nobody asks about, is killed."""
+    """A controller is paused, another claims; broker 2 loses its tail; the unrelated broker 3 is killed."""
     recorder = Recorder()
     recorder.fault(1_000_000, "kill", 3, {"fault": 0, "nodes": [3], "duration_us": 10_000})
     recorder.observe(1_010_000, "node-started", 3, None, None, None, {"incarnation": 3})
@@ -31,7 +31,7 @@ def history() -> Recorder:
     return recorder
 
 
-def test_what_led_to_a_violation():
+def test_summary_lists_the_relevant_faults_and_changes():
     events = history().events
     accepted = next(event.index for event in events if event.f == "request-accepted")
     lines = because(HEADER, events, 12_404_000, 101, "orders-0", [accepted])
@@ -43,12 +43,12 @@ def test_what_led_to_a_violation():
     ]
 
 
-def test_a_violation_of_a_controller_names_the_claims():
+def test_summary_of_a_controller_violation_lists_controller_elections():
     lines = because(HEADER, history().events, 12_404_000, 102, None, [])
     assert "controller 102 became the active controller in epoch 4 at 4.000 s" in lines
 
 
-def test_without_faults_there_is_nothing_to_say():
+def test_summary_is_empty_before_the_first_event():
     assert because(HEADER, history().events, 500_000, 2, "orders-0", []) == []
 
 
@@ -94,7 +94,7 @@ def test_coverage_in_words():
         "faults never injected: kill", "protocol events never seen: y", "error codes never seen: B"]
 
 
-def test_what_was_never_reached_is_data_too():
+def test_missing_coverage_as_data():
     reached = {"faults": {}, "controller_fail_overs": 0, "leader_changes": 0, "isr_changes": 0, "errors": {},
                "observations": {}}
     assert never_reached(reached, ("kill",), "AB", ("x",)) == {
@@ -124,7 +124,7 @@ def test_partitions_in_words(kind, nodes, links, words):
     assert lines == [f"{words} from 1.000 s to 1.500 s"]
 
 
-def test_refused_orders_of_controllers_in_words():
+def test_fenced_control_requests_are_described():
     recorder = Recorder()
     for request, error, epochs in (
         ("UpdateMetadata", "STALE_CONTROLLER_EPOCH", {"controller_epoch": 2, "broker_epoch": 50}),
@@ -137,7 +137,7 @@ def test_refused_orders_of_controllers_in_words():
         "broker 2 refused broker 1's StopReplica with broker epoch 50 at 1.000 s (STALE_BROKER_EPOCH)"]
 
 
-def test_a_session_that_ran_out_led_to_it():
+def test_summary_lists_an_expired_session():
     recorder = Recorder()
     recorder.observe(500_000, "broker-registered", 1, None, {"session": 7, "owner": 7}, None, {"broker_epoch": 5})
     recorder.observe(600_000, "broker-registered", 3, None, {"session": 8, "owner": 8}, None, {"broker_epoch": 6})
@@ -147,7 +147,7 @@ def test_a_session_that_ran_out_led_to_it():
         "the ZooKeeper session of broker 1 expired at 1.000 s"]
 
 
-def test_a_log_that_was_cut_led_to_it():
+def test_summary_lists_the_last_truncations():
     recorder = Recorder()
     for place, end_offset in enumerate((40, 30, 20)):
         recorder.observe(1_000_000 + place, "log-truncate", 3, "orders-0", {
@@ -160,7 +160,7 @@ def test_a_log_that_was_cut_led_to_it():
 
 
 def disk_line(f, value, **fields):
-    """What an explanation says of one event about the disk of broker 2."""
+    """Return the summary's line for one event about the disk of broker 2."""
     recorder = Recorder()
     if f == "disk-lost":
         recorder.observe(5_000_000, f, 2, fields.get("key", "orders-0/x"), value, None, None)
@@ -196,14 +196,14 @@ def test_disk_faults_in_words(kind, value, words):
     ({"damaged": True, "wiped": True},
      "broker 2 truncated 2 records of orders-0, from offset 7 on, because of a checksum error at 5.000 s"),
 ])
-def test_what_a_disk_lost_in_words(value, words):
+def test_lost_records_are_described(value, words):
     assert disk_line("disk-lost", {"from_offset": 7, "end_offset": 9, **value}) == words
 
 
 @pytest.mark.parametrize(("value", "words"), [
     ({"wiped": True}, "broker 2 lost quorum-state with its disk at 5.000 s"),
     ({"lost": "1", "kept": "0"}, "broker 2 lost the unsynced data of quorum-state in a power loss at 5.000 s")])
-def test_what_a_disk_lost_of_small_files_in_words(value, words):
+def test_lost_small_files_are_described(value, words):
     assert disk_line("disk-lost", value, key="quorum-state", about=None) == words
 
 
@@ -215,7 +215,7 @@ def test_what_a_disk_lost_of_small_files_in_words(value, words):
      "operators set a=b for the topic orders from 5.000 s to 6.000 s"),
     ("delete-topic", {"topic": "clicks"}, None), ("elect-leader", {"partition": "orders-1", "election": "x"}, None),
 ])
-def test_what_operators_asked_for_is_told_where_it_concerns_the_partition(kind, fields, words):
+def test_summary_lists_admin_requests_only_for_the_partition(kind, fields, words):
     recorder = Recorder()
     recorder.fault(4_000_000, "kill", 2, {"fault": 0, "nodes": [2], "duration_us": 1})
     recorder.fault(5_000_000, kind, None, {"fault": 1, "nodes": [], "duration_us": 1_000_000, **fields})

@@ -1,4 +1,4 @@
-"""What a history tells of the times in which a cluster was away."""
+"""Outages, measured on scripted histories."""
 
 from typing import Any
 
@@ -16,13 +16,13 @@ HEADER = {
 SESSION = "broker.session.timeout.ms=9000"
 
 
-class Story:
-    """A history in seconds."""
+class HistoryBuilder:
+    """Builds a history. Times are in seconds."""
 
     def __init__(self) -> None:
         self.recorder = Recorder()
 
-    def says(
+    def observes(
         self, second: float, f: str, node: int | None, key: str | None = None, value: Any = None, **epochs: int
     ) -> None:
         self.recorder.observe(int(second * 1_000_000), f, node, key, value, None, epochs or None)
@@ -30,102 +30,102 @@ class Story:
     def leads(self, second: float, node: int, epoch: int, isr: list[int], key: str = "orders-0", min_isr: int = 1,
               replicas: tuple[int, ...] = (1, 2, 3)) -> None:
         value = {"topic_id": "t", "isr": isr, "min_isr": min_isr, "replicas": list(replicas)}
-        self.says(second, "leader-start", node, key, value, leader_epoch=epoch)
+        self.observes(second, "leader-start", node, key, value, leader_epoch=epoch)
 
-    def strikes(self, second: float, kind: str, nodes: list[int], duration_s: int, **more: Any) -> None:
+    def injects(self, second: float, kind: str, nodes: list[int], duration_s: int, **more: Any) -> None:
         value = {"fault": 0, "nodes": nodes, "duration_us": duration_s * 1_000_000, **more}
         self.recorder.fault(int(second * 1_000_000), kind, nodes[0], value)
 
     def kills(self, second: float, node: int) -> None:
-        self.strikes(second, "kill", [node], 20)
-        self.says(second, "node-stopped", node, value={"how": "kill"})
+        self.injects(second, "kill", [node], 20)
+        self.observes(second, "node-stopped", node, value={"how": "kill"})
 
     def outages(self, **header: Any) -> list[tuple[Any, ...]]:
-        """(what, key, from, until, fault, setting) of each, in seconds; after 60 s."""
-        self.says(60, "node-started", 9)
+        """End the history at 60 s. Return each outage as (what, key, from, until, fault, setting), in seconds."""
+        self.observes(60, "node-started", 9)
         return [
             (each.what, each.key, each.from_us / 1e6, each.until_us / 1e6, each.fault, each.setting)
             for each in outages({**HEADER, **header}, self.recorder.events)]
 
 
 @pytest.fixture
-def story() -> Story:
-    return Story()
+def history() -> HistoryBuilder:
+    return HistoryBuilder()
 
 
-def test_a_leader_that_dies_is_away_until_another_leads(story: Story) -> None:
-    story.leads(1, 1, 0, [1, 2, 3])
-    story.kills(5, 1)
-    story.leads(14, 2, 1, [2, 3])
-    assert story.outages() == [
+def test_a_leader_outage_lasts_until_a_new_leader_starts(history: HistoryBuilder) -> None:
+    history.leads(1, 1, 0, [1, 2, 3])
+    history.kills(5, 1)
+    history.leads(14, 2, 1, [2, 3])
+    assert history.outages() == [
         ("leader", "orders-0", 5, 14, "kill", SESSION), ("writes", "orders-0", 5, 14, "kill", SESSION)]
 
 
-def test_writes_wait_for_a_follower_to_leave_the_isr(story: Story) -> None:
-    story.leads(1, 1, 0, [1, 2, 3])
-    story.kills(5, 2)
-    story.says(14, "isr-changed", 1, "orders-0", {"topic_id": "t", "isr": [1, 3], "why": "metadata"})
-    assert story.outages() == [("writes", "orders-0", 5, 14, "kill", SESSION)]
+def test_writes_wait_for_a_follower_to_leave_the_isr(history: HistoryBuilder) -> None:
+    history.leads(1, 1, 0, [1, 2, 3])
+    history.kills(5, 2)
+    history.observes(14, "isr-changed", 1, "orders-0", {"topic_id": "t", "isr": [1, 3], "why": "metadata"})
+    assert history.outages() == [("writes", "orders-0", 5, 14, "kill", SESSION)]
 
 
-def test_an_isr_below_the_minimum_takes_no_writes(story: Story) -> None:
-    story.leads(1, 1, 0, [1, 2, 3], min_isr=3)
-    story.kills(5, 2)
-    story.says(14, "isr-changed", 1, "orders-0", {"topic_id": "t", "isr": [1, 3], "why": "metadata"})
-    story.says(25, "node-started", 2)
-    story.says(26, "follower-start", 2, "orders-0", {"topic_id": "t", "leader": 1}, leader_epoch=0)
-    story.says(27, "isr-changed", 1, "orders-0", {"topic_id": "t", "isr": [1, 3, 2], "why": "answer"})
-    assert story.outages() == [("writes", "orders-0", 5, 27, "kill", "min.insync.replicas=3")]
+def test_an_isr_below_the_minimum_takes_no_writes(history: HistoryBuilder) -> None:
+    history.leads(1, 1, 0, [1, 2, 3], min_isr=3)
+    history.kills(5, 2)
+    history.observes(14, "isr-changed", 1, "orders-0", {"topic_id": "t", "isr": [1, 3], "why": "metadata"})
+    history.observes(25, "node-started", 2)
+    history.observes(26, "follower-start", 2, "orders-0", {"topic_id": "t", "leader": 1}, leader_epoch=0)
+    history.observes(27, "isr-changed", 1, "orders-0", {"topic_id": "t", "isr": [1, 3, 2], "why": "answer"})
+    assert history.outages() == [("writes", "orders-0", 5, 27, "kill", "min.insync.replicas=3")]
 
 
-def test_one_replica_of_the_offsets_topic_leaves_its_groups_alone(story: Story) -> None:
+def test_groups_lose_their_coordinator_with_the_only_offsets_replica(history: HistoryBuilder) -> None:
     offsets = "__consumer_offsets-0"
-    story.leads(1, 1, 0, [1], offsets, replicas=(1,))
-    story.says(1, "coordinator-loaded", 1, offsets, {}, coordinator_epoch=0)
-    story.kills(10, 1)
+    history.leads(1, 1, 0, [1], offsets, replicas=(1,))
+    history.observes(1, "coordinator-loaded", 1, offsets, {}, coordinator_epoch=0)
+    history.kills(10, 1)
     expected = ("offsets.topic.replication.factor=1",)
-    assert [each for each in story.outages() if each[0] == "coordinator"] == [], "nobody is in a group"
-    story.recorder.client(60_000_000, INVOKE, "subscribe", 0, "billing", {"topics": []})
-    found = outages(HEADER, story.recorder.events)
+    assert [each for each in history.outages() if each[0] == "coordinator"] == [], "nobody is in a group"
+    history.recorder.client(60_000_000, INVOKE, "subscribe", 0, "billing", {"topics": []})
+    found = outages(HEADER, history.recorder.events)
     assert [(each.what, each.ended, each.setting) for each in found] == [
         ("leader", False, *expected), ("writes", False, *expected), ("coordinator", False, *expected)]
 
 
-def test_a_controller_without_a_majority_is_none(story: Story) -> None:
-    story.says(1, "controller-claimed", 101, controller_epoch=1)
+def test_a_controller_without_a_majority_is_unavailable(history: HistoryBuilder) -> None:
+    history.observes(1, "controller-claimed", 101, controller_epoch=1)
     links = [[101, 102], [102, 101], [101, 103], [103, 101]]
-    story.strikes(5, "isolate", [101], 4, links=links)
-    story.says(7, "controller-claimed", 102, controller_epoch=2)
-    story.says(8, "controller-renounced", 101, controller_epoch=1)
-    story.strikes(20, "isolate", [102], 4, links=[[102, 101], [103, 102]])
+    history.injects(5, "isolate", [101], 4, links=links)
+    history.observes(7, "controller-claimed", 102, controller_epoch=2)
+    history.observes(8, "controller-renounced", 101, controller_epoch=1)
+    history.injects(20, "isolate", [102], 4, links=[[102, 101], [103, 102]])
     setting = "controller.quorum.fetch.timeout.ms=2000"
-    assert story.outages() == [
+    assert history.outages() == [
         ("controller", None, 5, 7, "isolate", setting), ("controller", None, 20, 24, "isolate", setting)]
 
 
-def test_who_is_only_slow_or_paused_briefly_is_not_away(story: Story) -> None:
-    story.says(1, "controller-claimed", 101, controller_epoch=1)
-    story.leads(1, 1, 0, [1, 2, 3])
-    story.strikes(5, "slow", [1], 4, links=[[1, 2], [1, 1001]], latency_us=500)
-    story.says(10, "node-paused", 1)
-    story.says(10.01, "node-resumed", 1)
-    assert story.outages() == []
+def test_a_slow_or_briefly_paused_node_is_no_outage(history: HistoryBuilder) -> None:
+    history.observes(1, "controller-claimed", 101, controller_epoch=1)
+    history.leads(1, 1, 0, [1, 2, 3])
+    history.injects(5, "slow", [1], 4, links=[[1, 2], [1, 1001]], latency_us=500)
+    history.observes(10, "node-paused", 1)
+    history.observes(10.01, "node-resumed", 1)
+    assert history.outages() == []
 
 
-def test_a_deleted_topic_is_not_missed(story: Story) -> None:
-    story.leads(1, 1, 0, [1, 2, 3])
-    story.recorder.client(2_000_000, INVOKE, "delete-topic", 0, "orders", None)
-    story.says(3, "replica-stopped", 1, "orders-0", {"topic_id": "t", "deleted": True})
-    assert story.outages() == []
+def test_a_deleted_topic_has_no_outage(history: HistoryBuilder) -> None:
+    history.leads(1, 1, 0, [1, 2, 3])
+    history.recorder.client(2_000_000, INVOKE, "delete-topic", 0, "orders", None)
+    history.observes(3, "replica-stopped", 1, "orders-0", {"topic_id": "t", "deleted": True})
+    assert history.outages() == []
 
 
-def test_runs_add_up_to_median_and_worst(story: Story) -> None:
-    story.leads(1, 1, 0, [1, 2, 3])
-    story.kills(5, 1)
-    story.leads(14, 2, 1, [2, 3])
-    story.outages()
-    one = OutageStats.of(outages(HEADER, story.recorder.events))
-    other = OutageStats.of(each for each in outages(HEADER, story.recorder.events) if each.what == "leader")
+def test_runs_add_up_to_median_and_worst(history: HistoryBuilder) -> None:
+    history.leads(1, 1, 0, [1, 2, 3])
+    history.kills(5, 1)
+    history.leads(14, 2, 1, [2, 3])
+    history.outages()
+    one = OutageStats.of(outages(HEADER, history.recorder.events))
+    other = OutageStats.of(each for each in outages(HEADER, history.recorder.events) if each.what == "leader")
     other.worst["leader"].until_us += 1_000_000
     other.lengths_us["leader"]["kill"] = [10_000_000]
     one.add(other)
@@ -137,105 +137,105 @@ def test_runs_add_up_to_median_and_worst(story: Story) -> None:
     assert outage_lines({}) == []
 
 
-def test_a_cluster_with_shortened_times_is_told_in_its_own(story: Story) -> None:
-    story.leads(1, 1, 0, [1, 2, 3])
-    story.kills(5, 1)
-    story.leads(5.9, 2, 1, [2, 3])
+def test_outages_are_scaled_to_the_users_timeouts(history: HistoryBuilder) -> None:
+    history.leads(1, 1, 0, [1, 2, 3])
+    history.kills(5, 1)
+    history.leads(5.9, 2, 1, [2, 3])
     short = {**HEADER, "times_divided_by": 10, "properties": {**HEADER["properties"], SESSION.partition("=")[0]: "900"}}
-    data = OutageStats.of(outages(short, story.recorder.events)).to_data()
+    data = OutageStats.of(outages(short, history.recorder.events)).to_data()
     assert data["leader"]["worst_us"] == 900_000, "the run's own time"
     assert outage_lines(data, times=10) == [
         "median / worst, scaled to your cluster's timeouts: leaders 9 / 9 s, acks=all 9 / 9 s",
         f"orders-0 could not commit acks=all writes for 9 s (kill, {SESSION})"]
 
 
-def test_in_a_migration_the_controller_is_that_of_the_side_that_decides(story: Story) -> None:
-    story.says(1, "controller-claimed", 1, controller_epoch=7)
-    story.says(2, "controller-claimed", 101, controller_epoch=1)
-    story.says(3, "controller-renounced", 1, controller_epoch=7)
-    story.says(4, "migration-state", 101, value={"state": "SYNC_KRAFT_TO_ZK"}, leader_epoch=1)
-    story.says(5, "node-stopped", 101, value={"how": "kill"})
-    story.says(8, "controller-claimed", 102, controller_epoch=2)
-    story.says(10, "node-stopped", 102, value={"how": "kill"})
-    story.says(11, "migration-step", None, value={"step": "delete-znodes", "node": 101})
-    story.says(12, "controller-claimed", 1, controller_epoch=9)
-    found = story.outages(mode="migration", controllers=[101, 102, 103], zookeepers=[201])
+def test_a_migration_measures_the_controller_that_is_in_charge(history: HistoryBuilder) -> None:
+    history.observes(1, "controller-claimed", 1, controller_epoch=7)
+    history.observes(2, "controller-claimed", 101, controller_epoch=1)
+    history.observes(3, "controller-renounced", 1, controller_epoch=7)
+    history.observes(4, "migration-state", 101, value={"state": "SYNC_KRAFT_TO_ZK"}, leader_epoch=1)
+    history.observes(5, "node-stopped", 101, value={"how": "kill"})
+    history.observes(8, "controller-claimed", 102, controller_epoch=2)
+    history.observes(10, "node-stopped", 102, value={"how": "kill"})
+    history.observes(11, "migration-step", None, value={"step": "delete-znodes", "node": 101})
+    history.observes(12, "controller-claimed", 1, controller_epoch=9)
+    found = history.outages(mode="migration", controllers=[101, 102, 103], zookeepers=[201])
     assert [each[:4] for each in found] == [
         ("controller", None, 3, 4), ("controller", None, 5, 8), ("controller", None, 10, 12)]
 
 
-def test_a_deposed_coordinator_that_wakes_up_does_not_hide_its_successor(story: Story) -> None:
+def test_a_deposed_coordinator_that_wakes_up_does_not_hide_its_successor(history: HistoryBuilder) -> None:
     offsets = "__consumer_offsets-0"
-    story.recorder.client(0, INVOKE, "subscribe", 0, "billing", {"topics": []})
-    story.leads(1, 1, 3, [1, 2, 3], offsets)
-    story.says(1, "coordinator-loaded", 1, offsets, {}, coordinator_epoch=3)
-    story.leads(5, 2, 1, [1, 2, 3], offsets)
-    story.says(5, "coordinator-loaded", 2, offsets, {}, coordinator_epoch=1)
-    story.says(6, "follower-start", 2, offsets, {"leader": 1}, leader_epoch=3)
-    story.says(6, "coordinator-unloaded", 2, offsets, {}, coordinator_epoch=1)
-    assert story.outages() == []
+    history.recorder.client(0, INVOKE, "subscribe", 0, "billing", {"topics": []})
+    history.leads(1, 1, 3, [1, 2, 3], offsets)
+    history.observes(1, "coordinator-loaded", 1, offsets, {}, coordinator_epoch=3)
+    history.leads(5, 2, 1, [1, 2, 3], offsets)
+    history.observes(5, "coordinator-loaded", 2, offsets, {}, coordinator_epoch=1)
+    history.observes(6, "follower-start", 2, offsets, {"leader": 1}, leader_epoch=3)
+    history.observes(6, "coordinator-unloaded", 2, offsets, {}, coordinator_epoch=1)
+    assert history.outages() == []
 
 
-def test_a_deposed_leader_serves_reads_but_commits_nothing(story: Story) -> None:
-    story.leads(1, 1, 0, [1, 2, 3])
-    story.leads(2, 2, 1, [2, 3])
-    story.says(2, "follower-start", 3, "orders-0", {"leader": 2}, leader_epoch=1)
-    story.kills(5, 2)
-    story.says(6, "node-started", 2)
-    story.says(8, "follower-start", 1, "orders-0", {"leader": 3}, leader_epoch=2)
-    story.leads(9, 3, 2, [3])
-    assert [each[:4] for each in story.outages()] == [("leader", "orders-0", 8, 9), ("writes", "orders-0", 5, 9)]
+def test_a_deposed_leader_serves_reads_but_commits_nothing(history: HistoryBuilder) -> None:
+    history.leads(1, 1, 0, [1, 2, 3])
+    history.leads(2, 2, 1, [2, 3])
+    history.observes(2, "follower-start", 3, "orders-0", {"leader": 2}, leader_epoch=1)
+    history.kills(5, 2)
+    history.observes(6, "node-started", 2)
+    history.observes(8, "follower-start", 1, "orders-0", {"leader": 3}, leader_epoch=2)
+    history.leads(9, 3, 2, [3])
+    assert [each[:4] for each in history.outages()] == [("leader", "orders-0", 8, 9), ("writes", "orders-0", 5, 9)]
 
 
-def test_clients_that_are_down_or_partitioned_are_no_outage_while_one_is_served(story: Story) -> None:
-    story.leads(1, 1, 0, [1, 2, 3])
-    story.kills(5, 1001)
-    story.strikes(6, "isolate", [1002], 9, links=[[1002, 1], [1, 1002]])
-    story.strikes(10, "cut-roles", [1], 2, links=[[1001, 1], [1002, 1], [1003, 1]])
-    assert [each[:4] for each in story.outages(clients=[1001, 1002, 1003])] == [
+def test_clients_that_are_down_or_partitioned_are_no_outage_while_one_is_served(history: HistoryBuilder) -> None:
+    history.leads(1, 1, 0, [1, 2, 3])
+    history.kills(5, 1001)
+    history.injects(6, "isolate", [1002], 9, links=[[1002, 1], [1, 1002]])
+    history.injects(10, "cut-roles", [1], 2, links=[[1001, 1], [1002, 1], [1003, 1]])
+    assert [each[:4] for each in history.outages(clients=[1001, 1002, 1003])] == [
         ("leader", "orders-0", 10, 12), ("writes", "orders-0", 10, 12)]
 
 
-def test_a_hold_blocks_writes_until_a_new_connection_has_carried_one(story: Story) -> None:
-    story.leads(1, 1, 0, [1, 2])
-    story.strikes(5, "hold", [2], 20, links=[[1, 2], [2, 1]])
-    story.says(6, "log-append", 1, "orders-0", {"base_offset": 4, "role": "leader"})
-    story.says(7, "high-watermark", 1, "orders-0", {"high_watermark": 4, "isr": [1, 2], "role": "leader"})
-    story.says(8, "high-watermark", 1, "orders-0", {"high_watermark": 5, "isr": [1, 2], "role": "leader"})
-    assert [each[:5] for each in story.outages()] == [
+def test_a_hold_blocks_writes_until_a_new_connection_has_carried_one(history: HistoryBuilder) -> None:
+    history.leads(1, 1, 0, [1, 2])
+    history.injects(5, "hold", [2], 20, links=[[1, 2], [2, 1]])
+    history.observes(6, "log-append", 1, "orders-0", {"base_offset": 4, "role": "leader"})
+    history.observes(7, "high-watermark", 1, "orders-0", {"high_watermark": 4, "isr": [1, 2], "role": "leader"})
+    history.observes(8, "high-watermark", 1, "orders-0", {"high_watermark": 5, "isr": [1, 2], "role": "leader"})
+    assert [each[:5] for each in history.outages()] == [
         ("writes", "orders-0", 5, 7, "hold"), ("writes", "orders-0", 7, 8, "hold")]
 
 
-def test_a_hold_does_not_stop_a_controller_that_commits(story: Story) -> None:
-    story.says(1, "controller-claimed", 101, controller_epoch=1)
-    story.strikes(5, "hold", [101], 20, links=[[102, 101], [103, 101]])
-    story.says(6, "raft-high-watermark", 101, value={"high_watermark": 9, "state": "leader"})
-    assert [each[:5] for each in story.outages()] == [("controller", None, 5, 6, "hold")]
+def test_a_hold_does_not_stop_a_controller_that_commits(history: HistoryBuilder) -> None:
+    history.observes(1, "controller-claimed", 101, controller_epoch=1)
+    history.injects(5, "hold", [101], 20, links=[[102, 101], [103, 101]])
+    history.observes(6, "raft-high-watermark", 101, value={"high_watermark": 9, "state": "leader"})
+    assert [each[:5] for each in history.outages()] == [("controller", None, 5, 6, "hold")]
 
 
-def test_the_majority_is_that_of_the_current_voters(story: Story) -> None:
-    story.says(1, "controller-claimed", 101, controller_epoch=1)
-    story.says(2, "raft-voters", 101, value={"voters": [[101, "a", ""]]})
-    story.kills(5, 102)
-    story.kills(5, 103)
-    assert story.outages() == []
+def test_the_majority_is_that_of_the_current_voters(history: HistoryBuilder) -> None:
+    history.observes(1, "controller-claimed", 101, controller_epoch=1)
+    history.observes(2, "raft-voters", 101, value={"voters": [[101, "a", ""]]})
+    history.kills(5, 102)
+    history.kills(5, 103)
+    assert history.outages() == []
 
 
-def test_a_partitioned_ensemble_serves_no_controller(story: Story) -> None:
-    story.says(1, "controller-claimed", 1, controller_epoch=1)
-    story.strikes(5, "cut-roles", [201], 3, links=[[201, 202], [201, 203], [202, 203]])
-    assert [each[:4] for each in story.outages(mode="zk", zookeepers=[201, 202, 203])] == [("controller", None, 5, 8)]
+def test_a_partitioned_ensemble_serves_no_controller(history: HistoryBuilder) -> None:
+    history.observes(1, "controller-claimed", 1, controller_epoch=1)
+    history.injects(5, "cut-roles", [201], 3, links=[[201, 202], [201, 203], [202, 203]])
+    assert [each[:4] for each in history.outages(mode="zk", zookeepers=[201, 202, 203])] == [("controller", None, 5, 8)]
 
 
-def test_a_short_fault_does_not_hide_a_long_one_as_the_cause(story: Story) -> None:
-    story.leads(1, 1, 0, [1, 2], min_isr=2)
-    story.strikes(2, "cut-roles", [2], 30, links=[[2, 101]])
-    story.strikes(3, "link", [2], 1, links=[[2, 3]])
-    story.says(9, "isr-changed", 1, "orders-0", {"isr": [1]})
-    assert [each[4] for each in story.outages()] == ["cut-roles"]
+def test_a_short_fault_does_not_hide_a_long_one_as_the_cause(history: HistoryBuilder) -> None:
+    history.leads(1, 1, 0, [1, 2], min_isr=2)
+    history.injects(2, "cut-roles", [2], 30, links=[[2, 101]])
+    history.injects(3, "link", [2], 1, links=[[2, 3]])
+    history.observes(9, "isr-changed", 1, "orders-0", {"isr": [1]})
+    assert [each[4] for each in history.outages()] == ["cut-roles"]
 
 
-def test_no_timeout_is_blamed_for_an_outage_that_never_ends(story: Story) -> None:
-    story.says(1, "controller-claimed", 101, controller_epoch=1)
-    story.kills(5, 101)
-    assert story.outages() == [("controller", None, 5, 60, "kill", None)]
+def test_no_timeout_is_blamed_for_an_outage_that_never_ends(history: HistoryBuilder) -> None:
+    history.observes(1, "controller-claimed", 101, controller_epoch=1)
+    history.kills(5, 101)
+    assert history.outages() == [("controller", None, 5, 60, "kill", None)]

@@ -1,4 +1,4 @@
-"""Faults that did not strike: `run` and `campaign` say which, and why."""
+"""`run` and `campaign` report which faults were skipped, and why."""
 
 import json
 from pathlib import Path
@@ -38,7 +38,7 @@ FAULTS = [
     {"kind": "kill", "at_point": {"point": "broker.truncated", "count": 1, "from_us": 0}}]
 
 
-def test_what_was_skipped_is_told_with_what_never_began() -> None:
+def test_skipped_faults_include_untriggered_ones() -> None:
     skipped = skipped_faults(FAULTS, history().events, 4_000_000, ended=True)
     assert [skip_line(skip) for skip in skipped] == [
         "fault 2 kill at 3 s: node 1 is down already",
@@ -48,19 +48,19 @@ def test_what_was_skipped_is_told_with_what_never_began() -> None:
         "fault 4 kill: broker.truncated was not hit in the fault period"]
 
 
-def test_of_a_run_that_was_cut_short_nobody_knows_what_would_have_begun() -> None:
+def test_an_unfinished_run_lists_no_untriggered_faults() -> None:
     assert [skip["fault"] for skip in skipped_faults(FAULTS, history().events, 4_000_000, ended=False)] == [2]
     assert skipped_faults(FAULTS[:1], history().events[:1], 4_000_000, ended=True) == []
 
 
-@pytest.mark.parametrize(("why", "told"), [
+@pytest.mark.parametrize(("why", "printed"), [
     ("node 12 is down already", "the node is down already"),
     ("node 3 may have the last copy of orders-0", "the node may have the last copy of a partition"),
     ("no running broker knows clicks-1", "no running broker knows a partition"),
     ("there are 6 brokers already", "there are 6 brokers already"),
 ])
-def test_reasons_are_one_whoever_they_are_about(why: str, told: str) -> None:
-    assert reason_class(why) == told
+def test_reasons_are_grouped_regardless_of_node_or_partition(why: str, printed: str) -> None:
+    assert reason_class(why) == printed
 
 
 def test_reasons_are_counted_by_kind_and_added_up() -> None:
@@ -74,31 +74,31 @@ def test_reasons_are_counted_by_kind_and_added_up() -> None:
     assert reached.to_data()["faults_skipped"] == 9
 
 
-def test_a_run_and_a_campaign_tell_them(fencepost: Command, tmp_path: Path) -> None:
+def test_run_and_campaign_print_skipped_faults(fencepost: Command, tmp_path: Path) -> None:
     path = tmp_path / "faults.json"
     path.write_text(json.dumps(_SCHEDULE))
     options = ("--schedule", path, "--duration", "4s", "--store", tmp_path / "store")
-    _, told, _ = fencepost("run", "--seed", 1, *options)
-    lines = [line for line in told.splitlines() if "fault " in line and ":" in line and "unknown" not in line]
+    _, printed, _ = fencepost("run", "--seed", 1, *options)
+    lines = [line for line in printed.splitlines() if "fault " in line and ":" in line and "unknown" not in line]
     assert lines == [
         "skipped    fault 1 pause at 2.5 s: node 1 is down already",
         "           fault 2 kill: broker.truncated was not hit 300 times from 2 s on in the fault period"]
-    _, told, _ = fencepost("run", "--seed", 1, *options, "--json")
-    assert [(skip["fault"], skip["time_us"]) for skip in json.loads(told)["skipped"]] == [(1, 2_500_000), (2, None)]
-    _, told, _ = fencepost("campaign", "--seeds", 1, "--first", 1, "--jobs", 1, *options)
-    assert "skipped    1 x the node is down already (pause 1)" in told.splitlines()
+    _, printed, _ = fencepost("run", "--seed", 1, *options, "--json")
+    assert [(skip["fault"], skip["time_us"]) for skip in json.loads(printed)["skipped"]] == [(1, 2_500_000), (2, None)]
+    _, printed, _ = fencepost("campaign", "--seeds", 1, "--first", 1, "--jobs", 1, *options)
+    assert "skipped    1 x the node is down already (pause 1)" in printed.splitlines()
 
 
-def test_no_more_than_a_few_are_told(fencepost: Command, tmp_path: Path) -> None:
+def test_only_a_few_skipped_faults_are_printed(fencepost: Command, tmp_path: Path) -> None:
     path = tmp_path / "faults.json"
     path.write_text(json.dumps([_SCHEDULE[0], *_SCHEDULE[1:2] * 7]))
-    _, told, _ = fencepost("run", "--seed", 1, "--schedule", path, "--duration", "4s", "--store", tmp_path / "store")
-    assert told.count("node 1 is down already") == 3
-    assert "           and 4 more faults (--verbose shows all)" in told.splitlines()
+    _, printed, _ = fencepost("run", "--seed", 1, "--schedule", path, "--duration", "4s", "--store", tmp_path / "store")
+    assert printed.count("node 1 is down already") == 3
+    assert "           and 4 more faults (--verbose shows all)" in printed.splitlines()
 
 
-def test_where_nothing_was_skipped_nothing_is_told(fencepost: Command, tmp_path: Path) -> None:
+def test_nothing_is_printed_without_skipped_faults(fencepost: Command, tmp_path: Path) -> None:
     path = tmp_path / "faults.json"
     path.write_text(json.dumps(_SCHEDULE[:1]))
-    _, told, _ = fencepost("run", "--seed", 1, "--schedule", path, "--duration", "4s", "--store", tmp_path / "store")
-    assert not any(line.startswith("skipped") for line in told.splitlines())
+    _, printed, _ = fencepost("run", "--seed", 1, "--schedule", path, "--duration", "4s", "--store", tmp_path / "store")
+    assert not any(line.startswith("skipped") for line in printed.splitlines())

@@ -1,4 +1,4 @@
-"""What each architecture costs: the shapes that are claimed, and figures that are a function of the seed."""
+"""`fencepost compare`: how the figures grow with the partitions, and that they depend only on the seed."""
 
 import json
 import re
@@ -9,11 +9,11 @@ from command_line import in_process
 from compare_table import rows
 from locations import ROOT
 
-from fencepost.harness.compare.benchmark import SECOND_US, Scene
-from fencepost.harness.compare.comparison import Comparison, Item, Measured, Order, measure
+from fencepost.harness.compare.benchmark import SECOND_US, Benchmark
+from fencepost.harness.compare.comparison import Comparison, ComparisonConfig, Measured, WorkItem, measure
 from fencepost.harness.compare.forking import run_in_fork
 from fencepost.harness.compare.measurements import MEASUREMENTS, failover
-from fencepost.harness.compare.published import CLAIMS, growth_us, line_us
+from fencepost.harness.compare.published import CLAIMS, extrapolated_us, growth_us
 from fencepost.harness.compare.tables import growth_lines
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.model.protocol.data import ProduceRequest
@@ -30,8 +30,8 @@ def fencepost(monkeypatch, capsys):
 
 @cache
 def measured(mode, partitions):
-    """Measurement -> figures, of one trial of each."""
-    return {each.what: each.figures_us for each in measure(Item(mode, partitions, tuple(MEASUREMENTS), 0))}
+    """Measurement -> figures, from one repetition of each."""
+    return {each.what: each.figures_us for each in measure(WorkItem(mode, partitions, tuple(MEASUREMENTS), 0))}
 
 
 def growth(what, figure, since):
@@ -45,7 +45,7 @@ def growth(what, figure, since):
 
 @pytest.mark.parametrize("figure", ["first_change", "last_writable"])
 @pytest.mark.soak
-def test_a_fail_over_is_linear_in_the_partitions_with_zookeeper_and_flat_with_kraft(figure):
+def test_failover_time_is_linear_with_zookeeper_and_flat_with_kraft(figure):
     times = growth("failover", figure, "elected")
     assert 5 < times["zk"] < 12
     assert times["kraft"] < 1.2
@@ -74,28 +74,28 @@ def test_a_topic_takes_longer_to_create_with_zookeeper_the_more_topics_there_are
 
 
 @pytest.mark.parametrize("mode", ["zk", "kraft"])
-def test_what_is_said_to_be_writable_again_can_be_written(mode):
-    scene = Scene(mode, 20, 0)
-    scene.come_to_rest()
-    (controller,) = scene.controllers()
-    orphans = scene.led_by(controller)
+def test_a_partition_reported_as_writable_accepts_writes(mode):
+    benchmark = Benchmark(mode, 20, 0)
+    benchmark.start_and_settle()
+    (controller,) = benchmark.controllers()
+    orphans = benchmark.led_by(controller)
     assert len(orphans) == 4
-    failover(scene)
+    failover(benchmark)
     for name in orphans:
         topic, _, index = name.rpartition("-")
-        (leader,) = scene.cluster.leaders_of(name)
+        (leader,) = benchmark.cluster.leaders_of(name)
         answers = []
         request = ProduceRequest(topic, int(index), ("a",), -1, SECOND_US)
-        scene.probe.request(leader, "probe", request, SECOND_US, answers.append)
-        scene.run(SECOND_US)
+        benchmark.probe.request(leader, "probe", request, SECOND_US, answers.append)
+        benchmark.run(SECOND_US)
         assert (leader != controller, answers[0].error) == (True, None)
 
 
 def test_the_same_seed_gives_the_same_figures_whatever_else_is_measured():
-    alone = measure(Item("zk", 20, ("broker-crash",), 3))
-    together = measure(Item("zk", 20, ("failover", "broker-crash", "controlled-shutdown"), 3))
+    alone = measure(WorkItem("zk", 20, ("broker-crash",), 3))
+    together = measure(WorkItem("zk", 20, ("failover", "broker-crash", "controlled-shutdown"), 3))
     assert alone == [each for each in together if each.what == "broker-crash"]
-    assert measure(Item("zk", 20, ("broker-crash",), 4)) != alone
+    assert measure(WorkItem("zk", 20, ("broker-crash",), 4)) != alone
 
 
 @pytest.mark.soak
@@ -112,45 +112,45 @@ def test_the_documented_results_are_what_compare_measures():
     assert shown == list(rows(figures, counts)), "tests/support/compare_table.py says how the table is made"
 
 
-# --- what the figures come to -----------------------------------------------------------------------------------------
+# --- growth and extrapolation -----------------------------------------------------------------------------------------
 
 
-def told(*recovered_us):
+def comparison_of(*recovered_us):
     """A comparison of one measurement, with each of (partitions, ZooKeeper, KRaft) recovered after a second."""
-    order = Order(tuple(count for count, _, _ in recovered_us), ("broker-crash",), 0, 1)
-    return Comparison(order, [
+    config = ComparisonConfig(tuple(count for count, _, _ in recovered_us), ("broker-crash",), 0, 1)
+    return Comparison(config, [
         Measured("broker-crash", mode, count, ({"detected": SECOND_US, "recovered": SECOND_US + after_us},))
         for count, *after in recovered_us for mode, after_us in zip(("zk", "kraft"), after, strict=True)])
 
 
-def test_growth_is_counted_from_the_detection_and_said_only_beyond_the_scatter():
-    comparison = told((10, 1_000, 500_000), (1_010, 101_000, 510_000))
+def test_growth_counts_from_detection_and_ignores_noise():
+    comparison = comparison_of((10, 1_000, 500_000), (1_010, 101_000, 510_000))
     assert growth_us(comparison, "broker-crash", "zk", "recovered", "detected") == 100
     (line,) = growth_lines(comparison, "broker-crash")
-    assert line.endswith("writable again: ZooKeeper +100.0 ms, KRaft nothing beyond the scatter")
-    assert growth_lines(told((10, 1_000, 2_000)), "broker-crash") == []
+    assert line.endswith("writable again: ZooKeeper +100.0 ms, KRaft no measurable change")
+    assert growth_lines(comparison_of((10, 1_000, 2_000)), "broker-crash") == []
 
 
-def test_a_straight_line_is_followed_only_so_far():
-    comparison = told((10, 1_000, 500_000), (1_010, 101_000, 510_000))
-    assert line_us(comparison, "broker-crash", "zk", "recovered", "detected", 20_010) == SECOND_US + 2_001_000
-    assert line_us(comparison, "broker-crash", "zk", "recovered", "detected", 20_210) is None
+def test_extrapolation_is_limited():
+    comparison = comparison_of((10, 1_000, 500_000), (1_010, 101_000, 510_000))
+    assert extrapolated_us(comparison, "broker-crash", "zk", "recovered", "detected", 20_010) == SECOND_US + 2_001_000
+    assert extrapolated_us(comparison, "broker-crash", "zk", "recovered", "detected", 20_210) is None
     claims = [claim.here(comparison) for claim in CLAIMS if claim.what == "broker-crash"]
     assert claims == [None]
     (far,) = (claim for claim in CLAIMS if claim.what == "broker-crash")
-    assert "times as long" in far.here(told((10, 1_000, 500_000), (100_000, 9_000_000, 900_000)))
+    assert "times as long" in far.here(comparison_of((10, 1_000, 500_000), (100_000, 9_000_000, 900_000)))
 
 
 # --- the command ------------------------------------------------------------------------------------------------------
 
 
-def test_a_branch_leaves_nothing_behind_but_its_value():
+def test_a_fork_returns_its_value_without_side_effects():
     seen = []
     assert run_in_fork(lambda: (seen.append(1), len(seen))[1]) == 1
     assert seen == []
 
 
-def test_a_branch_passes_errors_on_and_tells_of_its_death(capfd):
+def test_a_fork_reports_errors_and_its_own_death(capfd):
     def refuse():
         raise InputError("no")
 
@@ -174,7 +174,7 @@ def test_json_is_one_object_with_all_that_was_asked_for(fencepost):
     assert all(each["value"] and each["source"] for each in data["assumed"])
 
 
-def test_text_tells_the_figures_and_what_was_assumed_and_published(fencepost):
+def test_text_shows_results_assumptions_and_published_figures(fencepost):
     code, out, _ = fencepost("compare", "--partitions", "10", "--what", "controlled-shutdown", "--jobs", 1)
     assert code == 0
     assert re.search(r"^ +10  ZooKeeper( +[\d.]+ m?s){2}$", out, re.MULTILINE)

@@ -31,7 +31,7 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.vocabulary import OBSERVATIONS
 
-#: Takes lines; gives what they print.
+#: Executes command lines and returns their output.
 Ask = Callable[..., str]
 
 
@@ -60,16 +60,16 @@ def session_on(run: StoredRun, width: int | None = None) -> tuple[Session, Ask]:
 
 
 def zombie_name(run: StoredRun) -> str:
-    """The controller whose orders were obeyed though another one had taken its place: "broker 2"."""
+    """Return the name of the deposed controller whose requests were accepted: "broker 2"."""
     return f"broker {run.events[run.violations[0]['events'][-1]].value['from']}"
 
 
 def accepted_request(run: StoredRun) -> str:
-    """The first of its orders that was obeyed: "LeaderAndIsr"."""
+    """Return the type of its first request that was accepted: "LeaderAndIsr"."""
     return str(run.events[run.violations[0]["events"][-1]].value["request"])
 
 
-def test_it_begins_at_the_violation_and_tells_why(zombie: StoredRun) -> None:
+def test_a_session_starts_at_the_violation_and_why_explains_it(zombie: StoredRun) -> None:
     session, ask = session_on(zombie)
     session.begin()
     event = zombie.events[zombie.violations[0]["events"][-1]]
@@ -107,7 +107,7 @@ def test_steps_are_chosen_by_words(zombie: StoredRun) -> None:
     assert "orders-1" in ask("b partition orders-1")
 
 
-def test_beliefs_stand_beside_the_truth(zombie: StoredRun) -> None:
+def test_stale_views_are_shown_with_the_actual_value(zombie: StoredRun) -> None:
     _, ask = session_on(zombie)
     node, controller = zombie_name(zombie), zombie.at("violation").controller
     shown = ask("goto violation", f"show {node}")
@@ -233,7 +233,7 @@ def test_why_a_record_was_acknowledged(quorum: StoredRun) -> None:
     ("kafka-consumer-groups --describe --group nope", "no broker coordinates this group"),
     ("kafka-metadata-quorum describe", "has no quorum"),
 ])
-def test_what_cannot_be_is_told_in_one_line(zombie: StoredRun, line: str, words: str) -> None:
+def test_an_invalid_command_gives_a_one_line_error(zombie: StoredRun, line: str, words: str) -> None:
     _, ask = session_on(zombie)
     with pytest.raises(InputError) as refused:
         ask(line)

@@ -1,4 +1,4 @@
-"""A stored run can be looked at, at any moment and in any order, and looking changes nothing."""
+"""A stored run can be inspected at any time and in any order, without side effects."""
 
 import json
 import shutil
@@ -30,8 +30,8 @@ def small(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return runs.store_run(runs.run(SMALL_SPEC), tmp_path_factory.mktemp("store"))
 
 
-def test_a_copy_goes_on_as_the_run_did(zombie: StoredRun) -> None:
-    """With its bug, its faults and all random streams; from a copy that was taken while a node was paused, too."""
+def test_a_checkpoint_continues_like_the_original_run(zombie: StoredRun) -> None:
+    """A checkpoint keeps the bug, the faults and all random streams, even if it was saved during a pause."""
     events = list(zombie.events)
     whole = digest(events)
     for time_us in (0, 9_000_000):
@@ -42,11 +42,11 @@ def test_a_copy_goes_on_as_the_run_did(zombie: StoredRun) -> None:
 
 
 def _zombie_node(run: StoredRun) -> int:
-    """Whose orders were obeyed though another controller had taken its place."""
+    """Return the deposed controller whose requests were accepted."""
     return int(run.events[run.violations[0]["events"][-1]].value["from"])
 
 
-def test_the_cluster_is_the_same_whether_one_looks_ahead_or_back(zombie: StoredRun) -> None:
+def test_the_state_is_the_same_going_forwards_or_backwards(zombie: StoredRun) -> None:
     stored = moment(zombie.run_directory, "9s", 9_000_000)
     later = zombie.at("39s")
     before = zombie.at("9s")
@@ -55,18 +55,18 @@ def test_the_cluster_is_the_same_whether_one_looks_ahead_or_back(zombie: StoredR
     assert before.nodes[_zombie_node(zombie)]["paused"]
 
 
-def test_what_is_decided_and_what_a_broker_believes(zombie: StoredRun) -> None:
+def test_committed_metadata_and_a_brokers_view(zombie: StoredRun) -> None:
     state, zombie_name = zombie.at("violation"), _zombie_node(zombie)
     assert (state.controller != zombie_name, state.nodes[zombie_name]["controller"]["active"]) == (True, True)
     partition = state.partition("orders-0")
     assert partition.leader in partition.isr
     assert set(partition.isr) <= set(partition.replicas) == {1, 2, 3}
-    # It went on a moment ago, and takes the leadership of before its pause for the present one.
+    # It has just resumed, and still has the leadership state from before its pause.
     epochs = {node: replica["leader_epoch"] for node, replica in partition.on.items()}
     assert epochs[partition.leader] == partition.leader_epoch > epochs[zombie_name]
 
 
-def test_in_a_quorum_too(small: Path) -> None:
+def test_state_in_kraft_mode(small: Path) -> None:
     run = fencepost.open_run(small)
     state = run.at(800_000)
     assert (state.controller, state.partitions) == (101, ["orders-0"])
@@ -78,25 +78,25 @@ def test_in_a_quorum_too(small: Path) -> None:
 
 @pytest.mark.parametrize(("when", "words"), [
     ("soon", "'soon' is not a duration"), ("12.5 parsecs", "is not a duration")])
-def test_no_time(small: Path, when: str, words: str) -> None:
+def test_an_invalid_time_is_rejected(small: Path, when: str, words: str) -> None:
     with pytest.raises(InputError, match=words):
         fencepost.open_run(small).at(when)
 
 
-def test_no_partition(zombie: StoredRun) -> None:
+def test_an_unknown_partition_is_rejected(zombie: StoredRun) -> None:
     with pytest.raises(InputError, match=r"'order-0' is not a topic-partition at 9 s; did you mean orders-0\?"):
         zombie.at("9s").partition("order-0")
 
 
 def test_a_run_split_anywhere_is_the_same(small: Path) -> None:
-    """Also between the moments at which the end of the run is looked for."""
+    """This includes times between two checks for the end of the run."""
     execution = Execution(SMALL_SPEC)
     while not execution.is_over:
         execution.run_until(execution.cluster.now_us + 33_333)
     assert digest(execution.recorder.events) == read_json(small / "results.json")["digest"]
 
 
-def test_copies_are_thinned_out(small: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_checkpoints_are_thinned_out(small: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(checkpoints, "MAX_CHECKPOINTS", 4)
     monkeypatch.setattr(checkpoints, "EVENTS_BETWEEN", 5)
     run = fencepost.open_run(small)
@@ -120,7 +120,7 @@ def _changed(small: Path, tmp_path: Path, name: str, change: Any) -> Path:
     ("results.json", lambda text: "[]", "a run's results are a JSON object"),
     ("spec.json", lambda text: "{}", "spec.json"),
 ])
-def test_changed_files_are_told_in_one_line(
+def test_changed_files_give_a_one_line_error(
     small: Path, tmp_path: Path, name: str, change: Any, words: str | None
 ) -> None:
     directory = _changed(small, tmp_path, name, change)
@@ -132,11 +132,12 @@ def test_changed_files_are_told_in_one_line(
     assert "\n" not in str(refused.value)
 
 
-def test_a_run_of_another_model_that_went_another_way(small: Path, tmp_path: Path) -> None:
+def test_a_run_of_another_model_that_replays_differently(small: Path, tmp_path: Path) -> None:
     directory = _changed(small, tmp_path, "spec.json", lambda text: text.replace('"seed": 1', '"seed": 2'))
     results = read_json(directory / "results.json")
     (directory / "results.json").write_text(json.dumps({**results, "written_by": {"model": "other"}}))
-    with pytest.raises(InputError, match="the model has changed since this run was stored, and the replay differs from event"):
+    with pytest.raises(InputError,
+                       match="the model has changed since this run was stored, and the replay differs from event"):
         fencepost.open_run(directory)
 
 
@@ -148,7 +149,7 @@ def test_a_run_of_another_model_that_this_one_cannot_run(small: Path, tmp_path: 
         fencepost.open_run(directory)
 
 
-def test_a_history_whose_end_is_missing_is_made_whole(small: Path, tmp_path: Path) -> None:
+def test_the_replay_completes_a_truncated_history(small: Path, tmp_path: Path) -> None:
     directory = _changed(small, tmp_path, "history.jsonl", lambda text: text[:text.rindex('{"end"')])
     run = fencepost.open_run(directory)
     assert run.events == fencepost.open_run(small).events

@@ -10,10 +10,10 @@ from hypothesis import strategies as st
 from hypothesis.errors import FailedHealthCheck, Unsatisfiable
 from plugged_pytest import run_pytest
 
-from fencepost.harness.property import pytest_plugin
 from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterUnderTest
 from fencepost.harness.property.cluster.given_operations import check_fields
 from fencepost.harness.property.cluster.marker import specs_of
+from fencepost.harness.property.context import context
 from fencepost.harness.property.strategies import specs as spec_strategies
 from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.execution import Execution
@@ -36,7 +36,7 @@ KILL = Fault("kill", at="1.5s", duration="500ms", target="leader orders-0")
 
 @pytest.fixture
 def small(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ClusterUnderTest:
-    monkeypatch.setattr(pytest_plugin.given, "store", tmp_path)
+    monkeypatch.setattr(context, "store", tmp_path)
     return ClusterUnderTest(specs_of({}, None, "marker")[0])
 
 
@@ -48,9 +48,9 @@ def test_python_takes_the_spellings_of_schedule_files(small: ClusterUnderTest) -
     assert (link.at_point, link.other) == (Trigger("broker.appended", 1, 2_000_000), {"role": "node", "id": 2})
     assert Fault("slow", 1, 0, latency="20ms").latency_us == 20_000
     written = {"kind": "kill", "at": "1.5s", "duration": "500ms", "target": "leader orders-0"}
-    trial = small.run({"mode": "kraft", "faults": [written]}, []).assert_valid()
-    assert [event.time_us for event in trial.events if event.f == "kill"] == [1_500_000]
-    assert small.run([KILL], []).events == trial.events
+    cluster_run = small.run({"mode": "kraft", "faults": [written]}, []).assert_valid()
+    assert [event.time_us for event in cluster_run.events if event.f == "kill"] == [1_500_000]
+    assert small.run([KILL], []).events == cluster_run.events
 
 
 @pytest.mark.parametrize(("fields", "message"), [
@@ -82,10 +82,10 @@ def test_what_the_command_line_refuses_fails_the_test(small: ClusterUnderTest, f
 
 def test_a_hand_written_fault_must_be_injected(small: ClusterUnderTest) -> None:
     again = {"kind": "kill", "at_us": 1_600_000, "duration_us": 1_000, "target": "previous"}
-    trial = small.run([KILL, Fault(**again)], [])
-    assert trial.verdict == "unknown"
+    cluster_run = small.run([KILL, Fault(**again)], [])
+    assert cluster_run.verdict == "unknown"
     with pytest.raises(ClusterFailure, match=r"fault 1 kill at 1.6 s: node \d is down already"):
-        trial.assert_valid()
+        cluster_run.assert_valid()
     small.run([KILL, Fault(**again, asked=False)], []).assert_valid()
 
 
@@ -111,8 +111,8 @@ def test_a_property_without_effect_is_reported(small: ClusterUnderTest) -> None:
     with pytest.warns(UserWarning, match=r"marker: not modelled .*: cleanup\.policy"):
         specs_of({"topic_config": {"cleanup.policy": "compact"}}, None, "marker")
     with pytest.warns(UserWarning, match=r"not modelled .*: log\.cleaner\.enable"):
-        trial = small.run([], [], properties={"log.cleaner.enable": False, "min.insync.replicas": 1})
-    assert trial.result.spec.properties == {"min.insync.replicas": "1"}
+        cluster_run = small.run([], [], properties={"log.cleaner.enable": False, "min.insync.replicas": 1})
+    assert cluster_run.result.spec.properties == {"min.insync.replicas": "1"}
 
 
 def test_a_generated_spec_has_a_fault_that_is_injected(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -194,7 +194,7 @@ def test_none_after_a_write_is_a_lost_write(model: str) -> None:
 
 
 def test_without_the_plugin_hypothesis_fails_the_test(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pytest_plugin.given, "examples", None)
+    monkeypatch.setattr(context, "examples", None)
 
     def run_test(**errors: Exception) -> None:
         @settings(max_examples=5)

@@ -1,4 +1,4 @@
-"""The pytest plugin, as an install gives it to others."""
+"""The pytest plugin, loaded through its entry point."""
 
 import shlex
 from pathlib import Path
@@ -49,7 +49,7 @@ def test_a_failure_shows_what_happened_and_how_to_see_it_again(
     assert (code, "seed5" in command, output != "") == (0, True, True)
 
 
-#: What is given to the marker, and what is said of it.
+#: Invalid marker arguments and their error messages.
 WRONG = [
     ("broker=3", "there is no broker; it takes mode, seeds, brokers"),
     ("brokers=0", "brokers=0: must be a whole number from 1 to 100"),
@@ -66,7 +66,7 @@ WRONG = [
 ]
 
 
-def test_what_the_marker_gives_wrongly_is_told_in_one_line(tmp_path: Path) -> None:
+def test_an_invalid_marker_gives_a_one_line_error(tmp_path: Path) -> None:
     first, *others = WRONG
     for number, (arguments, _) in enumerate(others):
         (tmp_path / f"test_wrong_{number}.py").write_text(MARKED.replace("ARGUMENTS", arguments))
@@ -76,17 +76,17 @@ def test_what_the_marker_gives_wrongly_is_told_in_one_line(tmp_path: Path) -> No
     assert "Traceback" not in done.stdout
 
 
-def test_a_seed_that_is_none_is_refused(tmp_path: Path) -> None:
+def test_an_invalid_seed_is_refused(tmp_path: Path) -> None:
     done = run_pytest(tmp_path, MARKED.replace("ARGUMENTS", ""), "--fencepost-seed", "-1")
     assert (done.returncode, "must be a whole number from 0" in done.stderr) == (4, True)
 
 
-def test_others_are_left_alone(tmp_path: Path) -> None:
+def test_unrelated_tests_are_unaffected(tmp_path: Path) -> None:
     source = (
         "import sys\n\nimport pytest\n\n\n@pytest.fixture\ndef cluster():\n    return 'ours'\n\n\n"
         "def test_ours(cluster):\n    assert cluster == 'ours'\n"
         "    heavy = [name for name in sys.modules if name.startswith(('fencepost.', 'hypothesis.str', 'networkx'))]\n"
         "    assert set(heavy) <= {'fencepost.harness', 'fencepost.harness.property',"
-        " 'fencepost.harness.property.pytest_plugin'}\n")
+        " 'fencepost.harness.property.pytest_plugin', 'fencepost.harness.property.context'}\n")
     done = run_pytest(tmp_path, source, "-q", "-p", "no:hypothesispytest")
     assert done.returncode == 0, done.stdout

@@ -84,7 +84,7 @@ def test_a_workload_shrinks_to_the_operations_that_matter() -> None:
     assert [operation["f"] for operation in found] == ["poll", "poll"]
 
 
-def test_a_fault_is_written_as_one_would_write_it() -> None:
+def test_a_fault_is_printed_as_python_code() -> None:
     fault = Fault("kill", 500_000, at_us=0, target={"role": "leader", "partition": "orders-0"})
     assert repr(fault) == "Fault('kill', 500000, at_us=0, target={'role': 'leader', 'partition': 'orders-0'})"
     assert eval(repr(fault), {"Fault": Fault}) == fault

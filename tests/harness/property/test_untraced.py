@@ -1,4 +1,4 @@
-"""Hypothesis does not follow a simulation line by line, whoever else is watching."""
+"""Hypothesis does not trace a simulation, and other tracers are unaffected."""
 
 import shlex
 import sys
@@ -32,7 +32,7 @@ class Tracer:
 
 @contextmanager
 def traced(name: str, monkeypatch: pytest.MonkeyPatch) -> Iterator[Tracer]:
-    """A tracer of this name is at work."""
+    """Install a tracer with this name."""
     tracer = Tracer()
     if sys.version_info >= (3, 12):
         monitoring = sys.monitoring
@@ -56,7 +56,7 @@ def traced(name: str, monkeypatch: pytest.MonkeyPatch) -> Iterator[Tracer]:
             sys.settrace(before)
 
 
-def test_hypothesis_does_not_follow_a_simulation(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hypothesis_does_not_trace_a_simulation(monkeypatch: pytest.MonkeyPatch) -> None:
     with traced("hypothesis", monkeypatch) as tracer:
         with untraced():
             shlex.split("one two")
@@ -65,14 +65,14 @@ def test_hypothesis_does_not_follow_a_simulation(monkeypatch: pytest.MonkeyPatch
     assert shlex.__file__ in tracer.files
 
 
-def test_others_follow_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_other_tracers_are_unaffected(monkeypatch: pytest.MonkeyPatch) -> None:
     with traced("debugger", monkeypatch) as tracer, untraced():
         shlex.split("one two")
     assert shlex.__file__ in tracer.files
 
 
-def test_the_tracer_that_hypothesis_has_is_the_one_that_is_kept_out() -> None:
-    """Whatever this release calls it: nothing follows the inner part of a test that has failed."""
+def test_the_installed_hypothesis_tracer_is_recognised() -> None:
+    """With the installed Hypothesis, nothing traces the untraced part of a failed test."""
     seen: list[bool] = []
 
     @settings(max_examples=20, derandomize=True, database=None, deadline=None, suppress_health_check=list(HealthCheck))
@@ -91,7 +91,7 @@ def test_the_tracer_that_hypothesis_has_is_the_one_that_is_kept_out() -> None:
 
 
 def followed() -> bool:
-    """Whether anything is told of the lines or functions that run."""
+    """Return whether any tracer is active."""
     if sys.version_info >= (3, 12):
         return any(sys.monitoring.get_tool(tool) and sys.monitoring.get_events(tool) for tool in range(6))
     return sys.gettrace() is not None

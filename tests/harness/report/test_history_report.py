@@ -1,4 +1,4 @@
-"""The report on anybody's history: what cannot be placed, how far the rest can, the cycle, the nemesis."""
+"""The report for a history of any system: counterexample, partial orders, cycles and the nemesis."""
 
 import base64
 import gzip
@@ -37,7 +37,7 @@ def _picture(page: Path) -> dict[str, Any]:
     return json.loads(gzip.decompress(base64.b64decode(packed[1])))  # type: ignore[no-any-return]
 
 
-def test_the_first_operation_that_cannot_be_placed_and_the_order_before_it(command: Command, tmp_path: Path) -> None:
+def test_the_counterexample_and_the_order_before_it_are_shown(command: Command, tmp_path: Path) -> None:
     history, page = _written(tmp_path / "register.jsonl", LINES), tmp_path / "page.html"
     code, out, _ = command("check", history, "--model", "register", "--report", page)
     assert (code, out.splitlines()[-1]) == (1, f"report   {page}")
@@ -86,7 +86,7 @@ def test_transactions_have_their_cycle(command: Command, tmp_path: Path) -> None
     assert [(order["positions"], order["closed"]) for order in violation["orders"]] == [([0, 1], True)]
 
 
-def test_a_run_judged_again_has_its_report_where_it_was_asked_for(command: Command, tmp_path: Path) -> None:
+def test_check_writes_a_runs_report_to_the_given_path(command: Command, tmp_path: Path) -> None:
     run, page = FORMAT_1 / "kraft-1", tmp_path / "page.html"
     assert f"report   {page}\n" in command("check", run, "--report", page)[1]
     assert _picture(page)["nodes"]

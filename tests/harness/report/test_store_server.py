@@ -1,4 +1,4 @@
-"""The store as pages: what is listed, what is answered, what is not."""
+"""The server of `fencepost serve`: what it lists, serves and refuses."""
 
 import json
 import shutil
@@ -43,7 +43,7 @@ def _get(server: StoreServer, path: str, **headers: str) -> tuple[int, str]:
     return status, text
 
 
-def test_runs_are_shown_and_judged_again_and_nothing_is_written(server: StoreServer) -> None:
+def test_runs_are_shown_and_rechecked_without_writing(server: StoreServer) -> None:
     before = sorted(server.store.rglob("*"))
     status, text = _get(server, "/runs/kraft-1/report")
     assert (status, "kraft-1 - Fencepost</title>" in text) == (200, True)
@@ -76,7 +76,7 @@ def test_a_browser_lists_the_store(server: StoreServer, tmp_path: Path) -> None:
     assert 'href="/runs/kraft-1/report"' in document
 
 
-def test_what_cannot_be_served_is_told_in_one_line(
+def test_a_bad_store_or_address_gives_a_one_line_error(
     server: StoreServer, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     command = in_process(monkeypatch, capsys)

@@ -15,7 +15,7 @@ def command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str])
 
 
 @pytest.mark.parametrize("name", ["kraft-1", "zk-1"])
-def test_a_trace_has_a_thread_a_node_and_spans_that_do_not_overlap(command: Command, name: str) -> None:
+def test_a_trace_has_one_thread_per_node_without_overlapping_spans(command: Command, name: str) -> None:
     code, out, _ = command("convert", FORMAT_1 / name, "--to", "perfetto")
     trace = json.loads(out)["traceEvents"]
     threads = {event["tid"]: event["args"]["name"] for event in trace if event["name"] == "thread_name"}
@@ -51,7 +51,7 @@ def test_vector_clocks_tick_on_their_host_and_take_over_what_was_sent(command: C
     assert met
 
 
-def test_only_runs_can_be_shown_there(command: Command, tmp_path: Path) -> None:
+def test_only_runs_can_be_exported(command: Command, tmp_path: Path) -> None:
     (tmp_path / "history.edn").write_text("{:type :invoke, :f :read, :value nil, :process 0}\n")
     code, _, err = command("convert", tmp_path / "history.edn", "--to", "perfetto")
     assert (code, "is no run of Fencepost" in err) == (254, True)

@@ -1,4 +1,4 @@
-"""The report: what is drawn of a history, the page, and what a browser makes of it."""
+"""The report of a run: its picture, its page, and the page in a browser."""
 
 import json
 import re
@@ -29,7 +29,7 @@ HEADER: dict[str, Any] = {
 
 
 def _zombie(key: str = "orders-0") -> list[Event]:
-    """Controller 2 is paused, 1 takes over, and 2 goes on: broker 1 obeys it all the same."""
+    """Controller 2 is paused, 1 takes over, 2 resumes, and broker 1 still accepts its request."""
     return [
         Event(0, 10, OBSERVE, "controller-claimed", node=2, value={}, epochs={"controller_epoch": 1}),
         Event(1, 20, OBSERVE, "control-request", node=2, value={"request": "UpdateMetadata", "to": 1},
@@ -60,7 +60,7 @@ def command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str])
     return in_process(monkeypatch, capsys)
 
 
-def test_lanes_tell_what_each_node_believed() -> None:
+def test_lanes_show_each_nodes_own_view() -> None:
     drawn = picture(HEADER, _zombie(), _results()["violations"])
     one, two = drawn["nodes"]
     assert one["roles"] == [[20, 60, "follows", 1], [60, 95, "leads", 2]]
@@ -72,7 +72,7 @@ def test_lanes_tell_what_each_node_believed() -> None:
     assert drawn["faults"] == [[40, 90, "broker 2 was paused (a GC pause) at 0.000 s, for less than 1 ms", 5]]
 
 
-def test_of_a_small_run_that_repeats_it_is_told_what_set_off_what(tmp_path: Path) -> None:
+def test_a_small_replayable_run_has_the_chain_of_causes(tmp_path: Path) -> None:
     run = stored_run(zombie_run(tmp_path))
     steps = steps_to_violations(run.directory, MAX_EVENTS)
     assert len(steps) == len(run.results["violations"])
@@ -83,7 +83,7 @@ def test_of_a_small_run_that_repeats_it_is_told_what_set_off_what(tmp_path: Path
     assert steps_to_violations(FORMAT_1 / "zk-1", 1) == (), "another model's run goes another way"
 
 
-def test_the_past_of_a_violation_is_what_led_to_it_and_nothing_else() -> None:
+def test_ancestors_are_exactly_the_events_that_happened_before() -> None:
     causes = Causes(HEADER, _zombie())
     assert causes.ancestors([10], 20) == [0, 5, 6, 7, 8, 9, 10]
     assert causes.ancestors([10], 3) == [8, 9, 10]
@@ -105,7 +105,7 @@ def test_a_stored_run_of_an_earlier_version_is_drawn(name: str, command: Command
     assert (tmp_path / name / "report.html").stat().st_size < 3_000_000
 
 
-def test_what_is_no_run_is_refused_in_one_line(command: Command, tmp_path: Path) -> None:
+def test_a_missing_or_malformed_run_gives_a_one_line_error(command: Command, tmp_path: Path) -> None:
     run = tmp_path / "run"
     code, _, err = command("report", run)
     assert (code, err.count("\n"), "no such run directory" in err) == (254, 1, True)
@@ -123,7 +123,7 @@ def test_what_is_no_run_is_refused_in_one_line(command: Command, tmp_path: Path)
     assert (code, err.count("\n"), "cannot be drawn" in err) == (254, 1, True)
 
 
-def test_a_page_that_cannot_be_written_is_told(command: Command, tmp_path: Path) -> None:
+def test_an_unwritable_page_is_reported(command: Command, tmp_path: Path) -> None:
     code, _, err = command("report", FORMAT_1 / "kraft-1", "-o", tmp_path / "missing" / "page.html")
     assert (code, "the report cannot be written: No such file" in err) == (255, True)
 
@@ -145,7 +145,7 @@ def test_a_browser_opens_it_at_the_violation_and_shows_hostile_names_as_text(tmp
     assert shown["from"] < 95 < shown["to"]
 
 
-def test_a_link_leads_to_its_event_and_stretch(tmp_path: Path) -> None:
+def test_a_link_restores_its_event_and_time_range(tmp_path: Path) -> None:
     page = write_report(CheckedRun(tmp_path, _results(), HEADER, _zombie()))
     document, console = opened(f"{page.as_uri()}#picture=0&violation=0&from=20&to=70&event=7", tmp_path / "profile")
     assert console == []
@@ -176,7 +176,7 @@ def test_the_shrunk_run_comes_first_and_the_original_on_demand(tmp_path: Path) -
     assert "Shrunk run" not in report_page(stored_run(original))
 
 
-def test_events_that_lack_their_facts_are_named(tmp_path: Path) -> None:
+def test_a_malformed_event_is_reported(tmp_path: Path) -> None:
     events = [Event(0, 1, OBSERVE, "controller-claimed", node=1)]
     with pytest.raises(HistoryError, match="cannot be drawn"):
         report_page(CheckedRun(tmp_path, _results(), HEADER, events))

@@ -11,7 +11,7 @@ from plugged_pytest import run_pytest
 from fencepost.harness.property.cluster.failed_runs import _name
 from fencepost.histories.store import read_json
 
-#: Tests that are easily taken for each other; each notes which replay line it was told for which cluster.
+#: Tests with similar names. Each records its replay command and its cluster.
 ALIKE = """\
 import json
 import pytest
@@ -69,14 +69,14 @@ def test_a_replay_line_replays_its_own_test(tmp_path: Path, workers: list[str]) 
         done = run_pytest(
             tmp_path, ALIKE, "-q", "--import-mode=importlib", *workers, "test_kafka.py", "other/test_kafka.py")
         assert done.returncode == 0, done.stdout
-        told = [json.loads(line) for line in (tmp_path / "told.jsonl").read_text().splitlines()]
-        assert len(told) == 11
-        for test, operations, line in told:
+        printed = [json.loads(line) for line in (tmp_path / "told.jsonl").read_text().splitlines()]
+        assert len(printed) == 11
+        for test, operations, line in printed:
             directory = tmp_path / shlex.split(line)[2]
             assert len(read_json(directory / "spec.json")["workload"]) == operations
             assert read_json(directory / "results.json")["test"].startswith(test)
         # A second session replaces what the first one kept.
-        assert len(list((tmp_path / ".fencepost").iterdir())) == len({line for _, _, line in told}) == 10
+        assert len(list((tmp_path / ".fencepost").iterdir())) == len({line for _, _, line in printed}) == 10
 
 
 TWO_FAILURES = """\
@@ -101,10 +101,10 @@ def test_both(cluster, number):
 def test_two_failures_of_one_test_are_kept_beside_each_other(tmp_path: Path, examples: str) -> None:
     done = run_pytest(tmp_path, TWO_FAILURES.replace("EXAMPLES\n", examples), "-q")
     assert done.returncode == 1, done.stdout
-    told = set(re.findall(r"Error: '?(odd|even): fencepost replay ([\w./-]+)", done.stdout))
-    assert len(told) == 2, done.stdout
+    printed = set(re.findall(r"Error: '?(odd|even): fencepost replay ([\w./-]+)", done.stdout))
+    assert len(printed) == 2, done.stdout
     operations = {
-        which: len(read_json(tmp_path / directory / "spec.json")["workload"]) for which, directory in told}
+        which: len(read_json(tmp_path / directory / "spec.json")["workload"]) for which, directory in printed}
     assert operations["odd"] == operations["even"] + 1
 
 

@@ -11,8 +11,8 @@ from hypothesis.errors import UnsatisfiedAssumption
 from hypothesis.stateful import invariant, run_state_machine_as_test
 from plugged_pytest import run_pytest
 
-from fencepost.harness.property import pytest_plugin
 from fencepost.harness.property.cluster.fixture import ClusterFailure
+from fencepost.harness.property.context import context
 from fencepost.histories.errors import InputError
 from fencepost.strategies import Fault
 from fencepost.testing import ClusterMachine
@@ -32,7 +32,7 @@ class Bounced(ClusterMachine):
 @pytest.fixture(autouse=True)
 def store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Failing runs are kept here."""
-    monkeypatch.setattr(pytest_plugin.given, "store", tmp_path / "kept")
+    monkeypatch.setattr(context, "store", tmp_path / "kept")
     return tmp_path / "kept"
 
 
@@ -43,18 +43,18 @@ def command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Capt
 
 
 def bounce(machine: ClusterMachine) -> None:
-    """The steps that Bounced cannot take."""
+    """Take the steps that trigger the bug in Bounced."""
     machine.inject(Fault("kill", 450_000, at_us=0, target=LEADER))
     machine.wait(1_000)
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-def test_drawn_steps_can_be_taken_and_are_valid(mode: str) -> None:
+def test_generated_steps_run_and_are_valid(mode: str) -> None:
     machine = type("Drawn", (ClusterMachine,), {"mode": mode})
     run_state_machine_as_test(machine, settings=FEW)
 
 
-def test_what_was_seen_is_what_is_judged() -> None:
+def test_the_checked_history_is_the_one_that_rules_saw() -> None:
     machine = ClusterMachine()
     machine.produce(client=0)
     bounce(machine)
@@ -64,11 +64,11 @@ def test_what_was_seen_is_what_is_judged() -> None:
     machine.wait(300)
     machine.wait(300)
     after = machine.events
-    trial = machine._run()
-    assert trial.verdict == "valid"
-    assert len(before) < len(after) < len(trial.events)
+    cluster_run = machine._run()
+    assert cluster_run.verdict == "valid"
+    assert len(before) < len(after) < len(cluster_run.events)
     assert after[:len(before)] == before
-    assert trial.events[:len(after)] == after
+    assert cluster_run.events[:len(after)] == after
 
 
 def test_the_cluster_can_be_looked_at() -> None:
@@ -82,7 +82,7 @@ def test_the_cluster_can_be_looked_at() -> None:
     assert machine.now_us == 1_310_000
 
 
-def test_what_breaks_a_rule_is_told_with_the_steps_and_the_replay(store: Path) -> None:
+def test_a_violation_shows_the_steps_and_the_replay_command(store: Path) -> None:
     machine = Bounced()
     bounce(machine)
     with pytest.raises(ClusterFailure, match="NoFencedBrokerInIsr") as caught:
@@ -98,9 +98,9 @@ def test_the_same_steps_without_the_bug_are_valid(store: Path) -> None:
     assert not store.exists()
 
 
-def test_an_assertion_of_ones_own_is_told_how_to_see_it_again(store: Path, command: Command) -> None:
+def test_a_users_assertion_gets_the_replay_command(store: Path, command: Command) -> None:
     class Impatient(ClusterMachine):
-        """It asks for too much."""
+        """Its invariant is too strict."""
 
         @invariant()
         def always_answered(self) -> None:
@@ -116,9 +116,9 @@ def test_an_assertion_of_ones_own_is_told_how_to_see_it_again(store: Path, comma
     assert (code, output != "") == (0, True)
 
 
-def test_steps_are_shown_as_one_would_write_them() -> None:
+def test_steps_are_printed_as_python_code() -> None:
     class Refusing(ClusterMachine):
-        """Any fault is too much for it."""
+        """Its invariant fails after any fault."""
 
         produce = poll = commit = wait = None
 
@@ -134,7 +134,7 @@ def test_steps_are_shown_as_one_would_write_them() -> None:
     assert notes.count("state.inject") == 1
 
 
-def test_an_example_that_is_given_up_is_not_judged(store: Path) -> None:
+def test_a_rejected_example_is_not_checked(store: Path) -> None:
     machine = Bounced()
     bounce(machine)
     try:
@@ -150,14 +150,14 @@ def test_an_example_that_is_given_up_is_not_judged(store: Path) -> None:
     ({"seed": -1}, "Wrong: seeds=(-1,): must be"),
     ({"bug": "KAFKA-1"}, "there is no such bug"),
 ])
-def test_an_attribute_that_cannot_be_is_told_in_one_line(attributes: dict[str, Any], said: str) -> None:
+def test_an_invalid_attribute_gives_a_one_line_error(attributes: dict[str, Any], said: str) -> None:
     with pytest.raises(InputError) as caught:
         type("Wrong", (ClusterMachine,), attributes)()
     assert said in str(caught.value)
     assert "\n" not in str(caught.value)
 
 
-def test_a_step_that_cannot_be_is_told_in_one_line() -> None:
+def test_an_invalid_step_gives_a_one_line_error() -> None:
     machine = ClusterMachine()
     with pytest.raises(InputError, match="ClusterMachine: operation 0: f must be one of"):
         machine.operate("write")

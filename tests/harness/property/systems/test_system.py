@@ -1,4 +1,4 @@
-"""Systems of one's own: how clients drive them, what is recorded, and that the worked example's bugs are found."""
+"""Testing a user's system: how clients drive it, what is recorded, and that the example's bugs are found."""
 
 import re
 import shutil
@@ -72,7 +72,7 @@ def test_rounds_come_one_after_the_other() -> None:
     recording.assert_linearizable("register")
 
 
-def test_the_calls_of_a_round_are_under_way_together() -> None:
+def test_the_calls_of_a_round_are_concurrent() -> None:
     class Meeting(System):
         together = threading.Barrier(3)
 
@@ -90,7 +90,7 @@ def test_the_calls_of_a_round_are_under_way_together() -> None:
     (TimeoutError("too slow"), [("write", True, None)]),
     (LookupError("declared"), [("write", True, None)]),
 ])
-def test_what_a_call_raises_says_what_is_known_of_it(
+def test_the_exception_determines_the_outcome(
     raised: Exception, recorded: list[tuple[str, bool, Any]]
 ) -> None:
     class Declared(Register):
@@ -102,14 +102,14 @@ def test_what_a_call_raises_says_what_is_known_of_it(
 
 @pytest.mark.parametrize("plan", [
     [[Call(0, "write", ValueError("a mistake"))]], Interleaving([Call(0, "write", ValueError("a mistake"))])])
-def test_a_mistake_is_raised_and_the_system_stopped(plan: Any) -> None:
+def test_an_unexpected_error_is_raised_and_the_system_stopped(plan: Any) -> None:
     register = Register()
     with pytest.raises(ValueError, match="a mistake"):
         exercise(register, plan)
     assert register.life == ["start", "stop"]
 
 
-def test_who_waits_too_long_does_not_know_and_does_nothing_more() -> None:
+def test_a_timed_out_call_is_indeterminate_and_ends_its_client() -> None:
     class Stuck(Register):
         over = threading.Event()
 
@@ -129,7 +129,7 @@ def test_a_client_does_one_thing_at_a_time() -> None:
         exercise(Register(), [[], [Call(0, "read"), Call(0, "read")]])
 
 
-def test_faults_are_carried_out_and_not_judged() -> None:
+def test_faults_are_invoked_but_not_checked() -> None:
     class Forgetful(Register):
         faults = ("forget",)
 
@@ -167,7 +167,7 @@ def test_a_process_that_ends_at_once_fails() -> None:
         exercise(Gone(), [[Call(0, "read")]]).assert_linearizable("register")
 
 
-def test_an_unknown_model_is_told_in_one_line() -> None:
+def test_an_unknown_model_gives_a_one_line_error() -> None:
     with pytest.raises(InputError, match="there is no model 'regster': did you mean 'register'"):
         exercise(Register(), []).assert_linearizable("regster")
 
@@ -175,7 +175,7 @@ def test_an_unknown_model_is_told_in_one_line() -> None:
 # --- interleavings ---------------------------------------------------------------------------------------------------
 
 class Steps(System):
-    """Writes down who has its turn when: `walk(n)` gives way n times."""
+    """Records the order of turns. `walk(n)` yields n times."""
 
     def start(self) -> None:
         self.turns = ""
@@ -209,7 +209,7 @@ WALKS = [Call(0, "walk", 3), Call(1, "walk", 1), Call(2, "walk", 1)]
     ([[1], [0, 1]], "01100022"),
     ([[1], [2]], "01000221"),
 ])
-def test_turns_say_who_goes_on(turns: list[list[int]], order: str) -> None:
+def test_turns_select_the_next_call(turns: list[list[int]], order: str) -> None:
     steps = Steps()
     exercise(steps, Interleaving(WALKS, turns))
     assert steps.turns == order
@@ -220,16 +220,16 @@ def test_the_same_interleaving_gives_the_same_history() -> None:
     assert exercise(Steps(), plan).operations == exercise(Steps(), plan).operations
 
 
-def test_who_waits_for_others_lets_them_go_on() -> None:
+def test_a_spinning_call_lets_other_calls_run() -> None:
     assert seen(Steps(), Interleaving([Call(0, "wait"), Call(1, "wait"), Call(2, "walk", 1)])) == [
         ("wait", False, "open"), ("wait", False, "open"), ("walk", False, "22")]
 
 
-def test_who_never_returns_has_no_known_outcome() -> None:
+def test_a_call_that_never_returns_is_indeterminate() -> None:
     assert seen(Steps(), Interleaving([Call(0, "wait")])) == [("wait", True, None)]
 
 
-def test_what_gives_way_otherwise_is_told() -> None:
+def test_yielding_a_value_is_an_error() -> None:
     class Wrong(System):
         def invoke(self, client: int, f: str, argument: Any) -> Any:
             yield "a message"
@@ -238,7 +238,7 @@ def test_what_gives_way_otherwise_is_told() -> None:
         exercise(Wrong(), Interleaving([Call(0, "read")]))
 
 
-def test_what_gives_way_runs_in_threads_as_well() -> None:
+def test_generators_also_run_in_threads() -> None:
     assert [result for _, _, result in seen(Steps(), [[Call(0, "walk", 2)], [Call(1, "wait")]])] == ["000", "open"]
 
 
@@ -251,19 +251,19 @@ def test_plans_shrink_to_calls_one_after_the_other() -> None:
     assert repr(found) == "[[Call(0, 'read')], [Call(0, 'read')]]"
 
 
-def test_plans_have_clients_that_meet() -> None:
+def test_plans_have_concurrent_calls() -> None:
     drawn = plans({"read": st.none()})
     assert len(find(drawn, lambda plan: len(plan) == 1 and len(plan[0]) == 3, settings=CALM, random=Random(0))[0]) == 3
 
 
-def test_interleavings_are_written_as_one_would_write_them() -> None:
+def test_interleavings_are_printed_as_python_code() -> None:
     shown = "Interleaving([Call(0, 'walk', 3), Call(1, 'walk', 1), Call(2, 'walk', 1)], turns=[[0, 1]])"
     assert repr(Interleaving(WALKS, [[0, 1], [], []])) == shown
     assert eval(shown, {"Interleaving": Interleaving, "Call": Call}) == Interleaving(WALKS, [[0, 1]])
 
 
 @pytest.mark.parametrize(("functions", "clients"), [({}, 3), ({"read": st.none()}, 0)])
-def test_nothing_to_draw_is_told_in_one_line(functions: dict[str, Any], clients: int) -> None:
+def test_no_functions_or_clients_gives_a_one_line_error(functions: dict[str, Any], clients: int) -> None:
     with pytest.raises(InputError, match="there must be at least one of each"):
         interleavings(functions, clients)
 
@@ -282,7 +282,7 @@ for line in sys.stdin:
 
 
 class Scripted(ProcessSystem):
-    """A process that answers what it is told to."""
+    """A process whose response is scripted by the request."""
 
     command = (sys.executable, "-c", SERVER)
     faults = ("kill",)
@@ -308,18 +308,18 @@ def test_answers_of_a_process(argument: Any, recorded: list[tuple[str, bool, Any
     assert system.process.poll() is not None
 
 
-def test_a_process_that_was_killed_answers_nobody() -> None:
+def test_calls_to_a_killed_process_are_indeterminate() -> None:
     answer = {"result": 1}
     plan = [[Call(0, "read", answer)], [Call(9, "kill")], [Call(0, "read", answer)], [Call(1, "read", answer)]]
     assert seen(Scripted(), plan) == [("read", False, 1), ("read", True, None), ("read", True, None)]
 
 
-def test_a_process_that_talks_nonsense_is_told() -> None:
-    with pytest.raises(ValueError, match=r"wrote 'hello\\n', which is no answer to a request"):
+def test_an_invalid_response_is_an_error() -> None:
+    with pytest.raises(ValueError, match=r"wrote 'hello\\n', which is not a response to a request"):
         exercise(Scripted(), [[Call(0, "read", "hello")]])
 
 
-def test_a_command_that_is_not_there_is_told() -> None:
+def test_a_missing_command_is_an_error() -> None:
     class Missing(ProcessSystem):
         command = ("there-is-no-such-server",)
 
@@ -331,7 +331,7 @@ def test_a_command_that_is_not_there_is_told() -> None:
 
 @pytest.fixture
 def example(tmp_path: Path) -> Path:
-    """A folder with the example, but for its tests."""
+    """A folder with the example, without its tests."""
     for name in ("store.py", "server.py"):
         shutil.copy(EXAMPLE / name, tmp_path / name)
     return tmp_path
@@ -348,7 +348,7 @@ def run_example(
     return done.returncode, done.stdout
 
 
-def test_the_mended_store_passes(example: Path) -> None:
+def test_the_correct_store_passes(example: Path) -> None:
     code, output = run_example(example, examples="100")
     assert (code, "3 passed" in output) == (0, True), output
 
@@ -369,7 +369,7 @@ def test_rounds_find_the_get_that_asks_the_nearest_replica(example: Path, monkey
     monkeypatch.setenv("READS", "nearest")
     code, output = run_example(example, "-k", "threads or process", phases=("generate",))
     assert (code, "2 failed" in output) == (1, True), output
-    # Threads can keep Hypothesis from shrinking, or from failing the same plan again, which it tells too.
+    # Threads can keep Hypothesis from shrinking, or from reproducing the failure, which it also reports.
     plans = set(re.findall(r"plan=(\[\[.*?\]\])", output, re.DOTALL))
     assert plans, output
     assert all("'put'" in plan and "'get'" in plan for plan in plans), plans

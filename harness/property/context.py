@@ -1,0 +1,30 @@
+"""The state that the pytest plugin shares with code that no fixture can reach, such as a state machine."""
+
+from collections.abc import Hashable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from fencepost.checkers.core.decision import Evidence
+
+
+@dataclass(slots=True)
+class PytestContext:
+    """The plugin's options and the running test.
+
+    seed: the value of `--fencepost-seed`, if given. store: where failing runs are stored, relative to `folder`.
+    folder: the directory in which pytest was started. test: pytest's id of the running test.
+    width: the terminal's columns that a failure message may use; None without a terminal.
+    examples: the evidence of the running test's Hypothesis examples, by subject (see `property.examples`).
+    """
+
+    seed: int | None = None
+    store: Path = Path(".fencepost")
+    folder: Path = Path()
+    test: str = ""
+    width: int | None = None
+    examples: "dict[Hashable, Evidence] | None" = None
+
+
+context = PytestContext()
