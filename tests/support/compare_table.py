@@ -1,4 +1,4 @@
-"""The table of docs/explanation/what-each-architecture-costs.md, from what `fencepost compare --json` prints.
+"""Prints the ZooKeeper and KRaft table of docs/reference/figures.md from the output of `fencepost compare --json`.
 
     fencepost compare --partitions 10,1000,10000,100000 --json | python tests/support/compare_table.py
 """
@@ -9,17 +9,16 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from fencepost.harness.compare.benchmark import MODES
-from fencepost.harness.compare.tables import MODE_NAMES
 from fencepost.histories.durations import measured_duration
 
 #: (measurement, figure, its words in the table)
 _LINES = (
-    ("failover", "first_change", "the active controller is killed, until metadata can be changed again"),
-    ("failover", "last_writable", "the active controller is killed, until all that it led can be written again"),
-    ("broker-crash", "recovered", "a broker is killed, until all that it led can be written again"),
-    ("controlled-shutdown", "ended", "a broker is shut down in order"),
-    ("topic-create", "create", "a topic of ten partitions is created"),
-    ("topic-create", "delete", "a topic of ten partitions is deleted"),
+    ("failover", "first_change", "controller killed, until metadata can change"),
+    ("failover", "last_writable", "controller killed, until its partitions are writable"),
+    ("broker-crash", "recovered", "broker killed, until its partitions are writable"),
+    ("controlled-shutdown", "ended", "controlled shutdown"),
+    ("topic-create", "create", "creating a topic of ten partitions"),
+    ("topic-create", "delete", "deleting it"),
 )
 
 #: (measurement, mode, partitions) -> figures
@@ -32,19 +31,19 @@ def measured_of(data: dict[str, Any]) -> Measured:
 
 
 def rows(measured: Measured, partitions: Sequence[int]) -> Iterator[list[str]]:
-    """The table's rows: words, mode, a figure for each number of partitions."""
+    """The table's rows: a label, then both modes' figures for each number of partitions."""
     for what, figure, words in _LINES:
-        for mode in MODES:
-            figures = [measured_duration(measured[(what, mode, count)][figure]) for count in partitions]
-            yield [words if mode == MODES[0] else "", MODE_NAMES[mode], *figures]
+        cells = [" / ".join(measured_duration(measured[what, mode, count][figure]) for mode in MODES)
+                 for count in partitions]
+        yield [words, *cells]
 
 
 def main() -> None:
     """Print the table in Markdown."""
     data = json.load(sys.stdin)
     partitions = data["partitions"]
-    print(" | ".join(["| partitions", "", *(f"{count:,}" for count in partitions)]) + " |")
-    print("|" + " --- |" * (2 + len(partitions)))
+    print(" | ".join(["| partitions", *(f"{count:,}" for count in partitions)]) + " |")
+    print("|" + " --- |" * (1 + len(partitions)))
     for row in rows(measured_of(data), partitions):
         print("| " + " | ".join(row) + " |")
 

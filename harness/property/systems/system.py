@@ -142,7 +142,7 @@ class Recording:
         with untraced():
             made = _model(model, initial)
             analysis = linearizable(self.operations, made)
-            if analysis.deaths or analysis.undecided:
+            if analysis.counterexamples or analysis.undecided:
                 return analysis
             evidence = self._evidence(made)
             evidence.gap(*self._fault_evidence().gaps)
@@ -160,7 +160,7 @@ class Recording:
         with untraced():
             made = _model(model, initial)
             analysis = linearizable(self.operations, made)
-            failure = analysis.explain() if analysis.deaths or analysis.undecided else self._untested(made)
+            failure = analysis.explain() if analysis.counterexamples or analysis.undecided else self._untested(made)
         if failure:
             note_tested((self.system, made.name))
             raise NotLinearizable(f"{failure}\nwhat the clients saw:\n{self.words()}")
@@ -205,7 +205,7 @@ class Recording:
         if not functions or not all(map(model.readonly, returned)):
             return []
         # An indeterminate update took effect if the answers cannot be explained without it.
-        return [] if linearizable(returned, model).deaths else functions
+        return [] if linearizable(returned, model).counterexamples else functions
 
     def _fault_evidence(self) -> Evidence:
         evidence = Evidence({"plans": 1})

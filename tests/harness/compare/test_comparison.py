@@ -18,7 +18,7 @@ from fencepost.harness.compare.tables import growth_lines
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.model.protocol.data import ProduceRequest
 
-PAGE = ROOT / "docs" / "explanation" / "what-each-architecture-costs.md"
+PAGE = ROOT / "docs" / "reference" / "figures.md"
 FEW, MANY = 100, 1_000
 MODES = ("zk", "kraft")
 
@@ -100,7 +100,7 @@ def test_the_same_seed_gives_the_same_figures_whatever_else_is_measured():
 
 @pytest.mark.soak
 def test_the_documented_results_are_what_compare_measures():
-    lines = PAGE.read_text(encoding="utf-8").partition("## Results")[2].partition("\n## ")[0]
+    lines = PAGE.read_text(encoding="utf-8").partition("## ZooKeeper and KRaft")[2].partition("\n## ")[0]
     table = [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines.splitlines() if line.startswith("|")]
     head, body = table[0], table[2:]
     counts = (10, 1_000)
@@ -108,7 +108,7 @@ def test_the_documented_results_are_what_compare_measures():
     figures = {
         (what, mode, count): of_one for count in counts for mode in MODES
         for what, of_one in measured(mode, count).items()}
-    shown = [[row[0], row[1], *(row[column] for column in columns)] for row in body]
+    shown = [[row[0], *(row[column] for column in columns)] for row in body]
     assert shown == list(rows(figures, counts)), "tests/support/compare_table.py says how the table is made"
 
 

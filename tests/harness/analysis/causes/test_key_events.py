@@ -1,38 +1,13 @@
-"""The explanation of what led to a violation."""
+"""The summary of a violation: which events it selects, and how it describes them."""
 
 import pytest
-from summaries import because
+from summaries import HEADER, because, faulty_history
 
-from fencepost.harness.analysis.coverage import coverage, coverage_words, never_reached
-from fencepost.harness.analysis.fencing import fenced_requests
 from fencepost.histories.recorder import Recorder
-
-HEADER = {"controllers": [101, 102, 103], "brokers": [1, 2, 3], "clients": [1001, 1002]}
-
-
-def history() -> Recorder:
-    """A controller is paused, another claims; broker 2 loses its tail; the unrelated broker 3 is killed."""
-    recorder = Recorder()
-    recorder.fault(1_000_000, "kill", 3, {"fault": 0, "nodes": [3], "duration_us": 10_000})
-    recorder.observe(1_010_000, "node-started", 3, None, None, None, {"incarnation": 3})
-    recorder.fault(3_020_000, "pause", 101, {"fault": 1, "nodes": [101], "duration_us": 9_370_000})
-    recorder.fault(3_500_000, "isolate", None, {"fault": 2, "nodes": []}, "no node fits the target")
-    recorder.observe(4_000_000, "controller-claimed", 102, None, {"next_offset": 9}, None, {"controller_epoch": 4})
-    recorder.fault(5_000_000, "power-loss", 2, {"fault": 3, "nodes": [2], "duration_us": 1_000_000})
-    recorder.observe(5_000_000, "disk-lost", 2, "orders-0/x", {"from_offset": 57, "end_offset": 58}, None, None)
-    recorder.observe(6_000_000, "node-started", 2, None, None, None, {"incarnation": 3})
-    recorder.observe(6_100_000, "leader-start", 2, "orders-0", {"isr": [2], "epoch_start_offset": 57}, None,
-                     {"leader_epoch": 5})
-    recorder.observe(6_200_000, "leader-start", 2, "orders-1", {"isr": [2]}, None, {"leader_epoch": 9})
-    recorder.observe(12_390_000, "node-resumed", 101, None, None, None, None)
-    recorder.observe(12_404_000, "request-accepted", 2, None, None, None, {"controller_epoch": 3})
-    recorder.fault(20_000_000, "isolate", 2, {"fault": 4, "nodes": [2], "duration_us": 50_000_000})
-    recorder.fault(30_000_000, "heal", None, {"quiet_us": 1})
-    return recorder
 
 
 def test_summary_lists_the_relevant_faults_and_changes():
-    events = history().events
+    events = faulty_history().events
     accepted = next(event.index for event in events if event.f == "request-accepted")
     lines = because(HEADER, events, 12_404_000, 101, "orders-0", [accepted])
     assert lines == [
@@ -44,16 +19,16 @@ def test_summary_lists_the_relevant_faults_and_changes():
 
 
 def test_summary_of_a_controller_violation_lists_controller_elections():
-    lines = because(HEADER, history().events, 12_404_000, 102, None, [])
+    lines = because(HEADER, faulty_history().events, 12_404_000, 102, None, [])
     assert "controller 102 became the active controller in epoch 4 at 4.000 s" in lines
 
 
 def test_summary_is_empty_before_the_first_event():
-    assert because(HEADER, history().events, 500_000, 2, "orders-0", []) == []
+    assert because(HEADER, faulty_history().events, 500_000, 2, "orders-0", []) == []
 
 
 def test_a_fault_ends_with_the_heal():
-    lines = because(HEADER, history().events, 25_000_000, 2, "payments-0", [])
+    lines = because(HEADER, faulty_history().events, 25_000_000, 2, "payments-0", [])
     assert "broker 2 was cut off from everyone from 20.000 s to 30.000 s" in lines
 
 
@@ -68,37 +43,6 @@ def test_faults_of_zookeeper_mode_in_words(kind, value, words):
     recorder.fault(1_000_000, kind, 2, {"fault": 0, "nodes": [2], "duration_us": 1_000_000, **value})
     recorder.fault(9_000_000, "heal", None, {"quiet_us": 1})
     assert because(HEADER, recorder.events, 3_000_000, 2, None, ()) == [words]
-
-
-def test_coverage_counts_what_was_reached():
-    recorder = history()
-    recorder.client(1, "invoke", "produce", 0, "orders-0", {})
-    recorder.client(2, "info", "produce", 0, "orders-0", {}, "REQUEST_TIMED_OUT")
-    recorder.observe(3, "isr-changed", 1, "orders-0", {}, None, None)
-    reached = coverage(recorder.events).to_data()
-    observed = reached.pop("observations")
-    assert (observed["leader-start"], observed["isr-changed"]) == (2, 1)
-    assert reached == {
-        "faults": {"isolate": 1, "kill": 1, "pause": 1, "power-loss": 1}, "faults_skipped": 1,
-        "skips": {"isolate: no node fits the target": 1},
-        "controller_fail_overs": 0, "isr_changes": 1, "leader_changes": 2, "operations": {"produce info": 1},
-        "errors": {"REQUEST_TIMED_OUT": 1}}
-
-
-def test_coverage_in_words():
-    reached = {"faults": {"pause": 3}, "controller_fail_overs": 1, "leader_changes": 2, "isr_changes": 1904,
-               "errors": {"A": 1}, "observations": {"x": 2}}
-    assert coverage_words(reached, ("pause", "kill"), ("A", "B"), ("x", "y")) == [
-        "1 of 2 kinds of fault, 1 controller failover, 2 leader changes, 1,904 ISR changes",
-        "1 of 2 protocol events, 1 of 2 error codes",
-        "faults never injected: kill", "protocol events never seen: y", "error codes never seen: B"]
-
-
-def test_missing_coverage_as_data():
-    reached = {"faults": {}, "controller_fail_overs": 0, "leader_changes": 0, "isr_changes": 0, "errors": {},
-               "observations": {}}
-    assert never_reached(reached, ("kill",), "AB", ("x",)) == {
-        "faults": ["kill"], "branches": ["x"], "errors": ["A", "B"]}
 
 
 @pytest.mark.parametrize(("kind", "nodes", "links", "words"), [
@@ -122,19 +66,6 @@ def test_partitions_in_words(kind, nodes, links, words):
     recorder.fault(9_000_000, "heal", None, {"quiet_us": 1})
     lines = because(HEADER, recorder.events, 2_000_000, 1, None, [])
     assert lines == [f"{words} from 1.000 s to 1.500 s"]
-
-
-def test_fenced_control_requests_are_described():
-    recorder = Recorder()
-    for request, error, epochs in (
-        ("UpdateMetadata", "STALE_CONTROLLER_EPOCH", {"controller_epoch": 2, "broker_epoch": 50}),
-        ("StopReplica", "STALE_BROKER_EPOCH", {"controller_epoch": 3, "broker_epoch": 50}),
-        ("Fetch", "FENCED_LEADER_EPOCH", {"leader_epoch": 1}),
-    ):
-        recorder.observe(1_000_000, "request-fenced", 2, None, {"request": request, "from": 1}, error, epochs)
-    assert fenced_requests(HEADER, recorder.events) == [
-        "broker 2 refused broker 1's UpdateMetadata with controller epoch 2 at 1.000 s (STALE_CONTROLLER_EPOCH)",
-        "broker 2 refused broker 1's StopReplica with broker epoch 50 at 1.000 s (STALE_BROKER_EPOCH)"]
 
 
 def test_summary_lists_an_expired_session():
@@ -166,7 +97,7 @@ def disk_line(f, value, **fields):
         recorder.observe(5_000_000, f, 2, fields.get("key", "orders-0/x"), value, None, None)
     else:
         recorder.fault(5_000_000, f, 2, {"fault": 0, "nodes": [2], "duration_us": 1_000_000, **value})
-    (line,) = because(HEADER, [*recorder.events, *history().events[-1:]],
+    (line,) = because(HEADER, [*recorder.events, *faulty_history().events[-1:]],
         9_000_000, 2, fields.get("about", "orders-0"), ())
     return line
 
