@@ -156,7 +156,7 @@ def test_a_fork_reports_errors_and_its_own_death(capfd):
 
     with pytest.raises(InputError, match="no"):
         run_in_fork(refuse)
-    with pytest.raises(FencepostError, match="ended with 1"):
+    with pytest.raises(FencepostError, match="exited with 1"):
         run_in_fork(lambda: 1 // 0)
     assert "ZeroDivisionError" in capfd.readouterr().err
 

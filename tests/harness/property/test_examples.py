@@ -97,7 +97,7 @@ def test_an_operation_after_the_end_is_refused(small: ClusterUnderTest) -> None:
 def test_a_field_that_no_client_reads_is_refused(small: ClusterUnderTest) -> None:
     with pytest.raises(InputError, match="operation 0: unknown field 'batchs'; did you mean batches"):
         small.run([], [{"at_us": 1_500_000, "client": 0, "f": "produce", "batchs": 3}])
-    with pytest.raises(InputError, match="unknown field 'colour'; take it out"):
+    with pytest.raises(InputError, match="unknown field 'colour'; remove it"):
         ClusterMachine().operate("describe-topics", colour="red")
 
 

@@ -51,7 +51,7 @@ def test_a_failure_shows_what_happened_and_how_to_see_it_again(
 
 #: Invalid marker arguments and their error messages.
 WRONG = [
-    ("broker=3", "there is no broker; it takes mode, seeds, brokers"),
+    ("broker=3", "unknown argument broker; it takes mode, seeds, brokers"),
     ("brokers=0", "brokers=0: must be a whole number from 1 to 100"),
     ("bug='KAFKA-1'", "there is no such bug; did you mean"),
     ("duration='soon'", "'soon' is not a duration"),

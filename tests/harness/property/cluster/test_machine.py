@@ -87,7 +87,7 @@ def test_a_violation_shows_the_steps_and_the_replay_command(store: Path) -> None
     bounce(machine)
     with pytest.raises(ClusterFailure, match="NoFencedBrokerInIsr") as caught:
         machine.teardown()
-    name = "test_machine-test_what_breaks_a_rule_is_told_with_the_steps_and_the_replay-Bounced-seed0"
+    name = "test_machine-test_a_violation_shows_the_steps_and_the_replay_command-Bounced-seed0"
     assert f"replay   fencepost replay {store / name}" in str(caught.value)
 
 
