@@ -6,12 +6,13 @@ from fencepost.checkers.anomalies.report import AnomalyModel
 from fencepost.checkers.anomaly_models import ANOMALY_MODELS
 
 VARIANTS = ("-process", "-realtime")
+_EXAMPLES = "../../tests/checkers/anomalies/examples"
 
 _INTRODUCTION = f"""\
 `fencepost check FILE --model NAME` [looks for these anomalies](../how-to/find-anomalies.md). Set options with
 `--option NAME=VALUE`; a name alone means `yes`. An anomaly that the checked guarantee permits is reported as *allowed*
-and does not affect the verdict. [`tests/checkers/anomalies/examples`](../../tests/checkers/anomalies/examples) has a
-tested example history of every log and transaction anomaly.
+and does not affect the verdict. The tests have an example history of each anomaly of
+[logs]({_EXAMPLES}/kafka.txt), [lists]({_EXAMPLES}/list-append.txt) and [registers]({_EXAMPLES}/rw-register.txt).
 
 **Indeterminate operations** (`info`) may take effect at any later time, or never. Such a write counts once a read shows
 it, and nothing has to see it before that. Such a read proves nothing. Polls are the exception: a polled record was in

@@ -1,4 +1,4 @@
-"""A ZooKeeper of one tree without an ensemble: for tests of who uses it, with sessions in the test's hands."""
+"""A ZooKeeper without an ensemble, for testing its clients. The test controls the sessions."""
 
 from typing import Any
 
@@ -6,7 +6,7 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Simulation
 from fencepost.model.protocol import zookeeper as zk
 
-#: One way between a client and the tree.
+#: The one-way latency between a client and the tree.
 LATENCY_US = 200
 
 
@@ -41,23 +41,23 @@ class FakeZooKeeper:
             if each.startswith(prefix) and each != "/" and "/" not in each[len(prefix):]))
 
     def operate(self, operation: zk.Operation) -> zk.ZkResult:
-        """Somebody else does this, now."""
+        """Apply an operation at once, as another client would."""
         return self.apply(operation, None)
 
     def close(self, session_id: int) -> None:
-        """The session ends; its ephemerals go."""
+        """End the session and delete its ephemeral znodes."""
         session = self.sessions.pop(session_id)
         session.over = True
         for path in [path for path, node in self.nodes.items() if node[4] == session_id]:
             self.apply(zk.DeleteOp(path), None)
 
     def expire(self, session_id: int, told: bool = True) -> None:
-        """The session is over; its client learns it when it has reconnected, or from `tell_of_expiry`."""
+        """The session is over; its client learns it when it has reconnected, or from `notify_of_expiry`."""
         session = self.sessions[session_id]
         self.close(session_id)
-        session.tell("disconnected")
+        session.notify("disconnected")
         if told:
-            session.tell("expired")
+            session.notify("expired")
 
     # --- operations -----------------------------------------------------------------------------------------------
 
@@ -174,14 +174,14 @@ class FakeSession:
         self.tree.last_session_id += 1
         self.session_id = self.tree.last_session_id
         self.tree.sessions[self.session_id] = self
-        self.tell("connected")
+        self.notify("connected")
 
     def close(self) -> None:
         if self.session_id in self.tree.sessions:
             self.tree.close(self.session_id)
 
-    def tell(self, state: str) -> None:
-        """Let the node learn of a state."""
+    def notify(self, state: str) -> None:
+        """Notify the node of a session state."""
         self.deliver(self.listener.on_session_state, state)
 
     def deliver(self, callback: Any, *args: Any) -> None:
@@ -231,7 +231,7 @@ class FakeSession:
         if not is_read and self.losing_answers in (True, getattr(operation, "path", None)):
             self.losing_answers = False
             self.deliver(callback, zk.ZkResult(zk.CONNECTIONLOSS), *context)
-            self.tell("disconnected")
-            self.tell("connected")
+            self.notify("disconnected")
+            self.notify("connected")
         else:
             self.deliver(callback, result, *context)

@@ -22,7 +22,7 @@ from fencepost.histories.pairing import Call
 
 
 class Axioms(NamedTuple):
-    """What a level asks.
+    """The axioms of a level.
 
     sees: what a read must not miss: "dirty" and "committed" nothing, "cursor" what its transaction overwrites,
         "earlier" what earlier reads showed, "snapshot" what any read of the transaction shows, "all" everything before.
@@ -141,7 +141,7 @@ class _Execution:
         return axioms.sees not in ("snapshot", "all") or all(map(self._is_internally_consistent, self.order))
 
     def _snapshot(self, axioms: Axioms, place: int, visible: list[set[int]]) -> set[int]:
-        """The least that the axioms make visible to a transaction."""
+        """Return the smallest set that the axioms make visible to a transaction."""
         assert self.reads is not None
         call = self.order[place]
         direct = {writer for read in self.reads[place] for writer in read.shows}

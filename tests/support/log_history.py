@@ -52,11 +52,11 @@ def _value(third: Any) -> Any:
 
 
 class SimulatedLogs:
-    """Correct logs with transactions, and consumers that keep their positions; everything is drawn from a seed."""
+    """Correct logs with transactions, and consumers that keep their positions; all choices come from a seed."""
 
     def __init__(self, seed: int) -> None:
         self.history = LogHistory()
-        self._draw = Random(seed)
+        self._rng = Random(seed)
         self._logs: dict[str, list[tuple[int, int]]] = {key: [] for key in KEYS}
         self._next_offset = dict.fromkeys(KEYS, 0)
         self._next_value = 0
@@ -65,11 +65,11 @@ class SimulatedLogs:
         self._positions: dict[int, dict[str, int]] = {process: {} for process in self._processes}
 
     def run(self, operations: int) -> LogHistory:
-        """That many operations, and polls that catch up with everything."""
+        """Run that many operations, then polls that catch up with every log."""
         for _ in range(operations):
-            process = self._draw.choice(self._processes)
-            if self._draw.random() < 0.2:
-                self._assign(process, self._draw.sample(KEYS, self._draw.randint(1, len(KEYS))))
+            process = self._rng.choice(self._processes)
+            if self._rng.random() < 0.2:
+                self._assign(process, self._rng.sample(KEYS, self._rng.randint(1, len(KEYS))))
             else:
                 self._transaction(process)
         self._assign(self._processes[0], list(KEYS))
@@ -81,14 +81,14 @@ class SimulatedLogs:
         self.history.assign(process, *keys)
 
     def _transaction(self, process: int) -> None:
-        type_ = self._draw.choice(["ok", "ok", "ok", "fail", "info"])
-        committed = type_ == "ok" or (type_ == "info" and self._draw.random() < 0.5)
+        type_ = self._rng.choice(["ok", "ok", "ok", "fail", "info"])
+        committed = type_ == "ok" or (type_ == "info" and self._rng.random() < 0.5)
         records: dict[str, list[Any]] = {}
-        sends = self._draw.randint(0, 2)
-        polls = self._records(process, self._draw.randint(1, 3)) if not sends or self._draw.random() < 0.5 else None
+        sends = self._rng.randint(0, 2)
+        polls = self._records(process, self._rng.randint(1, 3)) if not sends or self._rng.random() < 0.5 else None
         for _ in range(sends):
             self._next_value += 1
-            records.setdefault(self._draw.choice(KEYS), []).append(self._next_value)
+            records.setdefault(self._rng.choice(KEYS), []).append(self._next_value)
         for key in records:
             self._place(key, records[key], committed)
         parts = ([sent(records)] if records else []) + ([[polled(polls)]] if polls is not None else [])
@@ -100,13 +100,13 @@ class SimulatedLogs:
             self._replace(process)
 
     def _place(self, key: str, values: list[Any], committed: bool) -> None:
-        """Give the values offsets, with a gap now and then; clients are told some of them."""
+        """Give the values offsets, with a gap now and then; clients receive only some of them."""
         for at, value in enumerate(values):
-            if committed or self._draw.random() < 0.5:
-                self._next_offset[key] += 1 + (self._draw.random() < 0.2)
+            if committed or self._rng.random() < 0.5:
+                self._next_offset[key] += 1 + (self._rng.random() < 0.2)
                 if committed:
                     self._logs[key].append((self._next_offset[key], value))
-                if self._draw.random() < 0.8:
+                if self._rng.random() < 0.8:
                     values[at] = (self._next_offset[key], value)
 
     def _records(self, process: int, limit: int) -> dict[str, list[Any]]:

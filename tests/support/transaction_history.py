@@ -9,7 +9,7 @@ from client_history import ClientHistory
 
 from fencepost.histories.pairing import Call
 
-#: What a completion's comment says of an operation that overlaps every other.
+#: The comment that marks an operation that overlaps all others.
 LONG = "open all the time"
 
 
@@ -31,7 +31,7 @@ def one_by_one(*lines: str) -> list[Call]:
 
 
 def overlapping(*lines: str) -> list[Call]:
-    """Transactions that overlap, but for those of one process; written likewise."""
+    """Like `one_by_one`, but the transactions of different processes overlap."""
     return _written(lines, overlapping=True)
 
 
@@ -70,7 +70,7 @@ class SerialStore:
 
     def __init__(self, seed: int, *, lists: bool, processes: int = 5, keys: int = 3) -> None:
         self.history = ClientHistory()
-        self._draw = Random(seed)
+        self._rng = Random(seed)
         self._lists = lists
         self._keys = keys
         self._state: dict[str, Any] = {}
@@ -82,7 +82,7 @@ class SerialStore:
     def run(self, steps: int) -> list[Call]:
         """That many invocations, effects and completions."""
         for _ in range(steps):
-            place = self._draw.randrange(len(self._processes))
+            place = self._rng.randrange(len(self._processes))
             process = self._processes[place]
             if process in self._done:
                 type_, result = self._done.pop(process)
@@ -98,9 +98,9 @@ class SerialStore:
 
     def _invent(self) -> list[list[Any]]:
         operations: list[list[Any]] = []
-        for _ in range(self._draw.randint(1, 4)):
-            key = f"k{self._draw.randrange(self._keys)}"
-            if self._draw.random() < 0.5:
+        for _ in range(self._rng.randint(1, 4)):
+            key = f"k{self._rng.randrange(self._keys)}"
+            if self._rng.random() < 0.5:
                 self._next_value += 1
                 operations.append(["append" if self._lists else "w", key, self._next_value])
             else:
@@ -108,8 +108,8 @@ class SerialStore:
         return operations
 
     def _effect(self, operations: list[list[Any]]) -> tuple[str, list[list[Any]]]:
-        type_ = self._draw.choice(["ok"] * 6 + ["info", "fail"])
-        if type_ == "fail" or (type_ == "info" and self._draw.random() < 0.5):
+        type_ = self._rng.choice(["ok"] * 6 + ["info", "fail"])
+        if type_ == "fail" or (type_ == "info" and self._rng.random() < 0.5):
             return type_, operations
         result = []
         for f, key, value in operations:
@@ -130,7 +130,7 @@ class SteppingStore:
 
     def __init__(self, seed: int, *, snapshot: bool, processes: int = 5, keys: int = 3) -> None:
         self.history = ClientHistory()
-        self._draw = Random(seed)
+        self._rng = Random(seed)
         self._snapshot = snapshot
         self._keys = [f"k{number}" for number in range(keys)]
         self._lists: dict[str, list[int]] = {key: [] for key in self._keys}
@@ -143,7 +143,7 @@ class SteppingStore:
     def run(self, steps: int) -> list[Call]:
         """That many steps of randomly chosen clients."""
         for _ in range(steps):
-            process = self._draw.randrange(self._processes)
+            process = self._rng.randrange(self._processes)
             if process not in self._running:
                 self._begin(process)
             elif self._running[process]:
@@ -154,10 +154,10 @@ class SteppingStore:
 
     def _begin(self, process: int) -> None:
         operations: list[list[Any]] = []
-        for _ in range(self._draw.randint(1, 3)):
+        for _ in range(self._rng.randint(1, 3)):
             self._next_value += 1
-            key = self._draw.choice(self._keys)
-            operations.append(["append", key, self._next_value] if self._draw.random() < 0.5 else ["r", key, None])
+            key = self._rng.choice(self._keys)
+            operations.append(["append", key, self._next_value] if self._rng.random() < 0.5 else ["r", key, None])
         self.history.invoke(process, "txn", operations)
         self._running[process], self._results[process] = list(operations), []
 
