@@ -168,7 +168,8 @@ ASKED = "{:process 1, :type :invoke, :f :read, :value nil}\n"
     (WRITTEN, "register", 2, "no answer could have contradicted the model"), (GOOD, "register", 0, "VALID"),
     (GOOD, "monotonic-reads", 2, "no process read a key twice"), (GOOD, "sequential", 0, "VALID"),
     ("{:process :nemesis, :type :info, :f [:db :kill]}", "register", 2, "there is no operation"),
-    ("{:type :invoke, :value [[:w 1 2]]}\n{:type :ok, :value [[:w 1 2]]}", "rw-register", 2, "no `ok` transaction has a read"),
+    ("{:type :invoke, :value [[:w 1 2]]}\n{:type :ok, :value [[:w 1 2]]}", "rw-register", 2,
+     "no `ok` transaction has a read"),
     ("{:type :invoke, :f :send, :value [[:send 1 2]]}\n{:type :ok, :f :send, :value [[:send 1 [0 2]]]}", "kafka", 2,
      "no poll succeeded"),
 ])
