@@ -50,17 +50,18 @@ class WorkItem(NamedTuple):
 
 
 class Measured(NamedTuple):
-    """One measurement. trials: the figures of each repetition, in virtual microseconds (see `measurements`)."""
+    """One measurement. repetitions: the figures of each one, in virtual microseconds (see `measurements`)."""
 
     what: str
     mode: str
     partitions: int
-    trials: tuple[Figures, ...]
+    repetitions: tuple[Figures, ...]
 
     @property
     def figures_us(self) -> Figures:
         """The mean of each figure."""
-        return {name: sum(each[name] for each in self.trials) // len(self.trials) for name in self.trials[0]}
+        return {name: sum(each[name] for each in self.repetitions) // len(self.repetitions)
+                for name in self.repetitions[0]}
 
 
 @dataclass(slots=True)
@@ -135,11 +136,11 @@ def _measure_all(item: WorkItem) -> list[Measured]:
         report(migrated)
         return [migrated]
     benchmark = _idle_benchmark(item)
-    trials = REPETITIONS if item.partitions <= MANY_PARTITIONS else REPETITIONS_IF_LARGE[item.mode]
+    repetitions = REPETITIONS if item.partitions <= MANY_PARTITIONS else REPETITIONS_IF_LARGE[item.mode]
     measured = []
     for what in item.what:
         figures = []
-        for repetition in range(trials):
+        for repetition in range(repetitions):
             if CAN_FORK:
                 figures.append(run_in_fork(_measure_once, what, benchmark, repetition))
             else:

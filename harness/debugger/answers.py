@@ -109,12 +109,12 @@ class Answers:
     def _describe_pair(self, was: Event | None, now: Event | None) -> tuple[str, str]:
         """Describe two different events. If their sentences are equal, add the fields that differ."""
         described = ["the run had ended" if one is None else
-                f"{seconds(one.time_us):>9}  {event_sentence(one, self._describer)}" for one in (was, now)]
+                     f"{seconds(one.time_us):>9}  {event_sentence(one, self._describer)}" for one in (was, now)]
         if was is not None and now is not None and described[0] == described[1]:
             facts = [{**(one.value if isinstance(one.value, dict) else {}), **(one.epochs or {})} for one in (was, now)]
             names = dict.fromkeys([*facts[0], *facts[1]])
             differ = [name for name in names if facts[0].get(name) != facts[1].get(name)]
             described = [f"{sentence}; "
                          + ", ".join(f"{name.replace('_', ' ')} {brief(fact.get(name))}" for name in differ)
-                    for sentence, fact in zip(described, facts, strict=True)]
+                         for sentence, fact in zip(described, facts, strict=True)]
         return described[0], described[1]

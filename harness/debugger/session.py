@@ -43,8 +43,9 @@ class Session:
     watching: creates a context that shows the progress of a long operation.
     """
 
-    def __init__(self, run: StoredRun, page: Printer, watching: Callable[[],
-        AbstractContextManager[ProgressListener]]) -> None:
+    def __init__(
+        self, run: StoredRun, page: Printer, watching: Callable[[], AbstractContextManager[ProgressListener]]
+    ) -> None:
         self.run = run
         self.is_over = False
         self._page = page
@@ -54,7 +55,7 @@ class Session:
         self._answers = Answers(run, page, self._positions)
         #: index of a violation's last event -> the violation
         self._violations = {violation["events"][-1]: violation
-                        for violation in reversed(run.violations) if violation.get("events")}
+                            for violation in reversed(run.violations) if violation.get("events")}
         self.position: Position = self._positions.at_time(0)
         self._state: ClusterState | None = None
         self.commands: dict[str, Command] = {

@@ -69,7 +69,7 @@ def print_node(page: Printer, state: ClusterState, names: NodeNames, positions: 
         alone = {name: fact for name, fact in described["broker"].items()
                  if name not in ("cache", "partitions", "groups")}
         page.line(f"  {'broker':<12}{facts(alone)}", hang=14)
-        page.line(f"  {'its controller':<16}{_controller(state, broker)}")
+        page.line(f"  {'sees as controller':<20}{_controller(state, broker)}")
         if groups:
             page.line(f"  {'groups':<12}{', '.join(groups)}", hang=14)
         hosted = [state.partition(name) for name in state.partitions]

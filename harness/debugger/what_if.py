@@ -76,5 +76,5 @@ def _first_difference(stored: Sequence[Event], now: Sequence[Event]) -> tuple[Ev
     """Return the first events that differ, ignoring fault events."""
     one, other = ([event for event in events if event.type != FAULT] for events in (stored, now))
     position = next((position for position, (was, becomes) in enumerate(zip(one, other, strict=False))
-                  if was[1:] != becomes[1:]), min(len(one), len(other)))
+                     if was[1:] != becomes[1:]), min(len(one), len(other)))
     return (one[position] if position < len(one) else None, other[position] if position < len(other) else None)

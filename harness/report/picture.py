@@ -17,7 +17,7 @@ from fencepost.histories.vocabulary import OBSERVATIONS
 #: The maximum number of ancestors that are marked for a violation, and of violations that are shown.
 _MAX_ANCESTORS, _MAX_VIOLATIONS = 40, 20
 _OUTAGE_WORDS = {CONTROLLER: "no active controller", LEADER: "no reachable leader", WRITES: "no writes with acks=all",
-         COORDINATOR: "no coordinator for its groups"}
+                 COORDINATOR: "no coordinator for its groups"}
 
 
 def picture(header: dict[str, Any], events: Sequence[Event], violations: Sequence[dict[str, Any]]) -> dict[str, Any]:
@@ -48,7 +48,7 @@ def picture(header: dict[str, Any], events: Sequence[Event], violations: Sequenc
 def _with_outages(lanes: list[dict[str, Any]], found: Sequence[Outage]) -> list[dict[str, Any]]:
     """Add to each partition's lane the intervals in which clients could not use it."""
     for lane in lanes:
-        lane["away"] = sorted(_outage_span(outage) for outage in found if outage.key == lane["key"])
+        lane["outages"] = sorted(_outage_span(outage) for outage in found if outage.key == lane["key"])
     return lanes
 
 

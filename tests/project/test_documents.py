@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from command_line import Command, in_process
-from documents import examples, python_files, words
+from documents import examples, is_excerpt, python_files, words
 from locations import ROOT
 
 SAMPLE_PROPERTIES = """
@@ -32,9 +32,9 @@ def command(
 
 def test_the_failure_that_is_explained_is_what_the_command_prints(tmp_path: Path, command: Command) -> None:
     (example,) = [example for example in examples(ROOT / "docs" / "how-to" / "read-a-failure.md") if example.shown]
-    code, output, _ = command(*example.arguments, "--no-shrink", "--jobs", 1)
+    code, output, _ = command(*example.arguments)
     assert code == 1
-    assert example.shown in words(output)
+    assert is_excerpt(example.shown, output)
 
 
 def test_the_zombie_controller_in_the_readme_is_fenced_and_obeyed_as_it_says(tmp_path: Path, command: Command) -> None:
@@ -59,8 +59,8 @@ def test_the_session_of_the_debugger_goes_as_the_how_to_shows_it(
     monkeypatch.setattr("sys.stdin", io.StringIO("\n".join(steps[::2])))
     code, output, _ = command(*debug.arguments)
     assert code == 0
-    for told in (first, *steps[1::2]):
-        assert words(told) in words(output)
+    for excerpt in (first, *steps[1::2]):
+        assert is_excerpt(excerpt, output)
     (python,) = python_files(page)
     exec(python, {})
 

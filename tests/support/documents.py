@@ -40,6 +40,12 @@ def words(text: str) -> str:
     return " ".join(text.split())
 
 
+def is_excerpt(shown: str, output: str) -> bool:
+    """Return whether the output contains the shown text, in which `...` stands for an omission."""
+    pattern = ".*".join(re.escape(part.strip()) for part in words(shown).split("..."))
+    return re.search(pattern, words(output)) is not None
+
+
 def _fenced(lines: list[str], number: int) -> bool:
     return sum(line.startswith("```") for line in lines[:number]) % 2 == 1
 

@@ -1,6 +1,6 @@
 """Which nodes run and reach each other at a moment of a history, and which fault hit a node last.
 
-A node that is paused or down answers nobody, and neither do two nodes while a fault cuts the links between them in one
+A node that is paused or down is unreachable. Two nodes cannot reach each other while a fault cuts their link in one
 direction or both. Faults that only delay or lose a part of the traffic cut nothing. A `hold` stalls only the
 connections that were open when it began, so it counts until a message is known to have passed (see `is_stalled`).
 """

@@ -92,7 +92,7 @@ def comparison_data(comparison: Comparison) -> dict[str, Any]:
         "assumed": [asdict(assumption) for assumption in assumptions.listed()],
         "measured": [
             {"what": each.what, "mode": each.mode, "partitions": each.partitions, "figures_us": each.figures_us,
-             "trials_us": list(each.trials)}
+             "trials_us": list(each.repetitions)}
             for each in comparison.measured],
         "growth": [
             {"what": what, "mode": mode, "figure": column.figure, "since": column.since,

@@ -44,7 +44,7 @@ class PartitionRow {
       }
     }
     this.drawWatermark(view, top + this.places.size * STRIPE);
-    drawOutages(view, this.lane.away, top + this.places.size * STRIPE + 13, 4);
+    drawOutages(view, this.lane.outages, top + this.places.size * STRIPE + 13, 4);
     for (const [time, node, end, before] of this.lane.cuts) {
       if (time < view.from || time > view.to) continue;
       const x = view.x(time),
@@ -101,7 +101,7 @@ class PartitionRow {
   describe(time) {
     const last = steps => steps.findLast(step => step[0] <= time);
     const leaders = this.lane.roles.filter(each => each[2] === "leads" && each[0] <= time && time <= each[1]);
-    const outages = this.lane.away.filter(each => each[0] <= time && time <= each[1]).map(each => each[3]);
+    const outages = this.lane.outages.filter(each => each[0] <= time && time <= each[1]).map(each => each[3]);
     const isr = last(this.lane.isr),
       mark = last(this.lane.watermarks);
     return [

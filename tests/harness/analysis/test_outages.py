@@ -84,7 +84,7 @@ def test_groups_lose_their_coordinator_with_the_only_offsets_replica(history: Hi
     history.observes(1, "coordinator-loaded", 1, offsets, {}, coordinator_epoch=0)
     history.kills(10, 1)
     expected = ("offsets.topic.replication.factor=1",)
-    assert [each for each in history.outages() if each[0] == "coordinator"] == [], "nobody is in a group"
+    assert [each for each in history.outages() if each[0] == "coordinator"] == [], "there is no group"
     history.recorder.client(60_000_000, INVOKE, "subscribe", 0, "billing", {"topics": []})
     found = outages(HEADER, history.recorder.events)
     assert [(each.what, each.ended, each.setting) for each in found] == [

@@ -111,7 +111,7 @@ def test_stale_views_are_shown_with_the_actual_value(zombie: StoredRun) -> None:
     _, ask = session_on(zombie)
     node, controller = zombie_name(zombie), zombie.at("violation").controller
     shown = ask("goto violation", f"show {node}")
-    assert f"its controller  {node[-1]} (actual {controller})" in shown
+    assert f"sees as controller  {node[-1]} (actual {controller})" in shown
     assert f"{accepted_request(zombie)}Response" in shown.partition("in flight")[2]
     assert "not synced  " in shown
     assert "(actual " in next(line for line in shown.splitlines() if line.startswith("  orders-1"))
@@ -283,7 +283,7 @@ def test_at_a_terminal(
 def test_every_observation_has_a_sentence(zombie: StoredRun) -> None:
     describer = Describer(zombie.header, zombie.events)
     output = {f: event_sentence(Event(0, 0, "observe", f, node=1, key="orders-0", value={"records": []}), describer)
-            for f in OBSERVATIONS}
+              for f in OBSERVATIONS}
     assert [f for f, sentence in output.items() if sentence == f"broker 1: {f.replace('-', ' ')}"] == []
 
 

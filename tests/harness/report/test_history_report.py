@@ -41,13 +41,13 @@ def test_the_counterexample_and_the_order_before_it_are_shown(command: Command, 
     history, page = _written(tmp_path / "register.jsonl", LINES), tmp_path / "page.html"
     code, out, _ = command("check", history, "--model", "register", "--report", page)
     assert (code, out.splitlines()[-1]) == (1, f"report   {page}")
-    drawn = _picture(page)
-    (violation,) = drawn["violations"]
+    data = _picture(page)
+    (violation,) = data["violations"]
     assert violation["events"] == [9, 8]
     (order,) = violation["orders"]
     assert (order["positions"], order["points"], order["closed"]) == ([1, 0, 5], [3, 3, 9], False)
     assert "read 2 but the register holds 1" in order["reason"]
-    assert drawn["faults"] == [[4, 11, "start-partition n1", 2]]
+    assert data["faults"] == [[4, 11, "start-partition n1", 2]]
     document, console = opened(page.as_uri(), tmp_path / "profile")
     assert console == []
     assert "3 operations in order, then: read 2 but the register holds 1" in document
@@ -67,9 +67,9 @@ def test_an_indeterminate_operation_has_a_bar(command: Command, tmp_path: Path) 
 def test_a_linearizable_history_is_drawn_without_a_violation(command: Command, tmp_path: Path) -> None:
     history, page = _written(tmp_path / "register.jsonl", LINES[:7]), tmp_path / "page.html"
     assert command("check", history, "--model", "register", "--report", page)[0] == 0
-    drawn = _picture(page)
-    assert (drawn["violations"], drawn["operations"]) == ([], [["0", 0, 3], ["1", 1, 4], ["2", 5, 6]])
-    assert drawn["faults"] == [[4, 10, "start-partition n1", 2]]
+    data = _picture(page)
+    assert (data["violations"], data["operations"]) == ([], [["0", 0, 3], ["1", 1, 4], ["2", 5, 6]])
+    assert data["faults"] == [[4, 10, "start-partition n1", 2]]
 
 
 def test_transactions_have_their_cycle(command: Command, tmp_path: Path) -> None:

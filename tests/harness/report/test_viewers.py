@@ -46,7 +46,7 @@ def test_vector_clocks_tick_on_their_host_and_take_over_what_was_sent(command: C
         host, clock = found[1], json.loads(found[2])
         ticks[host] = ticks.get(host, 0) + 1
         assert clock[host] == ticks[host]
-        assert all(clock[other] <= ticks[other] for other in clock), "nobody knows of what has not happened yet"
+        assert all(clock[other] <= ticks[other] for other in clock), "no clock is ahead of its host"
         met.update(other for other in clock if other != host)
     assert met
 

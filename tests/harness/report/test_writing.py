@@ -61,15 +61,15 @@ def command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str])
 
 
 def test_lanes_show_each_nodes_own_view() -> None:
-    drawn = picture(HEADER, _zombie(), _results()["violations"])
-    one, two = drawn["nodes"]
+    data = picture(HEADER, _zombie(), _results()["violations"])
+    one, two = data["nodes"]
     assert one["roles"] == [[20, 60, "follows", 1], [60, 95, "leads", 2]]
     assert two["roles"] == [[10, 95, "leads", 1]]
     assert (one["conditions"], two["conditions"]) == ([], [[40, 90, "paused"]])
-    (partition,) = drawn["partitions"]
+    (partition,) = data["partitions"]
     assert (partition["roles"], partition["isr"]) == ([[30, 95, "leads", 0, 1]], [[30, [1, 2]]])
-    assert drawn["operations"] == [[0, 3, 4]]
-    assert drawn["faults"] == [[40, 90, "broker 2 was paused (a GC pause) at 0.000 s, for less than 1 ms", 5]]
+    assert data["operations"] == [[0, 3, 4]]
+    assert data["faults"] == [[40, 90, "broker 2 was paused (a GC pause) at 0.000 s, for less than 1 ms", 5]]
 
 
 def test_a_small_replayable_run_has_the_chain_of_causes(tmp_path: Path) -> None:

@@ -17,9 +17,9 @@ import json
 import pytest
 
 
-def note(request, trial):
-    line = [request.node.nodeid, len(trial.result.spec.workload), trial.kept()]
-    with (request.config.rootpath / "told.jsonl").open("a") as file:
+def note(request, run):
+    line = [request.node.nodeid, len(run.result.spec.workload), run.kept()]
+    with (request.config.rootpath / "printed.jsonl").open("a") as file:
         file.write(json.dumps(line) + "\\n")
 
 
@@ -65,11 +65,11 @@ def test_a_replay_line_replays_its_own_test(tmp_path: Path, workers: list[str]) 
     (tmp_path / "other").mkdir()
     (tmp_path / "other" / "test_kafka.py").write_text(ALIKE.partition("class TestPayments")[0])
     for _ in range(1 if workers else 2):
-        (tmp_path / "told.jsonl").unlink(missing_ok=True)
+        (tmp_path / "printed.jsonl").unlink(missing_ok=True)
         done = run_pytest(
             tmp_path, ALIKE, "-q", "--import-mode=importlib", *workers, "test_kafka.py", "other/test_kafka.py")
         assert done.returncode == 0, done.stdout
-        printed = [json.loads(line) for line in (tmp_path / "told.jsonl").read_text().splitlines()]
+        printed = [json.loads(line) for line in (tmp_path / "printed.jsonl").read_text().splitlines()]
         assert len(printed) == 11
         for test, operations, line in printed:
             directory = tmp_path / shlex.split(line)[2]
