@@ -1,9 +1,8 @@
-"""The event: one flat, immutable record of something that a run did or decided.
+"""The event: one flat, immutable record in a history.
 
-Three kinds of writer share it. *Clients* write `invoke`, `ok`, `fail` and `info`, as in Jepsen: `info` means that
-nobody
-knows whether the operation took effect, and the process id then retires. The *nemesis* writes `fault`. The *cluster*
-writes `observe`: a fact about a safety-relevant transition (see `vocabulary`), recorded after its effect.
+Clients write `invoke`, `ok`, `fail` and `info`, as in Jepsen. `info` means that the result is indeterminate, and the
+process id is not used again. The nemesis writes `fault`. The cluster writes `observe` after a state change that matters
+for safety (see `vocabulary`).
 """
 
 from typing import Any, NamedTuple
@@ -20,22 +19,21 @@ COMPLETIONS = (OK, FAIL, INFO)
 
 
 class Event(NamedTuple):
-    """One event of a history. Everything in it is plain JSON data (str, int, bool, None, list, dict with str keys).
+    """One event of a history. All values are plain JSON data (str, int, bool, None, list, dict with str keys).
 
-    index: position in the history, from 0.
-    time_us: virtual (or, on real clusters, monotonic) microseconds since the start of the run.
+    index: the position in the history, from 0.
+    time_us: microseconds since the start of the run; virtual, or monotonic on real clusters.
     type: `invoke`, `ok`, `fail`, `info`, `fault` or `observe`.
-    f: the operation's, fault's or observation's name.
-    process: the client process, for client operations.
-    node: the node that was observed or struck.
-    key: what it is about: a topic-partition ("orders-0"), a group, a topic, a resource.
-    value: the operation's argument or result, or the observation's named facts.
-    error: the error code's name, where something was refused or failed.
-    epochs: epochs and versions by Kafka's names: `leader_epoch`, `partition_epoch`, `broker_epoch`,
-        `controller_epoch`, `coordinator_epoch`, `generation`, ...
+    f: the name of the operation, fault or observation.
+    process: the client process of an operation.
+    node: the node that was observed or hit by a fault.
+    key: the subject: a partition (`orders-0`), group, topic or resource.
+    value: the operation's argument or result, or the observation's fields.
+    error: the name of the error, or why a fault was skipped.
+    epochs: epochs and versions by Kafka's names, such as `leader_epoch` and `generation`.
     """
 
-    index: int  # type: ignore[assignment]  # shadows tuple.index, which nobody needs of an event
+    index: int  # type: ignore[assignment]  # shadows tuple.index, which events do not need
     time_us: int
     type: str
     f: str

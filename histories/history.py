@@ -1,9 +1,8 @@
-"""A history on disk: JSON Lines, one object a line.
+"""Read and write a history as JSON Lines.
 
-The first line is the header (`{"header": {...}}`: what was configured, which observations are there), then come the
-events in their order, then the end line (`{"end": {"events": n, "digest": "..."}}`). A history without its end line is
-unfinished: its writer was killed or the file was cut. Reading says so and goes on; a line that cannot be read is
-refused in one line that names it. `docs/reference/history-format.md` describes every field.
+The first line is the header, then come the events, then the end line with their number and digest. A history without an
+end line is unfinished; it is read with a note. A line that cannot be read raises an error that names it.
+`docs/reference/history-format.md` describes every field.
 """
 
 import json
@@ -22,7 +21,7 @@ FORMAT = 1
 
 _TYPES = (INVOKE, *COMPLETIONS, FAULT, OBSERVE)
 _FIELDS = frozenset(Event._fields)
-#: field -> what JSON gives for it; `value` may be anything.
+#: The JSON type of each field. `value` can have any type.
 _FIELD_TYPES: dict[str, type] = {
     "index": int, "time_us": int, "type": str, "f": str, "process": int, "node": int, "key": str, "error": str,
     "epochs": dict,
@@ -31,7 +30,7 @@ _FIELD_TYPES: dict[str, type] = {
 
 @dataclass(slots=True)
 class History:
-    """What a file held. `notes` says what is odd about it (unfinished, changed since), in words."""
+    """The content of a history file. `notes` has warnings for the user, such as that it is unfinished or edited."""
 
     header: dict[str, Any]
     events: list[Event]
@@ -41,14 +40,14 @@ class History:
 
 
 def write_history(file: IO[str], header: dict[str, Any], events: Sequence[Event]) -> None:
-    """Write a whole history to an open text file. Raises OSError as the file does."""
+    """Write a whole history to an open text file. Raises OSError if writing fails."""
     file.write(_line({"header": {"format": FORMAT, **header}}))
     written = digest(events, file.write)
     file.write(_line({"end": {"events": len(events), "digest": written}}))
 
 
 def read_history(path: Path) -> History:
-    """Read a history file. Raises HistoryError, in one line, when it cannot be understood."""
+    """Read a history file. Raises HistoryError if it cannot be read."""
     try:
         with path.open("rb") as start:
             encoding = encoding_of(start.read(3))
@@ -79,14 +78,14 @@ def _read(name: str, lines: Iterable[str]) -> History:
         events.append(event)
     history = History(header, events, digest(events), end is not None, gaps)
     if end is None:
-        history.notes.append("unfinished: there is no end line, so its writer was killed or the file was cut")
+        history.notes.append("unfinished: there is no end line, so its writer was killed or the file was truncated")
     elif end.get("digest") != history.digest:
-        history.notes.append("changed since it was written: the digest in the end line is another one")
+        history.notes.append("changed since it was written: the digest in the end line does not match")
     return history
 
 
 def read_header(name: str, numbered: Iterator[tuple[int, str]]) -> dict[str, Any]:
-    """The header, from a history's numbered lines; reads the first of them. Raises HistoryError."""
+    """Consume the first of the numbered lines and return its header. Raises HistoryError."""
     for number, line in numbered:
         data = read_object(name, number, line)
         header = data.get("header")
@@ -100,7 +99,7 @@ def read_header(name: str, numbered: Iterator[tuple[int, str]]) -> dict[str, Any
 
 
 def read_object(name: str, number: int, line: str) -> dict[str, Any]:
-    """The JSON object of one line. Raises HistoryError, in one line."""
+    """Return the JSON object of one line. Raises HistoryError."""
     try:
         data = json.loads(line, parse_constant=_no_constant)
     except ValueError:
@@ -120,14 +119,14 @@ def _no_constant(text: str) -> None:
 
 
 def event_of(name: str, number: int, data: dict[str, Any]) -> Event:
-    """The event of one line; unknown fields, missing ones and wrong types are refused with a HistoryError."""
+    """Return the event of one line. Raises HistoryError for an unknown or missing field, or a wrong type."""
     for field_name, value in data.items():
         if field_name not in _FIELDS:
             raise HistoryError(
                 f"{name} line {number}: unknown field {field_name!r}; an event has {', '.join(Event._fields)}")
         wanted = _FIELD_TYPES.get(field_name)
         if wanted is not None and (not isinstance(value, wanted) or isinstance(value, bool)):
-            raise HistoryError(f"{name} line {number}: {field_name} is {value!r:.40}, not {_WORDS[wanted]}")
+            raise HistoryError(f"{name} line {number}: {field_name} is {value!r:.40}, not {_TYPE_NAMES[wanted]}")
     for field_name in ("index", "time_us", "type", "f"):
         if field_name not in data:
             raise HistoryError(f"{name} line {number}: the event has no {field_name}")
@@ -138,7 +137,7 @@ def event_of(name: str, number: int, data: dict[str, Any]) -> Event:
     return Event(**data)
 
 
-_WORDS = {int: "a whole number", str: "a text", dict: "an object"}
+_TYPE_NAMES = {int: "a whole number", str: "a text", dict: "an object"}
 
 
 def _line(data: dict[str, Any]) -> str:

@@ -1,7 +1,7 @@
-"""The recorder: where a running cluster, its clients and its nemesis write events.
+"""The recorder collects the events of a running cluster, its clients and its nemesis.
 
-Each event is in the history before any checker sees it; subscribers are called afterwards, in the order in which they
-subscribed. The digest is that of the canonical JSON lines, so a stored history and a running one have the same.
+Each event is appended to the history first. Then the subscribers are called, in the order in which they subscribed. The
+digest is computed from the canonical JSON lines, so it is the same in memory and on disk.
 """
 
 import hashlib
@@ -17,14 +17,14 @@ Subscriber = Callable[[Event], None]
 
 
 def event_line(event: Event) -> str:
-    """The event as one canonical line of JSON, without its newline; fields that are None are left out."""
+    """Return the event as one canonical line of JSON, without a newline. Fields that are None are left out."""
     return _encode({name: value for name, value in zip(Event._fields, event, strict=True) if value is not None})
 
 
 def digest(events: Iterable[Event], write: Callable[[str], object] | None = None) -> str:
-    """The SHA-256 of the events' canonical lines, in hexadecimal. Equal digests mean equal histories.
+    """Return the SHA-256 of the events' canonical lines, in hexadecimal. Equal digests mean equal histories.
 
-    write: is given each line with its newline, so that who stores them need not make them again.
+    write: called with each line and its newline, so that storing a history encodes each event only once.
     """
     hasher = hashlib.sha256()
     for event in events:
@@ -64,7 +64,7 @@ class Recorder:
         epochs: dict[str, int] | None,
     ) -> None:
         """Record a fact about the cluster; see `vocabulary` for the names and their fields."""
-        # Most events are made here, and a named tuple's own constructor takes twice as long.
+        # This is the hot path, and a named tuple's own constructor takes twice as long.
         self._add(tuple.__new__(Event, (len(self.events), time_us, OBSERVE, f, None, node, key, value, error, epochs)))
 
     def _add(self, event: Event) -> None:

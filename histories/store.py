@@ -1,19 +1,16 @@
-"""The store: one directory a run.
+"""The store: one directory for each run, and one JSON file for each campaign summary.
 
 | file | content |
 | --- | --- |
-| `spec.json` | the run's spec; seed, schedule and workload written out as data |
+| `spec.json` | the run's spec, with its seed, schedule and workload |
 | `history.jsonl` | the history (see `fencepost.histories.history`) |
-| `results.json` | verdict, digest, violations, excused losses |
-| `replay.txt` | the line that runs it again |
-| `report.html` | a page that shows it, of a failure or on demand |
+| `results.json` | verdict, digest, violations and expected losses |
+| `replay.txt` | the command that repeats the run |
+| `report.html` | the report, written for a failure or on demand |
 
-Beside them lie the summaries of campaigns, a JSON file each.
-
-What is stored is written under a name that begins with `.unfinished-` and renamed when all of it is on disk. A killed
-writer therefore leaves either a whole run or one that says by its name that it is none. Names are given in one way: an
-earlier result of the same (`is_earlier` says which) is replaced, and where something else has the name, a number is
-added. Several processes may write into one store at once.
+A run is written under a name that begins with `.unfinished-`, and renamed when it is completely on disk. So a killed
+writer never leaves a partial run under a normal name. An earlier result of the same run is replaced. If a different run
+has the name, a number is appended. Several processes can write to one store at once.
 """
 
 import contextlib
@@ -39,12 +36,12 @@ UNFINISHED = ".unfinished-"
 
 
 class RunWriter:
-    """Writes one run; used with `with`, and kept only if `finish` was called.
+    """A context manager that writes one run. The run is kept only if `finish` is called.
 
-    store: the directory that holds the runs; made when it is missing.
-    name: the run's, such as `kraft-7`; where a different run has that name, `kraft-7-2` and so on is taken.
-    is_earlier: whether the run in a directory is to be replaced by this one; by default one of the same spec is.
-    Raises StoreError, in one line, when something cannot be written.
+    store: the directory of all runs; created if it is missing.
+    name: such as `kraft-7`. If a different run has that name, `kraft-7-2` and so on is used.
+    is_earlier: returns whether this run replaces the run in a directory; by default, if the specs are equal.
+    Raises StoreError if something cannot be written.
     """
 
     def __init__(
@@ -55,7 +52,7 @@ class RunWriter:
         self._name = name
         self._is_earlier = is_earlier or self._has_same_spec
         self.directory = _unfinished(store, name)
-        with _told(store, "the run"):
+        with _as_store_error(store, "the run"):
             store.mkdir(parents=True, exist_ok=True)
             self.directory.mkdir()
 
@@ -70,23 +67,23 @@ class RunWriter:
 
     def history(self, header: dict[str, Any], events: Sequence[Event]) -> None:
         """Write the spec and the history."""
-        with _told(self._store, "the run"):
+        with _as_store_error(self._store, "the run"):
             _write(self.directory / SPEC, self._spec_text)
             with (self.directory / HISTORY).open("w", encoding="ascii") as file:
                 write_history(file, header, events)
                 _to_disk(file)
 
     def finish(self, results: dict[str, Any], command: str) -> Path:
-        """Write verdict and replay line and make the run visible; returns its directory.
+        """Write the results and the replay command, give the run its final name, and return its directory.
 
-        command: the part of the replay line before the run's directory.
+        command: the replay command without the run's directory.
         """
-        with _told(self._store, "the run"):
+        with _as_store_error(self._store, "the run"):
             _write(self.directory / RESULTS, _pretty(results))
-            with _held(self._store):
+            with _locked(self._store):
                 directory = _free_path(self._store, self._name, "", self._is_earlier)
                 _write(self.directory / REPLAY, f"{command} {shlex.quote(str(directory))}\n")
-                _put(self.directory, directory)
+                _replace_directory(self.directory, directory)
         self.directory = directory
         return directory
 
@@ -96,15 +93,15 @@ class RunWriter:
 
 
 def store_summary(store: Path, name: str, summary: dict[str, Any], is_earlier: Callable[[Path], bool]) -> Path:
-    """Write what a campaign came to into `name.json`, or `name-2.json` and so on where something else has that name.
+    """Write a campaign's summary to `name.json`, or to `name-2.json` and so on if that is taken.
 
-    is_earlier: whether the summary in a file is to be replaced by this one. Returns the file; raises StoreError.
+    is_earlier: returns whether this summary replaces the one in a file. Returns the file; raises StoreError.
     """
     temporary = _unfinished(store, name)
     try:
-        with _told(store, "the campaign's summary"):
+        with _as_store_error(store, "the campaign's summary"):
             _write(temporary, json.dumps(summary, indent=1) + "\n")
-            with _held(store):
+            with _locked(store):
                 path = _free_path(store, name, ".json", is_earlier)
                 temporary.replace(path)
             return path
@@ -113,18 +110,18 @@ def store_summary(store: Path, name: str, summary: dict[str, Any], is_earlier: C
 
 
 def _unfinished(store: Path, name: str) -> Path:
-    """A name that no other process has, nor another thread, nor a process of that number on another machine."""
+    """Return a temporary path that is unique across threads, processes and machines."""
     return store / f"{UNFINISHED}{name}-{os.getpid()}-{secrets.token_hex(4)}"
 
 
 def _free_path(store: Path, name: str, suffix: str, is_earlier: Callable[[Path], bool]) -> Path:
-    """The first of the name and its numbered successors that is free, or is taken by what is to be replaced."""
+    """Return the first of name, name-2, name-3, ... that is free or holds an earlier result to replace."""
     paths = (store / f"{name}{'' if number == 1 else f'-{number}'}{suffix}" for number in itertools.count(1))
     return next(path for path in paths if not path.exists() or is_earlier(path))
 
 
-def _put(directory: Path, destination: Path) -> None:
-    """Rename a directory; one that has the name goes, but not before."""
+def _replace_directory(directory: Path, destination: Path) -> None:
+    """Rename the directory. An existing destination is deleted only after the rename has succeeded."""
     if not destination.exists():
         directory.rename(destination)
         return
@@ -139,8 +136,8 @@ def _put(directory: Path, destination: Path) -> None:
 
 
 @contextlib.contextmanager
-def _held(store: Path) -> Iterator[None]:
-    """Lets one process at a time choose a name and take it, where the system can lock a directory."""
+def _locked(store: Path) -> Iterator[None]:
+    """Lock the store while a process chooses and takes a name, if the system can lock a directory."""
     if sys.platform == "win32":
         yield
         return
@@ -148,7 +145,7 @@ def _held(store: Path) -> Iterator[None]:
 
     descriptor = os.open(store, os.O_RDONLY)
     try:
-        with contextlib.suppress(OSError):  # some network file systems lock no directory
+        with contextlib.suppress(OSError):  # some network file systems cannot lock a directory
             fcntl.flock(descriptor, fcntl.LOCK_EX)
         yield
     finally:
@@ -156,9 +153,9 @@ def _held(store: Path) -> Iterator[None]:
 
 
 def run_file(run_directory: Path, name: str) -> Path:
-    """A file of a stored run. Raises InputError, in one line, when this is no whole run."""
+    """Return the path of a file of a stored run. Raises InputError if the directory is not a complete run."""
     if run_directory.is_file():
-        raise InputError(f"{run_directory}: a file, not a run directory; `fencepost check --model NAME` judges a "
+        raise InputError(f"{run_directory}: a file, not a run directory; `fencepost check --model NAME` checks a "
                          "history, and --report shows it")
     if not run_directory.is_dir():
         raise InputError(f"{run_directory}: no such run directory; `fencepost run` prints where it stores a run")
@@ -171,14 +168,14 @@ def run_file(run_directory: Path, name: str) -> Path:
 
 
 def history_file(path: Path) -> Path:
-    """The history that a path means: the file itself, or that of a run directory. Raises InputError."""
+    """Return `path` if it is a file, or else the history in that run directory. Raises InputError."""
     if not path.exists():
         raise InputError(f"{path}: no such run directory or history")
     return run_file(path, HISTORY) if path.is_dir() else path
 
 
 def read_json(path: Path) -> Any:
-    """The content of a JSON file. Raises InputError, in one line, naming the file and the place."""
+    """Return the content of a JSON file. Raises InputError, which names the file and the position."""
     try:
         return json.loads(decoded(path.read_bytes()), object_pairs_hook=lambda pairs: _object(pairs, path))
     except OSError as error:
@@ -195,7 +192,7 @@ def read_json(path: Path) -> Any:
 
 
 def _json_mistake(error: json.JSONDecodeError) -> str:
-    """What people do most: a comma after the last item. Python's message depends on its version there."""
+    """Return the parser's message, or our own for a trailing comma, where Python's depends on its version."""
     rest, before = error.doc[error.pos:].lstrip(), error.doc[:error.pos].rstrip()
     if rest[:1] == ",":
         rest, before = rest[1:].lstrip(), before + ","
@@ -205,7 +202,7 @@ def _json_mistake(error: json.JSONDecodeError) -> str:
 
 
 def _object(pairs: list[tuple[str, Any]], path: Path) -> dict[str, Any]:
-    """A JSON object, each of whose fields is given once."""
+    """Return the pairs as a dict. Raises InputError for a duplicate field."""
     read = dict(pairs)
     if len(read) < len(pairs):
         names = [name for name, _ in pairs]
@@ -215,13 +212,14 @@ def _object(pairs: list[tuple[str, Any]], path: Path) -> dict[str, Any]:
 
 
 @contextlib.contextmanager
-def _told(store: Path, what: str) -> Iterator[None]:
-    """What the system refuses, as a StoreError of one line that says what could not be stored."""
+def _as_store_error(store: Path, what: str) -> Iterator[None]:
+    """Convert an OSError to a StoreError that says what could not be stored."""
     try:
         yield
     except OSError as error:
         raise StoreError(
-            f"{store}: {what} cannot be stored: {error.strerror or error}; give another directory by --store") from None
+            f"{store}: {what} cannot be stored: {error.strerror or error}; give another directory with --store"
+        ) from None
 
 
 def _write(path: Path, text: str) -> None:

@@ -1,1 +1,1 @@
-"""Faults, symbolic targets, schedules and how they are drawn. Knows a cluster only by the `Cluster` protocol."""
+"""The nemesis: it generates, validates and injects faults. It sees a cluster only through the `Cluster` protocol."""

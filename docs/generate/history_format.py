@@ -1,95 +1,68 @@
 """Generates `history-format.md`."""
 
 import re
+from collections.abc import Iterable
 
-from docs.generate.markdown import page, table
+from docs.generate.markdown import page
+from fencepost.histories.event import Event
 from fencepost.histories.history import FORMAT
-from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, FAULT_EVENTS, OBSERVATIONS, OPERATIONS
+from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, MARKS, OPERATIONS
+from fencepost.histories.vocabulary.observations import SECTIONS, Observation
 
-_EVENT_FIELDS = {
-    "index": ("whole number", "always"), "time_us": ("whole number", "always"), "type": ("text", "always"),
-    "f": ("text", "always"), "process": ("whole number", "client operations"),
-    "node": ("whole number", "observations, faults"), "key": ("text", "where it is about something"),
-    "value": ("anything", "where there is something to say"),
-    "error": ("text", "where something failed or was refused"),
-    "epochs": ("object of whole numbers", "where epochs matter"),
-}
-
-
-_HEADER_FIELDS = [
-    ("`format`", "the number of this format"),
-    ("`mode`, `seed`, `profile`", "as in the spec"),
-    ("`controllers`, `brokers`, `voters`, `clients`, `zookeepers`", "node ids"),
-    ("`timing`", "every time-out of the configuration, in microseconds"),
-    ("`properties`", "the whole configuration under Kafka's names, in Kafka's units"),
-    ("`topic_config`", "the properties that topics were given"),
-    ("`observations`", "the names of the observations that the history may hold; a checker without its inputs does "
-     "not apply"),
-    ("`consumer_config`", "ZooKeeper mode: the properties of consumers before Kafka 0.9, and whether they are used"),
-    ("`times_divided_by`", "where the times of the user's own cluster were shortened: by how much. `properties` and "
-     "`timing` have the shortened ones"),
-    ("`producer_properties`", "`acks`, where the user configured the producers"),
-    ("`excuses`", "whether losses that Kafka as configured can have are excused"),
-    ("`recovery_us`", "what recovery may wait for, and how long each takes at most: connections, quorum, brokers, "
-     "replicas, groups, clients. Without it nothing is demanded during the faults"),
-    ("`api_timeout_us`", "how long a client waits for an answer to a read before it gives up"),
-    ("`scheduled_faults`", "how many faults the schedule has; a run in which none was injected is not valid"),
-    ("`requested_faults`", "the places in the schedule of the faults without which the run is not valid"),
-    ("`asked`", "the kinds of fault that somebody asked for; left out where nobody did"),
-    ("`beyond`", "the kinds of fault that may destroy what the protocol promises to keep; left out where none is"),
-]
+_HEADER = """\
+- `format`; `mode`, `seed`, `profile` as in the spec.
+- `controllers`, `brokers`, `voters`, `clients`, `zookeepers`: node ids.
+- `properties`, `topic_config`: the configuration in Kafka's names and units.
+- `timing`: its timeouts in microseconds.
+- `times_divided_by`: the factor by which both were shortened.
+- `consumer_config`: the properties of consumers before Kafka 0.9.
+- `producer_properties`: `acks`, if configured.
+- `observations`: those that can occur. A checker needs its inputs here.
+- `excuses`: whether expected losses are tolerated.
+- `recovery_us`: the time limit of each recovery step. Without it, recovery during faults is not checked.
+- `api_timeout_us`: the clients' read timeout.
+- `scheduled_faults`: their number. A valid run injected at least one.
+- `requested_faults`: the positions of those that a valid run must inject.
+- `asked`, `beyond`: the kinds with that [flag](schedules.md#faults), if any."""
 
 
 def render() -> str:
-    """The page about the history's format, field by field."""
-    from fencepost.histories.event import Event
-
-    words = _field_words(Event.__doc__ or "")
-    rows = [(f"`{name}`", kind, when, words[name]) for name, (kind, when) in _EVENT_FIELDS.items()]
-    observations = [
-        (f"`{name}`", key, value, epochs, says) for name, (key, value, epochs, says) in OBSERVATIONS.items()]
     return page(
-        "The history's format",
-        "`history.jsonl` is JSON Lines: one JSON object a line, ASCII, names sorted, no blanks. "
-        f"This is format {FORMAT}, which [later versions read](compatibility.md). A field that has nothing to say is "
-        "left out.",
-        "## The lines",
-        "1. The first line is the header: `{\"header\": {...}}`.\n"
-        "2. Then comes one line an event, in the order in which they happened.\n"
-        "3. The last line is `{\"end\": {\"events\": n, \"digest\": \"...\"}}`. The digest is the SHA-256 of the "
-        "events' lines, each with its newline. A history without this line is "
-        "unfinished: its writer was killed, or the file was cut.",
-        "## The header",
-        table(("field", "meaning"), _HEADER_FIELDS),
-        "## An event",
-        table(("field", "JSON", "there", "meaning"), rows),
-        "The types are `invoke`, `ok`, `fail` and `info` for operations of clients (`info`: nobody knows whether it "
-        "took effect, and the process id is never used again), `fault` for the nemesis and `observe` for facts about "
-        "the cluster.",
-        "## Operations of clients",
-        table(("`f`", "what invocation and completion carry"),
-               [(f"`{name}`", says) for name, says in OPERATIONS.items()]),
-        "A history whose mode is `zookeeper` has those of ZooKeeper's own clients. Their key is the znode. `ok` "
-        "carries the `session` in `epochs`, and where ZooKeeper tells them the znode's `version`, the `zxid` of its "
-        "last change, and its `owner`, a session or 0.",
-        table(("`f`", "meaning"), [(f"`{name}`", says) for name, says in ENSEMBLE_OPERATIONS.items()]),
+        "History format",
+        "`history.jsonl` is JSON Lines in ASCII, with sorted names and no spaces. Unset fields are omitted. This is "
+        f"format {FORMAT}, which [later versions read](compatibility.md).",
+        'The first line is `{"header":{...}}`. The events follow in order. The last line is '
+        '`{"end":{"events":n,"digest":"..."}}`; without it the history is unfinished. The digest is the SHA-256 of the '
+        "event lines, including newlines.",
+        "## Header", _HEADER,
+        "## Events", "The first four fields are required. Numbers are integers.",
+        _bullets(re.findall(r"^ *(\w+): (.*)", Event.__doc__ or "", re.MULTILINE)),
+        "`info` means an indeterminate result; that process id is never used again. Below, braces list the fields of "
+        "`value`, and parentheses those of `epochs`. `a→b` is an object that maps a to b.",
+        "## Operations",
+        "`records` lists record ids. In a client's answers, `node` is the broker and `offset` its metadata offset.",
+        _bullets(OPERATIONS.items()),
+        "In mode `zookeeper` the key is a znode, and `ok` has (session, version, zxid, owner) where known:",
+        _bullets(ENSEMBLE_OPERATIONS.items()),
         "## Faults",
-        table(("event", "meaning"), list(FAULT_EVENTS.items())),
+        "`f` is the kind. `value` has the fault's fields, its position as `fault`, and the `nodes` that it hit. Three "
+        "other names mark phases:",
+        _bullets(MARKS.items()),
         "## Observations",
-        "Offsets that end a range are exclusive.",
-        table(("`f`", "`key`", "`value`", "`epochs`", "meaning"), observations),
+        "End offsets are exclusive; after a truncation `end_offset` is the new end. A partition is named "
+        "`topic-index`, and `topic_id` distinguishes topics of the same name. A zxid is `epoch << 32 | counter`. "
+        "`error` is set if a request was refused. Some fields are set only in some cases; the "
+        "[definitions](../../histories/vocabulary/observations.py) say when.",
+        *(f"### {title}\n\n{_bullets((name, _describe(one)) for name, one in section.items())}"
+          for title, section in SECTIONS.items()),
     )
 
 
-def _field_words(docstring: str) -> dict[str, str]:
-    """name -> description, from the `name: words` lines of a docstring."""
-    words: dict[str, str] = {}
-    name = ""
-    for line in docstring.splitlines():
-        match = re.match(r"    (\w+): (.*)", line)
-        if match:
-            name = match[1]
-            words[name] = match[2]
-        elif name and line.strip():
-            words[name] += " " + line.strip()
-    return words
+def _bullets(items: Iterable[tuple[str, str]]) -> str:
+    return "\n".join(f"- `{name}`: {text}" for name, text in items)
+
+
+def _describe(observation: Observation) -> str:
+    key, value, epochs = observation.key, observation.value, observation.epochs
+    parts = (observation.meaning, key and f"Key {key}.", value and f"{{{value}}}", epochs and f"({epochs})")
+    return " ".join(filter(None, parts))

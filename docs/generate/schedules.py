@@ -1,64 +1,107 @@
 """Generates `schedules.md`."""
 
-import inspect
-from collections.abc import Sequence
-
-from docs.generate.markdown import body, page, table
-from fencepost.harness.schedules import schedule_file
-from fencepost.nemesis.core import failpoints as points
-from fencepost.nemesis.core import faults, targets
+from docs.generate.markdown import page
 from fencepost.nemesis.core.failpoints import POINTS
 from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.core.modes import MODE_WORDS
+from fencepost.nemesis.core.targets import ROLE_NEEDS, ROLES
 from fencepost.nemesis.kinds import KINDS, Kind
-from fencepost.nemesis.sequences import beyond
-from fencepost.nemesis.sequences.kraft import FaultSequence
+from fencepost.nemesis.kinds.kind import PLANES
+from fencepost.nemesis.sequences.beyond import BEYOND_SEQUENCES
+
+_FILE = """\
+A schedule is a JSON list of faults, or an object with that list as `faults`, such as a `spec.json`. The object's `mode`
+selects the cluster. [Write a schedule](../how-to/write-a-schedule.md) has examples.
+
+```json
+[{"kind": "pause", "at_us": 3000000, "duration_us": 9000000, "target": {"role": "active-controller"}}]
+```
+
+That is the stored form. A file may also use short forms:
+
+- A time with a unit, without `_us` in the name: `"at": "3s"`, `"offset": "-2s"`.
+- A target as text: `"leader orders-0"`, `"node 2"`, `"rack north"`, `"struck first"`, `"broker but first"`."""
+
+_FAULTS = """\
+Any fault can have these fields. Other fields are refused unless its kind takes them.
+
+- `kind`: see [below](#kinds).
+- `at_us`: the time since the start of the run, in microseconds.
+- `at_point`: a [point](#points), instead of `at_us`.
+- `duration_us`: the fault is undone after this time, or at the heal, when all faults end.
+- `target`: see [Targets](#targets).
+- `name`: a unique name, by which later faults refer to the node that this one hit.
+- `asked`: inject the fault even if it destroys the last copy of committed data; otherwise it is skipped then. The
+  default is true in hand-written schedules.
+- `beyond`: like `asked`, and [fewer rules apply](#beyond-what-is-promised) afterwards.
+- `draws`: the number of the random stream for the fault's choices. The default is its position.
+
+A fault with `remains` has no duration and outlasts the heal; the other nodes must recover. It applies to servers only.
+Unless `asked`, it is skipped if it would leave no majority of the controllers, brokers or ZooKeeper servers."""
+
+_KINDS = """\
+The fields are in parentheses, optional ones in brackets. An instant kind needs no duration. "Opt-in" kinds are
+generated only if `--faults` names them. Kinds, roles and points of another mode are refused; a migration has all of
+them. `fencepost faults` prints the real event that each kind stands for."""
+
+_TARGETS = """\
+A target is resolved when its fault is injected. If several nodes fit, the fault's random stream chooses one, so a
+replay chooses the same. An `asked` fault prefers a running node. `but` excludes the node that the named fault hit.
+
+A network fault on a rack spares the links inside it. After a fault on a rack, `previous` and `struck` mean its server
+with the highest id."""
+
+_POINTS = """\
+A point is a failpoint in the simulated protocol. `fencepost faults points` prints the meaning and the modes of each.
+The fault is injected right after a node reaches the point, before anything else happens.
+`at_point` has these fields:
+
+- `point`: its name.
+- `count`: wait for the n-th occurrence. The default is 1.
+- `from_us`: ignore earlier occurrences.
+- `delay_us`: inject the fault this much later.
+- `by`: count only occurrences on the node that the named fault hit."""
+
+_BEYOND = """\
+Committed metadata survives only while a majority of the quorum keeps its disks. An acknowledged record survives only
+while an in-sync replica keeps its log. `--faults beyond` generates faults that break such assumptions:"""
+
+_AFTER_BEYOND = """\
+From then on, violations of [rules](rules.md) that depend on what was destroyed are expected losses:
+
+- Synced metadata: only rules that each node can keep by itself still apply. For example, a node votes once per epoch,
+  rejects old epochs, acknowledges only committed writes, and stops rather than truncate committed data.
+- A partition's records, synced or not: the rules about committed records and offsets no longer apply.
+- The time: the rules with time limits no longer apply.
+
+A fault that destroys nothing durable, such as a power loss of the quorum, changes nothing. `fencepost run` prints which
+rules were suspended, from when, and why."""
 
 
 def render() -> str:
-    """The page about faults and their targets, from the modules and classes that define them."""
-    tables = []
-    for plane in dict.fromkeys(kind.plane for kind in KINDS.values()):
-        rows = [_kind_row(kind) for kind in KINDS.values() if kind.plane == plane]
-        tables += [f"### {plane.capitalize()}", table(("kind", "fields", "what happens", "real event"), rows)]
-    used = {name for kind in KINDS.values() for name in (*kind.needs, *kind.may)}
-    rows = [(f"`{name}`", FIELDS[name].allowed, FIELDS[name].meaning) for name in FIELDS if name in used]
+    planes = [
+        f"### {plane.capitalize()}\n\n" + "\n".join(_kind_line(kind) for kind in KINDS.values() if kind.plane == plane)
+        for plane in PLANES]
+    fields = [f"- `{name}` ({field.allowed}): {field.meaning}." for name, field in FIELDS.items()]
+    roles = [f"- `{role}`" + (f" (`{ROLE_NEEDS[role]}`)" if role in ROLE_NEEDS else "") + f": {meaning}."
+             for role, meaning in ROLES.items()]
+    beyond = [f"- {_effect(sequence)}" for sequence in dict.fromkeys(BEYOND_SEQUENCES)]
     return page(
-        "Schedules",
-        "A schedule is a JSON list of faults, in the form in which `spec.json` stores it. `--schedule FILE` takes a "
-        "list, or an object with the list as `faults`, such as a whole `spec.json`. `fencepost faults` prints the "
-        "names below.",
-        "```json\n[{\"kind\": \"pause\", \"at_us\": 3000000, \"duration_us\": 9000000, "
-        "\"target\": {\"role\": \"active-controller\"}}]\n```",
-        body(schedule_file.__doc__),
-        "## Faults", body(faults.__doc__),
-        "## Kinds",
-        "Fields in brackets may be left out. Kinds of one mode only are refused in the other, as are its roles and "
-        "points.",
-        *tables,
-        "## Beyond what is promised", body(beyond.__doc__),
-        table(("what happens",), [(_told(story),) for story in dict.fromkeys(beyond.BEYOND_SEQUENCES)]),
-        "## Fields", "Besides those that every fault has:", table(("field", "what may stand there", "meaning"), rows),
-        "## Points", body(points.__doc__),
-        table(("point", "what the node has just done", "mode", "passed"), [
-            (f"`{name}`", point.meaning, _mode_words(point.modes), point.often) for name, point in POINTS.items()]),
-        "## Targets", body(targets.__doc__))
+        "Schedules", _FILE, "## Faults", _FAULTS, "## Kinds", _KINDS, *planes, "## Fields", "\n".join(fields),
+        "## Targets", "\n".join(roles), _TARGETS, "## Points", _POINTS,
+        "The points are " + ", ".join(f"`{name}`" for name in POINTS) + ".",
+        "## Beyond what is promised", _BEYOND, "\n".join(beyond), _AFTER_BEYOND)
 
 
-def _told(story: FaultSequence) -> str:
-    """What a storyline says of itself, in one line."""
-    return " ".join(inspect.cleandoc(story.__doc__ or "").split())
+def _effect(documented: object) -> str:
+    """Return the docstring as one line, without the real event that it stands for."""
+    return " ".join((documented.__doc__ or "").partition("Stands for:")[0].split())
 
 
-def _kind_row(kind: Kind) -> tuple[str, ...]:
-    """One kind's line, from its docstring and the fields that it takes."""
-    happens, stands, event = inspect.cleandoc(type(kind).__doc__ or "").partition("Stands for:")
-    assert stands, f"the docstring of {kind.name} says which real event it stands for"
-    takes = [*(["target"] if kind.has_target else []), *kind.needs]
-    fields_ = ", ".join([*(f"`{name}`" for name in takes), *(f"[`{name}`]" for name in kind.may)])
-    mode = f" ({_mode_words(kind.modes)} mode only)" if len(kind.modes) == 1 else ""
-    return f"`{kind.name}`", fields_, happens + mode, event.strip().rstrip(".")
-
-
-def _mode_words(modes: Sequence[str]) -> str:
-    return " or ".join(MODE_WORDS[mode] for mode in modes)
+def _kind_line(kind: Kind) -> str:
+    required = [*(["target"] if kind.has_target else []), *kind.needs]
+    fields = ", ".join([*(f"`{name}`" for name in required), *(f"[`{name}`]" for name in kind.may)])
+    notes = [
+        *([] if kind.lasts else ["Instant."]), *(["Opt-in."] if kind.only_if_named else []),
+        *([f"Only in {MODE_WORDS[kind.modes[0]]} mode."] if len(kind.modes) == 1 else [])]
+    return " ".join([f"- `{kind.name}`" + (f" ({fields}):" if fields else ":"), _effect(type(kind)), *notes])

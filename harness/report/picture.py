@@ -41,7 +41,7 @@ def picture(header: dict[str, Any], events: Sequence[Event], violations: Sequenc
         "arrows": causes.messages,
         "violations": [
             _violation(one, causes, positions) for one in violations[:_MAX_VIOLATIONS]],
-        "means": {f: OBSERVATIONS[f][-1] for f in sorted({event.f for event in events}) if f in OBSERVATIONS},
+        "means": {f: OBSERVATIONS[f].meaning for f in sorted({event.f for event in events}) if f in OBSERVATIONS},
     }
 
 

@@ -1,11 +1,11 @@
-"""The story of each known bug, a file of `schedules/bugs` by its id, and the run that shows it.
+"""The reproduction of each known bug: the file `bugs/<id>.json`.
 
-Such a file is a schedule like any other (see `fencepost.harness.schedules.schedule_file`), with more said beside it:
+Such a file is a schedule (see `schedule_file`) with these additional fields:
 
-- `about`: the least that triggers the bug, which is what the schedule does;
-- `versions`: where it was, and where it was mended, as far as that is known; `fix`: what mended it;
-- the rest of a spec, as in `spec.json`; `duration` has a unit;
-- `workload`: the operations, with `at` like a fault's. `times` and `every` repeat one.
+- `about`: the minimal trigger of the bug, which the schedule performs.
+- `versions`: the affected and the fixed releases, as far as known. `fix`: how it was fixed.
+- The other fields of `spec.json`, but `duration` with a unit.
+- `workload`: the operations, with `at` as in a fault. `times` and `every` repeat an operation.
 """
 
 from dataclasses import dataclass, replace
@@ -19,12 +19,12 @@ from fencepost.histories.store import read_json
 from fencepost.model.bugs.catalogue import all_bugs
 
 FOLDER = Path(__file__).with_name("bugs")
-_TOLD = ("about", "versions", "fix")
+_DESCRIPTION_FIELDS = ("about", "versions", "fix")
 
 
 @dataclass(frozen=True, slots=True)
 class BugReproduction:
-    """What is told of a known bug beside what the registry says. run: shows it, with the bug switched on."""
+    """The description of a known bug, and a `run` that shows it with the bug enabled."""
 
     trigger: str
     versions: str
@@ -33,7 +33,7 @@ class BugReproduction:
 
     @property
     def run_without_bug(self) -> RunSpec:
-        """The same run of a cluster without the bug, but with the settings that this needs to be seen."""
+        """The same run without the bug, but with the settings that the bug needs."""
         (bug_id,) = self.run.bugs
         bug = all_bugs()[bug_id]
         needed = dict(bug.kafka_config) if bug.patches else {}
@@ -41,14 +41,14 @@ class BugReproduction:
 
 
 def bug_reproduction(bug_id: str) -> BugReproduction:
-    """The story of the bug of that id. Raises InputError, in one line, when it cannot be read."""
+    """Return the reproduction of a bug. Raises InputError if its file cannot be read."""
     path = FOLDER / f"{bug_id}.json"
     return reproduction_from_data(read_json(path), bug_id, path.name)
 
 
 def reproduction_from_data(data: dict[str, Any], bug_id: str, where: str) -> BugReproduction:
-    """Read a story. Raises InputError, in one line, for a run that could not be."""
-    spec = {name: value for name, value in data.items() if name not in _TOLD}
+    """Read a reproduction. Raises InputError if its run is invalid."""
+    spec = {name: value for name, value in data.items() if name not in _DESCRIPTION_FIELDS}
     spec["duration_us"] = read_duration(spec.pop("duration"))
     spec["faults"] = asked(read_schedule(data, where))
     spec["workload"] = [operation for one in data["workload"] for operation in _operations(one)]
@@ -57,7 +57,7 @@ def reproduction_from_data(data: dict[str, Any], bug_id: str, where: str) -> Bug
 
 
 def _operations(written: dict[str, Any]) -> list[dict[str, Any]]:
-    """One operation, or several of a kind."""
+    """Return the operation, repeated as `times` and `every` say."""
     operation = {name: value for name, value in written.items() if name not in ("at", "times", "every")}
     begin_us, every_us = (read_duration(written.get(name, "0s")) for name in ("at", "every"))
     return [{"at_us": begin_us + place * every_us, **operation} for place in range(written.get("times", 1))]

@@ -1,4 +1,4 @@
-"""The schedules that come with Fencepost, each a file of the folder `schedules`; `--schedule` takes them by name."""
+"""The example schedules in the folder `examples`. `--schedule` accepts their names."""
 
 from pathlib import Path
 
@@ -9,15 +9,12 @@ _FOLDER = Path(__file__).with_name("examples")
 
 
 def examples() -> dict[str, Path]:
-    """Name -> file, sorted by name."""
+    """Return the file of each example, sorted by name."""
     return {path.stem: path for path in sorted(_FOLDER.glob("*.json"))}
 
 
 def schedule_file(given: Path) -> Path:
-    """The file that is meant: the one given, or, where there is none, the example of that name.
-
-    Raises InputError, in one line, when there is neither.
-    """
+    """Return `given` if it exists, or else the example with that name. Raises InputError if there is neither."""
     known = examples()
     if given.exists():
         return given

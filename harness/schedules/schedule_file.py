@@ -1,13 +1,7 @@
-"""Schedules as people write them: the form of `spec.json`, with durations in words and targets in a few of them.
+"""Read hand-written schedule files.
 
-Besides the form of `spec.json` a schedule file may have
-
-- times with a unit under a name without one: `"at": "3s"` for `"at_us": 3000000`, and likewise `duration`, `delay`,
-  `latency`, `period`, `offset` (`"-2s"` for back), and in `at_point` `from` and `delay`;
-- targets as text: `"active-controller"`, `"leader orders-0"`, `"node 2"`, `"rack north"`, `"struck first"`, each with
-  `" but NAME"` if the node that the fault of that name struck is not meant;
-- an object with the list as `faults`, the cluster's `mode` (`kraft` or `zk`) if it is for one only, and whatever else
-  is to be said about it beside that.
+A file has a list of faults, or an object with that list as `faults` and optionally a `mode`. The faults may use the
+short forms of `nemesis.core.spellings`.
 """
 
 from typing import Any
@@ -18,9 +12,9 @@ from fencepost.nemesis.core.spellings import stored_form
 
 
 def read_schedule(data: Any, where: str) -> Any:
-    """The schedule in the form of `spec.json`; what is no such thing is left for whoever checks that.
+    """Return the faults in the form of `spec.json`. Data that is not a schedule is returned for the caller to refuse.
 
-    Raises InputError in one line that names the fault and the field.
+    Raises InputError, which names the fault and the field.
     """
     faults = data["faults"] if isinstance(data, dict) and isinstance(data.get("faults"), list) else data
     if not isinstance(faults, list):
@@ -29,27 +23,26 @@ def read_schedule(data: Any, where: str) -> Any:
 
 
 def asked(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """The faults of a schedule that somebody wrote: each strikes whatever it destroys, unless it says otherwise or was
-    drawn once, or is beyond what can be asked of a cluster."""
+    """Return the faults with `asked` true by default, except generated faults and those that are `beyond`."""
     return [fault if "draws" in fault or fault.get("beyond") is True else {"asked": True, **fault} for fault in faults]
 
 
 def mode_for(data: Any, asked: str | None, where: str) -> str:
-    """The mode of the cluster: the one that was asked for, or else the schedule's own, or else kraft.
+    """Return the mode that the user gave (`asked`), or else the schedule's mode, or else kraft.
 
-    Raises InputError, in one line, where a schedule that somebody wrote is for the other mode. That of a stored run can
-    be tried in both, and that of real servers has none of these modes.
+    Raises InputError if a hand-written schedule is for another mode. The schedule of a stored run can be used in any
+    mode. The mode of a run on real servers is ignored.
     """
-    said = data.get("mode") if isinstance(data, dict) and "target" not in data else None
-    if said is None:
+    own_mode = data.get("mode") if isinstance(data, dict) and "target" not in data else None
+    if own_mode is None:
         return asked or "kraft"
-    if said not in MODES:
-        raise InputError(f"{where}: mode is {said!r:.60}; it must be one of {', '.join(MODES)}")
-    if asked not in (None, said) and not is_spec(data):
-        raise InputError(f"{where}: this schedule is for --mode {said}, not {asked}; leave --mode out")
-    return asked or str(said)
+    if own_mode not in MODES:
+        raise InputError(f"{where}: mode is {own_mode!r:.60}; it must be one of {', '.join(MODES)}")
+    if asked not in (None, own_mode) and not is_spec(data):
+        raise InputError(f"{where}: this schedule is for --mode {own_mode}, not {asked}; leave --mode out")
+    return asked or str(own_mode)
 
 
 def is_spec(data: Any) -> bool:
-    """Whether a schedule is that of a stored run, not one that somebody wrote."""
+    """Return whether the data is the spec of a stored run, and not a hand-written schedule."""
     return isinstance(data, dict) and {"version", "seed", "faults"} <= data.keys()

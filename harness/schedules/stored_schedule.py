@@ -14,20 +14,20 @@ from fencepost.harness.simulation.timing import phases
 
 
 def is_generated(faults: list[dict[str, Any]]) -> bool:
-    """Whether some of these faults were generated from a seed: such a fault names its random stream."""
+    """Return whether any of the faults was generated from a seed. Such a fault has the field `draws`."""
     return any("draws" in fault for fault in faults)
 
 
 def with_stored_run(
     given: RunSpec, data: dict[str, Any], source: str, *, has_seed: bool, has_cluster: bool, has_duration: bool
 ) -> tuple[RunSpec, list[str]]:
-    """The stored run with the changes that the options ask for, and a line for each way in which it differs.
+    """Return the stored run with the changes from the options, and a note if that makes it a different run.
 
-    given: the spec by the options alone, with the stored faults. has_*: the options say that part.
-    Raises InputError, in one line, if the stored spec cannot be read.
+    given: the spec from the options alone, with the stored faults. has_*: whether the options set that part.
+    Raises InputError if the stored spec cannot be read.
     """
     if "target" in data:
-        return given, []  # Of real servers: only the faults can be simulated.
+        return given, []  # A run on real servers: only its faults can be simulated.
     stored = spec_from_data({**data, "faults": given.faults}, source)
     duration_us = given.duration_us if has_duration else stored.duration_us
     same_mode = given.mode == stored.mode
@@ -44,9 +44,10 @@ def with_stored_run(
 
 
 def with_generated_faults(generating: RunSpec, faults: list[dict[str, Any]], source: str) -> tuple[RunSpec, list[str]]:
-    """The run that the options generate, with these faults in place of its own; a line if they are of another run.
+    """Return the run that the options generate, with these faults instead of its own.
 
-    generating: the spec by the same options without a schedule.
+    The second result is a note if the faults seem to come from another run.
+    generating: the spec from the same options without a schedule.
     """
     spec = with_required_quorum(with_generated_cluster(generating))
     config = config_of(spec)
@@ -58,6 +59,6 @@ def with_generated_faults(generating: RunSpec, faults: list[dict[str, Any]], sou
 
 
 def _cluster(spec: RunSpec) -> RunSpec:
-    """The part of a spec that the options about the cluster and its clients say."""
+    """Return the part of a spec that describes the cluster and its clients."""
     return replace(
         spec, seed=0, duration_us=1, bugs=(), excuses=True, workload=None, faults=None, steady=False, sources={})

@@ -1,1 +1,1 @@
-"""From a spec to a simulated cluster with its workload and its faults."""
+"""Build a simulated cluster, its workload and its faults from a spec, and run it."""

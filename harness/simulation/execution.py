@@ -1,6 +1,6 @@
-"""One run in the making: the cluster, its clients and its nemesis, built from a spec and driven through the phases.
+"""A run in progress: the cluster, its clients and its nemesis, built from a spec.
 
-The phases are scheduled in virtual time like everything else, so a run can be driven to any moment and looked at there.
+The phases are scheduled in virtual time, so a run can be stopped and inspected at any moment.
 """
 
 from dataclasses import replace
@@ -38,14 +38,14 @@ from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
 from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data
 
-#: How often the end of the run is looked for once the final reads have begun.
+#: The interval between checks for the end of the run, once the final reads have begun.
 _END_CHECK_US = 50_000
-#: How often it is looked whether the cluster has recovered.
-_LOOK_US = 500_000
+#: The interval between checks whether the cluster has recovered.
+_RECOVERY_CHECK_US = 500_000
 
 
 def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
-    """The spec with its schedule and workload drawn from the seed, where it had none."""
+    """Return the spec with a schedule and a workload. Those that it lacks are generated from the seed."""
     faults = spec.faults
     if faults is None:
         has_several = spec.draw_from == ALL and config.kafka.log_directories > 1
@@ -68,8 +68,7 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
 
 
 def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> FaultTiming:
-    """The time-outs that a schedule for this spec plays against. In a migration, which has both, every other seed is
-    about ZooKeeper."""
+    """Return the input of the fault generators for this spec. In a migration, even seeds target the ZooKeeper side."""
     kafka = config.kafka
     offsets = [f"{OFFSETS_TOPIC}-{index}" for index in range(min(3, kafka.offsets_topic_num_partitions))]
     topics = [f"{topic}-{index}" for topic in TOPICS for index in range(PARTITIONS)]
@@ -87,7 +86,7 @@ def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Fa
 
 
 def make_cluster(spec: RunSpec, config: EffectiveConfig, recorder: Recorder) -> SimulatedCluster:
-    """The cluster of the spec's mode, with its bugs."""
+    """Build the cluster of the spec's mode, with the spec's bugs enabled."""
     composer, world = composer_with(spec.bugs, spec.mode), physics(spec.profile, spec.steady)
     if spec.mode == "zk":
         return ZkCluster(
@@ -104,7 +103,7 @@ _CLUSTERS: dict[str, type[SimulatedCluster]] = {"kraft": KRaftCluster, "zk": ZkC
 
 
 def branches_of(mode: str) -> list[str]:
-    """The branches of the protocol that a run in that mode can take: what its cluster can tell of itself."""
+    """Return the names of the observations that a run in this mode can record."""
     return _CLUSTERS[mode].observations()
 
 
@@ -113,16 +112,16 @@ def _retries(operation: dict[str, Any]) -> bool:
 
 
 class Execution:
-    """A run that can be driven. `spec` is the complete one; `header` is what checkers are told."""
+    """A run that can be advanced step by step. `spec` is the completed spec; `header` is the history's header."""
 
     def __init__(self, spec: RunSpec) -> None:
         spec = with_required_quorum(with_generated_cluster(spec))
         config = config_of(spec)
         self.phases = phases(spec.mode, spec.duration_us, config, spec.shape)
-        #: When the final reads begin, and when it is next looked whether they may come sooner: never before a client
-        #: that is gone was missed.
+        #: The start of the final reads, and the next check whether they can start earlier. The first check waits until
+        #: groups have had time to remove their dead members.
         self._final_us = self.phases.final_us
-        self._look_us = self.phases.heal_us + recovery_us(spec.mode, config)["groups"]
+        self._next_check_us = self.phases.heal_us + recovery_us(spec.mode, config)["groups"]
         self._pause_us = config.client.session_timeout_us // 3
         self.spec = complete(spec, config, self.phases)
         self.recorder = Recorder()
@@ -138,21 +137,22 @@ class Execution:
         self.cluster.start()
         self.injector.start()
         self.cluster.schedule(self.phases.heal_us, self.injector.heal, self.phases.final_us - self.phases.heal_us)
-        #: Operations that were due before then are no use late; those that somebody has written are kept.
+        #: When the load ends, generated operations that were due before this time are dropped. Hand-written ones are
+        #: kept.
         self._stale_us = 0
         if any(operation.get("quiet") == "load" for operation in self.spec.workload or ()):
             self._stale_us = self.phases.heal_us
             self.cluster.schedule(services_us(self.phases), self._end_load)
 
     def run_until(self, time_us: int) -> None:
-        """Drive the run to a moment, at most to its end."""
+        """Advance the run to `time_us`, or to its end if that is earlier."""
         if self.finished:
             return
         cluster = self.cluster
         while cluster.now_us < min(time_us, self._final_us) and not self.is_over:
-            cluster.run_until(min(time_us, self._final_us, self._look_us))
-            if cluster.now_us == self._look_us and not self.is_over:
-                self._look_whether_recovered()
+            cluster.run_until(min(time_us, self._final_us, self._next_check_us))
+            if cluster.now_us == self._next_check_us and not self.is_over:
+                self._check_recovery()
         final_us, end_us = self._final_us, self._final_us + self.phases.end_us - self.phases.final_us
         while cluster.now_us < time_us and not self.is_over:
             since_check_us = (cluster.now_us - final_us) % _END_CHECK_US
@@ -167,10 +167,10 @@ class Execution:
         for client in self.cluster.clients:
             client.reload(without_load(client.remaining, self._stale_us))
 
-    def _look_whether_recovered(self) -> None:
-        """Nothing more comes of waiting once the cluster has recovered: what is left to do is done at once."""
+    def _check_recovery(self) -> None:
+        """If the cluster has recovered, bring the remaining operations forward so that the run ends early."""
         cluster, clients, now_us = self.cluster, self.cluster.clients, self.cluster.now_us
-        self._look_us = now_us + _LOOK_US
+        self._next_check_us = now_us + _RECOVERY_CHECK_US
         if not has_recovered(cluster.describe(), self.injector.outside()):
             return
         remaining = brought_forward(
@@ -179,12 +179,12 @@ class Execution:
         if final_us >= self._final_us:
             return
         self.recorder.fault(now_us, "recovered", None, None)
-        self._final_us, self._look_us = final_us, self.phases.end_us
+        self._final_us, self._next_check_us = final_us, self.phases.end_us
         for client, operations in zip(clients, remaining, strict=True):
             client.reload(operations)
 
     def with_progress(self, watch: ProgressListener, until_us: int | None = None) -> Self:
-        """Tell how far it is from now on, in virtual time on the way to `until_us`, or to the end."""
+        """Report progress from now on, in virtual seconds up to `until_us` or the end. Return self."""
         if watch is NO_PROGRESS:
             return self
         watch.begin("simulating", "virtual seconds", (until_us or self.phases.final_us) / 1_000_000)
@@ -192,23 +192,22 @@ class Execution:
         return self
 
     def run_to_end(self) -> None:
-        """Drive the run to its end."""
         self.run_until(self.phases.end_us + 1)
 
     def stop(self) -> None:
-        """End the run after the event of the kernel that is under way."""
+        """End the run after the simulator's current event."""
         self.cluster.simulation.scheduler.stopped = True
 
     @property
     def is_over(self) -> bool:
-        """Whether the run has come to its end, or was stopped."""
+        """Whether the run has finished or was stopped."""
         return self.finished or self._stopped()
 
     def _stopped(self) -> bool:
         return self.cluster.simulation.scheduler.stopped
 
     def _fault_stream(self, index: int) -> Stream:
-        """The draws of one fault: its own stream, so that the others do not feel its absence."""
+        """Return the random stream of one fault. Each has its own, so removing a fault does not change the others."""
         return self.cluster.simulation.streams(f"fault {index}")
 
     def _load_clients(self) -> None:

@@ -1,21 +1,21 @@
-"""Whether a cluster has recovered: then nothing more comes of waiting, and what is left to do is done at once.
+"""Detect that a cluster has recovered, so that a run can end early.
 
-Asked of what the servers say of themselves (`SimulatedCluster.describe`). It is more than any rule of the quiet phase's
-end demands of them, so whoever has not recovered is given all of its time. What clients are served is not seen here:
-they ask for it afterwards.
+The input is the servers' own state (`SimulatedCluster.describe`). The condition is stricter than any liveness rule, so
+a cluster that has not recovered always gets the whole recovery period. Service to clients is not checked here; the
+clients test it afterwards.
 """
 
 from collections.abc import Collection, Mapping
 from typing import Any
 
-#: States of groups in which nobody waits for anybody.
+#: The states of a group that is not rebalancing.
 _SETTLED = ("Stable", "Empty", "Dead")
 
 
 def has_recovered(state: Mapping[str, Any], outside: Collection[int] = ()) -> bool:
-    """Whether every server runs, the quorum and the controller are there, and brokers agree and have every replica.
+    """Return whether all servers run, the quorum and the controller work, and all replicas are in sync.
 
-    outside: the nodes that a fault still holds; it is about all others. A migration must have come to its end.
+    outside: the nodes that a fault has removed permanently; they are ignored. A migration must have finished.
     """
     if state.get("operator", {}).get("next") is not None:
         return False
@@ -25,25 +25,25 @@ def has_recovered(state: Mapping[str, Any], outside: Collection[int] = ()) -> bo
         return False
     brokers = [node["broker"] for node in nodes if "broker" in node]
     return (
-        _is_led([node["raft"] for node in nodes if node.get("raft", {}).get("voter")])
-        and _is_led([{**node["zookeeper"], "epoch": node["zookeeper"]["current_epoch"]}
+        _has_leader([node["raft"] for node in nodes if node.get("raft", {}).get("voter")])
+        and _has_leader([{**node["zookeeper"], "epoch": node["zookeeper"]["current_epoch"]}
                      for node in nodes if "zookeeper" in node])
-        and _is_controlled([node["controller"] for node in nodes if "controller" in node])
+        and _has_idle_controller([node["controller"] for node in nodes if "controller" in node])
         and all(broker["state"] == "RUNNING" and not broker.get("fenced") for broker in brokers)
-        and _agree(brokers) and _have_every_replica(brokers, outside)
+        and _have_same_metadata(brokers) and _are_in_sync(brokers, outside)
         and all(group["state"] in _SETTLED for broker in brokers for group in broker["groups"].values()))
 
 
-def _is_led(servers: Collection[dict[str, Any]]) -> bool:
-    """Whether one leads and the others follow in its epoch; nobody has to where there are none."""
+def _has_leader(servers: Collection[dict[str, Any]]) -> bool:
+    """Return whether one server leads and all others follow in its epoch. True if there are no servers."""
     states = sorted(server["state"] for server in servers)
     return not servers or (
         len({server["epoch"] for server in servers}) == 1 and states.count("leader") + states.count("leading") == 1
         and states.count("follower") + states.count("following") == len(states) - 1)
 
 
-def _is_controlled(controllers: Collection[dict[str, Any]]) -> bool:
-    """Whether one controller is active and has nothing left to do."""
+def _has_idle_controller(controllers: Collection[dict[str, Any]]) -> bool:
+    """Return whether exactly one controller is active and has no pending work."""
     active = [controller for controller in controllers if controller["active"]]
     if len(active) != 1:
         return False
@@ -51,14 +51,14 @@ def _is_controlled(controllers: Collection[dict[str, Any]]) -> bool:
     return not any((*left, *active[0].get("unanswered_requests", {}).values()))
 
 
-def _agree(brokers: Collection[dict[str, Any]]) -> bool:
-    """Whether all have the same metadata."""
+def _have_same_metadata(brokers: Collection[dict[str, Any]]) -> bool:
+    """Return whether all brokers have the same metadata."""
     known = [broker["cache"] if "cache" in broker else broker["metadata"]["digest"] for broker in brokers]
     return all(one == known[0] for one in known)
 
 
-def _have_every_replica(brokers: Collection[dict[str, Any]], outside: Collection[int]) -> bool:
-    """Whether each partition has one leader, with all replicas in the ISR and everything committed."""
+def _are_in_sync(brokers: Collection[dict[str, Any]], outside: Collection[int]) -> bool:
+    """Return whether each partition has one leader, all replicas in its ISR, and no uncommitted records."""
     leaders: dict[tuple[str, str], int] = {}
     for broker in brokers:
         for name, partition in broker["partitions"].items():

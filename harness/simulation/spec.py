@@ -1,8 +1,7 @@
-"""The run's spec: everything that a run is a function of, as plain data.
+"""The spec of a run: all of its input, as plain data.
 
-A spec without faults or workload has them drawn from its seed; `fencepost.harness.runs.run` then writes them
-out, so that a
-stored spec can be edited (a fault taken out, say) without anything else changing.
+If a spec has no faults or no workload, they are generated from its seed. The stored spec lists them in full, so a user
+can edit it, for example remove one fault, without changing anything else.
 """
 
 from collections.abc import Callable, Sequence
@@ -45,37 +44,36 @@ from fencepost.nemesis.schedule.validation import Topology, check_schedule
 
 VERSION = 1
 MODES = ("kraft", "zk", "migration")
-#: Those with ZooKeeper servers.
+#: The modes that have ZooKeeper servers.
 ON_ZOOKEEPER = ("zk", "migration")
-#: Kafka's own advice is three or five voters; the model is tried with up to seven.
+#: Kafka recommends three or five voters. The model is tested with up to seven.
 MAX_CONTROLLERS, MAX_BROKERS, MAX_CLIENTS = 7, 100, 1000
-#: For how long faults strike where nobody says so. Drawn ones come in the same numbers in any time, so it is short.
-#: What somebody has written may come late, and Kafka's own time-outs and a migration's steps take long.
+#: The default length of the fault phase. A generated schedule has the same number of faults at any length, so it is
+#: short. Hand-written faults may come late, and Kafka's default timeouts and a migration need more time.
 GENERATED_DURATION_US, DEFAULT_DURATION_US = 15_000_000, 30_000_000
 _SHORT_TIMES = ("campaign", SHORTENED)
 
 
 @dataclass(frozen=True, slots=True)
 class RunSpec:
-    """One run. Times are virtual microseconds.
+    """The input of one run. Times are virtual microseconds.
 
-    duration_us: for how long faults strike. Left out it is 15 s for a drawn schedule, unless the mode is `migration` or
-    the profile has Kafka's own time-outs, else 30 s.
-    properties, topic_config: what the user set, under Kafka's names; the profile gives the rest.
-    consumer_config: the same for consumers as they were before 0.9, in ZooKeeper mode.
-    zookeeper_properties: the same for the ensemble of ZooKeeper mode, under ZooKeeper's names.
-    producer_properties, consumer_properties: the same for today's clients; producers then all send as configured.
-    bugs: ids of the known bugs that are switched on.
-    workload, faults: lists as stored in `spec.json`, or None to draw them from the seed.
-    excuses: False turns losses that Kafka as configured can have into violations (`--no-excuses`).
-    steady: no latency is drawn, each is the least one; shrinking makes a run so where it can.
-    sources: where each of `properties` and `producer_properties` was given (a file and its line, an option).
-    draw_from: the kinds of fault that a schedule is drawn from (`core`, `all`, or names with commas between). It is not
-    stored: the schedule is.
-    draws_cluster: some settings and the number of brokers are drawn from the seed, too (see `drawn_cluster`), if shape
-    and properties are left as they are. It is not stored: what was drawn is.
-    assignments: topic -> the replicas of its partitions, the preferred leader first, in place of Kafka's placement. The
-    list is repeated if the topic has more partitions. For the workload's topics and `__consumer_offsets`.
+    duration_us: the length of the fault phase. The default is 15 s for a generated schedule with shortened timeouts
+    outside a migration, and otherwise 30 s.
+    properties, topic_config: the user's settings, under Kafka's names. The profile supplies the rest.
+    consumer_config: the settings of consumers before Kafka 0.9, in ZooKeeper mode.
+    zookeeper_properties: the settings of the ZooKeeper servers, under ZooKeeper's names.
+    producer_properties, consumer_properties: the settings of current clients. If given, all producers use them.
+    bugs: the ids of the enabled known bugs.
+    workload, faults: lists as stored in `spec.json`, or None to generate them from the seed.
+    excuses: False turns expected losses into violations (`--no-excuses`).
+    steady: every latency is its minimum instead of random. Shrinking sets this if the failure remains.
+    sources: the origin of each of `properties` and `producer_properties`: a file and line, or an option.
+    draw_from: the kinds of fault to generate, as in `--faults`. Not stored, because the schedule is.
+    draws_cluster: also generate some settings and the number of brokers (see `generated_cluster`). Not stored, because
+    the generated values are.
+    assignments: the replicas of each partition by topic, preferred leader first, instead of Kafka's placement. The list
+    repeats if the topic has more partitions. For the workload's topics and `__consumer_offsets`.
     """
 
     seed: int
@@ -106,7 +104,7 @@ class RunSpec:
             object.__setattr__(self, "duration_us", GENERATED_DURATION_US if is_short else DEFAULT_DURATION_US)
 
     def to_data(self) -> dict[str, Any]:
-        """The spec as `spec.json` holds it."""
+        """Return the spec as `spec.json` stores it."""
         ensemble = {"zookeeper_properties": self.zookeeper_properties} if self.mode in ON_ZOOKEEPER else {}
         own = {name: given for name, given in (
             ("sources", self.sources), ("producer_properties", self.producer_properties),
@@ -137,20 +135,20 @@ class RunSpec:
 
     @property
     def replay_command(self) -> str:
-        """What runs it again, before the run's directory."""
+        """The command that repeats the run, without the run's directory."""
         return "fencepost replay"
 
     @property
     def nodes(self) -> str:
-        """The cluster in words."""
+        """A description of the cluster's nodes, for the terminal output."""
         return shape_words(self.mode, self.shape)
 
 
 def spec_from_data(data: Any, where: str) -> RunSpec:
-    """Read a spec. Raises InputError, in one line, for anything missing, unknown or out of range."""
+    """Read a spec. Raises InputError for a field that is missing, unknown or out of range."""
     if isinstance(data, dict) and "target" in data:
-        raise InputError(f"{where}: real servers are not simulated, and never do the same twice; `fencepost real "
-                         f"{data['target']} --schedule RUN_DIR` strikes them the same way again")
+        raise InputError(f"{where}: a run on real servers cannot be replayed, because it is not deterministic; "
+                         f"`fencepost real {data['target']} --schedule RUN_DIR` injects the same faults again")
     reader = _Reader(data, where, "a spec")
     if reader.take("version", _whole(1), VERSION) != VERSION:
         raise InputError(f"{where}: version {data['version']} cannot be read; this Fencepost reads version {VERSION}")
@@ -182,10 +180,10 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
 
 
 def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_written: bool = False) -> None:
-    """Refuse a spec that could not be run: InputError (or one of its kind) in one line.
+    """Raise InputError if the spec cannot be run.
 
-    schedule: where the schedule stands, if not with the rest.
-    hand_written: somebody wrote the schedule; faults that could never strike are refused, too.
+    schedule: the name of the schedule's file in messages, if it differs from `where`.
+    hand_written: also refuse faults that could never be injected.
     """
     check_shape(spec.shape, where)
     check_racks(spec.shape, spec.mode, where)
@@ -210,7 +208,7 @@ def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_writ
 
 
 def config_of(spec: RunSpec) -> EffectiveConfig:
-    """The whole configuration of a run. Raises InputError where what was given contradicts itself."""
+    """Return the effective configuration of a run. Raises InputError if settings contradict each other."""
     if spec.mode != "zk":
         for name, value in spec.consumer_config.items():
             raise InputError(f"{name}={value}: this consumer needs ZooKeeper; use it with --mode zk")
@@ -221,12 +219,14 @@ def config_of(spec: RunSpec) -> EffectiveConfig:
 
 
 def with_required_quorum(spec: RunSpec) -> RunSpec:
-    """The spec with a quorum whose voters can change, if its schedule is to change them or to lose their majority,
-    and nobody said whether they can."""
+    """Return the spec with a dynamic quorum if its faults change the voters or destroy a majority of them.
+
+    An explicit setting of the user is kept.
+    """
     if spec.mode != "kraft" or DYNAMIC_QUORUM in spec.properties:
         return spec
-    drawn = spec.draw_from.split(",") if spec.faults is None else [fault.get("kind") for fault in spec.faults]
-    if not any(has_trait(str(name).strip(), Trait.CHANGES_VOTERS) for name in drawn) and not _loses_majority(spec):
+    generated = spec.draw_from.split(",") if spec.faults is None else [fault.get("kind") for fault in spec.faults]
+    if not any(has_trait(str(name).strip(), Trait.CHANGES_VOTERS) for name in generated) and not _loses_majority(spec):
         return spec
     return replace(spec, properties={**spec.properties, DYNAMIC_QUORUM: "true"})
 
@@ -247,7 +247,7 @@ def _loses_majority(spec: RunSpec) -> bool:
 
 
 def check_faults(faults: Any, where: str) -> list[Fault]:
-    """Read a schedule; refuse one that cannot be read: InputError in one line that names the fault and the field."""
+    """Read a schedule. Raises InputError, which names the fault and the field."""
     if not isinstance(faults, list):
         raise InputError(f"{where}: a schedule must be a list of faults, as in [{{...}}, {{...}}], not "
                          f"{_json_word(faults)}")
@@ -267,7 +267,7 @@ def _json_word(value: Any) -> str:
 
 
 def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_written: bool) -> None:
-    """Refuse a schedule that the spec's cluster could not have."""
+    """Raise InputError if the schedule is impossible in the spec's cluster."""
     faults, shape = check_faults(spec.faults, where), spec.shape
     setting = Topology(
         spec.mode, () if spec.mode == "zk" else shape.controller_ids(), shape.broker_ids(),
@@ -285,10 +285,10 @@ def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_wri
 
 
 def asked_in_header(faults: Sequence[dict[str, Any]]) -> dict[str, Any]:
-    """What a history's header says of the schedule; a field that would be empty is left out.
+    """Return the header fields that describe the schedule. Empty fields are left out.
 
-    `asked` and `beyond`: the kinds of such faults. `scheduled_faults`: how many faults there are. `requested_faults`:
-    the places of those that somebody wrote, and without which the run is not valid.
+    `asked`, `beyond`: the kinds of the faults with that flag. `scheduled_faults`: the number of faults.
+    `requested_faults`: the positions of the hand-written faults that must be injected for the run to be valid.
     """
     fields = {
         **{why: sorted({fault["kind"] for fault in faults if fault.get(why)}) for why in ("asked", "beyond")},
@@ -300,7 +300,7 @@ def asked_in_header(faults: Sequence[dict[str, Any]]) -> dict[str, Any]:
 
 
 def check_workload(workload: list[dict[str, Any]], clients: int, where: str) -> None:
-    """Refuse operations that no client could run: InputError in one line that names the operation."""
+    """Raise InputError, which names the operation, if no client could run an operation."""
     for index, operation in enumerate(workload):
         if not isinstance(operation, dict) or operation.get("f") not in OPERATIONS:
             raise InputError(f"{where}: operation {index}: f must be one of {', '.join(OPERATIONS)}")
@@ -317,7 +317,7 @@ def check_workload(workload: list[dict[str, Any]], clients: int, where: str) -> 
 
 
 def check_shape(shape: Shape, where: str) -> None:
-    """Refuse a number of nodes that the model does not hold: InputError in one line."""
+    """Raise InputError if the model does not support these numbers of nodes or these ids."""
     for name, value, highest in (
         ("controllers", shape.controllers, MAX_CONTROLLERS), ("brokers", shape.brokers, MAX_BROKERS),
         ("clients", shape.clients, MAX_CLIENTS), ("zookeepers", shape.zookeepers, MAX_ZOOKEEPERS),
@@ -361,13 +361,13 @@ def _shape(data: dict[str, Any], mode: str, where: str) -> Shape:
     return replace(shape, **racks)
 
 
-#: Says what is wrong with a value, or None when it will do.
+#: Returns what the value should have been, or None if it is valid.
 _Check = Callable[[Any], str | None]
 _REQUIRED = object()
 
 
 class _Reader:
-    """Takes the fields of one JSON object and complains about those nobody took."""
+    """Reads the fields of one JSON object, and refuses unknown fields."""
 
     def __init__(self, data: Any, where: str, what: str) -> None:
         if not isinstance(data, dict):
@@ -378,7 +378,7 @@ class _Reader:
         self._what = what
 
     def take(self, name: str, check: _Check, default: Any = _REQUIRED) -> Any:
-        """The field's value, or its default."""
+        """Return the field's value or its default. Raises InputError if it is invalid or missing."""
         self._known.append(name)
         if name not in self._rest:
             if default is _REQUIRED:
@@ -391,7 +391,7 @@ class _Reader:
         return value
 
     def finish(self) -> None:
-        """Nothing may be left."""
+        """Raise InputError if the object has a field that was not taken."""
         for name in self._rest:
             raise InputError(
                 f"{self._where}: {self._what} has an unknown field {name!r}; {did_you_mean(name, self._known)}")

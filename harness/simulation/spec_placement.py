@@ -1,4 +1,4 @@
-"""Checks of what a spec says about racks and about the placement of replicas."""
+"""Check the racks and the replica assignments of a spec."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -46,8 +46,8 @@ def check_assignments(assignments: Mapping[str, Any], shape: Shape, config: Kafk
         setting, factor = ("offsets.topic.replication.factor", config.offsets_topic_replication_factor) if (
             topic == OFFSETS_TOPIC) else ("default.replication.factor", config.default_replication_factor)
         for index, replicas in enumerate(partitions):
-            said = f"{where}: assignments: {topic}-{index} is {list(replicas)!r:.60}"
+            prefix = f"{where}: assignments: {topic}-{index} is {list(replicas)!r:.60}"
             if not all(type(broker) is int and broker in shape.broker_ids() for broker in replicas):
-                raise InputError(f"{said}; the brokers are {joined(shape.broker_ids())}")
+                raise InputError(f"{prefix}; the brokers are {joined(shape.broker_ids())}")
             if not len(set(replicas)) == len(replicas) == factor:
-                raise InputError(f"{said}; it needs {count(factor, 'different broker')}, by {setting}")
+                raise InputError(f"{prefix}; it needs {count(factor, 'different broker')}, because of {setting}")

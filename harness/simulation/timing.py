@@ -1,7 +1,6 @@
-"""The times of a run that follow from its configuration: the world's constants by profile, and the phases.
+"""The times of a run that follow from its configuration.
 
-A run has a warm-up without faults, the time in which faults begin, the heal, the quiet phase within which liveness is
-demanded, and the final reads.
+A run has five phases: a warm-up, the fault phase, the heal, the recovery period and the final reads.
 """
 
 from dataclasses import dataclass, replace
@@ -10,36 +9,40 @@ from fencepost.model.configuration.effective import SHORTENED, EffectiveConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.simulation import Physics
 
-#: What is a time-out of the operating system's shrinks with Kafka's; what is the speed of hardware stays.
+#: The operating system's timeouts are shortened with Kafka's. The speed of the hardware stays the same.
 _SHORTENED = Physics(retransmission_us=20_000, dirty_expire_us=3_000_000)
 _SHAPE = Shape()
 _PHYSICS = {"campaign": _SHORTENED, SHORTENED: _SHORTENED}
 
 
 def physics(profile: str, steady: bool = False) -> Physics:
-    """The simulated world's constants under a profile; with `steady`, every latency is the least one."""
+    """Return the constants of the simulated network and disks. With `steady`, every latency is its minimum."""
     return replace(_PHYSICS.get(profile, Physics()), jitter=not steady)
 
 
 def quiet_us(mode: str, effective: EffectiveConfig) -> int:
-    """Within this time after the heal a healthy cluster has recovered: the worst chain of `recovery_us`, each once."""
+    """Return the length of the recovery period: the sum of all parts of `recovery_us`."""
     return sum(recovery_us(mode, effective).values())
 
 
 def steps_us(shape: Shape, effective: EffectiveConfig) -> int:
-    """Within this time the operator of a migration does all that is left: each broker is restarted twice, each
-    controller once, and whoever follows waits for the last one's replicas."""
+    """Return the time that the operator needs for the remaining steps of a migration.
+
+    Each broker is restarted twice and each controller once. Each restart waits for the replicas of the previous one.
+    """
     config = effective.kafka
     restart_us = config.broker_session_timeout_us + config.replica_lag_time_max_us // 2
     return (2 * shape.brokers + shape.controllers) * restart_us
 
 
 def recovery_us(mode: str, effective: EffectiveConfig) -> dict[str, int]:
-    """What recovery waits for, and for how long at most: every bound of a liveness rule is made of these.
+    """Return the longest time for each part of a recovery. The bounds of all liveness rules are sums of these.
 
-    connections: requests time out over those that a fault left half dead. quorum: it finds a leader (three elections
-    may fail). brokers: they register and are unfenced, or are found dead. replicas: leaders move, replicas catch up and
-    return to the ISRs (two checks, and a fetch that waits). groups: they lose their dead members and rebalance.
+    connections: requests time out on the half-open connections that a fault left.
+    quorum: a leader is elected. Three elections may fail.
+    brokers: they register and are unfenced, or are found dead.
+    replicas: leaders move, and followers catch up and rejoin the ISR (two lag checks and one waiting fetch).
+    groups: they remove dead members and rebalance.
     clients: their requests time out once.
     """
     config, client = effective.kafka, effective.client
@@ -62,23 +65,22 @@ def recovery_us(mode: str, effective: EffectiveConfig) -> dict[str, int]:
 
 
 def _ensemble_us(effective: EffectiveConfig) -> int:
-    """ZooKeeper's servers find that their leader is gone, elect, synchronise, and clients try them in turn."""
+    """Return the time in which ZooKeeper detects a dead leader, elects, synchronises, and clients reconnect."""
     zookeeper = effective.zookeeper
     servers_us = zookeeper.tick_time_us * (zookeeper.sync_limit_ticks + zookeeper.init_limit_ticks)
     return 2 * (servers_us + zookeeper.max_notification_interval_us) + 3 * zookeeper.client_spin_delay_us
 
 
 def _registrations_us(effective: EffectiveConfig) -> int:
-    """Old sessions run out, restarted brokers register, a controller fails over, and perhaps once more."""
+    """Return the time in which old sessions expire, brokers register, and the controller fails over up to twice."""
     return 3 * effective.zookeeper_session_timeout_us + effective.kafka.controlled_shutdown_retry_backoff_us
 
 
 @dataclass(frozen=True, slots=True)
 class Phases:
-    """When a run's phases begin, in virtual microseconds since its start.
+    """The start of each phase, in virtual microseconds since the start of the run.
 
-    faults: the first time at which a fault may begin. heal: every fault ends. final: clients begin the final reads.
-    end: the run is over at the latest.
+    faults_us: the earliest fault. heal_us: all faults end. final_us: the final reads. end_us: the latest end.
     """
 
     faults_us: int
@@ -88,7 +90,7 @@ class Phases:
 
 
 def phases(mode: str, duration_us: int, effective: EffectiveConfig, shape: Shape = _SHAPE) -> Phases:
-    """The phases of a run in which faults may strike until `duration_us`."""
+    """Return the phases of a run whose fault phase ends at `duration_us`."""
     warm_up_us = min(duration_us // 10, 2 * effective.kafka.broker_session_timeout_us)
     final_us = duration_us + quiet_us(mode, effective)
     if mode == "migration":

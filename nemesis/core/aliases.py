@@ -1,6 +1,6 @@
-"""Words that people use for faults, roles and points, and what these are called here: for "did you mean"."""
+"""Synonyms for the names of kinds and roles. They are used only for "did you mean" hints."""
 
-#: Another word -> the kinds of fault that it may mean.
+#: The kinds of fault that each synonym may mean.
 KIND_ALIASES: dict[str, tuple[str, ...]] = {
     "crash": ("kill",), "crash-loop": ("restart-loop",), "sigkill": ("kill",), "kill-9": ("kill",), "oom": ("kill",),
     "oom-kill": ("kill",), "process-crash": ("kill",), "node-crash": ("kill",), "crashloop": ("restart-loop",),
@@ -41,7 +41,7 @@ KIND_ALIASES: dict[str, tuple[str, ...]] = {
     "scale-up": ("add-broker",), "scale-out": ("add-broker",), "config-change": ("alter-config",),
 }
 
-#: Another word -> the roles of a target that it may mean.
+#: The roles that each synonym may mean.
 ROLE_ALIASES: dict[str, tuple[str, ...]] = {
     "active": ("active-controller",), "controller-leader": ("active-controller",),
     "raft-leader": ("active-controller",), "quorum-leader": ("active-controller",),

@@ -1,18 +1,18 @@
-"""The rhythm of a cluster: the time-outs that a schedule plays against."""
+"""The times and timeouts of a cluster, from which generators derive the times of faults."""
 
 from dataclasses import dataclass, replace
 
-#: Below this a time-out is no scale to draw from: about what a few messages and fsyncs take.
+#: The shortest timeout that generators use: about the time of a few messages and fsyncs.
 _SHORTEST_US = 20_000
 
 
 @dataclass(frozen=True, slots=True)
 class FaultTiming:
-    """All in microseconds; faults begin between `begin_us` and `end_us`.
+    """The input of the fault generators. All times are microseconds; faults begin between `begin_us` and `end_us`.
 
-    partitions: the topic-partitions worth aiming at, those of __consumer_offsets among them.
-    quorum: who keeps the metadata: "controllers", or "zookeepers" in ZooKeeper mode; in a migration, who is struck.
-    request_timeout_us: after so long brokers and controllers give up a request to each other, and send it again.
+    partitions: the partitions to target, including some of __consumer_offsets.
+    quorum: the nodes that store the metadata, "controllers" or "zookeepers". In a migration, the side to target.
+    request_timeout_us: after this time, brokers and controllers retry a request to each other.
     """
 
     begin_us: int
@@ -27,8 +27,10 @@ class FaultTiming:
     request_timeout_us: int = 3_000_000
 
     def normalized(self) -> "FaultTiming":
-        """The same with scales that times can be drawn between, whatever the configuration is: a fetch time-out of at
-        most half a session, a replica lag of at least a session. In Kafka's own configuration they are that."""
+        """Return a copy whose timeouts are ordered as in Kafka's defaults, so that they form valid ranges.
+
+        The fetch timeout is at most half the session timeout. The replica lag is at least the session timeout.
+        """
         session_us = max(self.session_timeout_us, 2 * _SHORTEST_US)
         return replace(
             self, session_timeout_us=session_us, replica_lag_us=max(self.replica_lag_us, session_us),

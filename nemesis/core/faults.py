@@ -1,25 +1,7 @@
-"""Faults as data, and how they are read.
+"""A fault as data: its kind, its time or trigger, its duration and its target.
 
-A fault is data: what (`kind`), when (`at_us`, or `at_point`: the n-th time that a named point of the model is passed),
-for how long (`duration_us`, after which it is undone), and at whom (`target`, symbolic; see `targets`). All times are
-whole microseconds.
-
-`at_point` has the `point`'s name (see `points`), the `count` (1 where left out), `from_us` (passings before that time
-do not count), `delay_us` (it strikes so long after the passing), and `by` (only passings at the node that the fault of
-that name struck count). A `name` lets later faults refer to the node that this one strikes; no two faults have the same
-one. `draws` is the number of the stream from which the fault's own choices are drawn, its place in the schedule if left
-out.
-
-A fault that is `asked` strikes whatever it destroys, the last copy of committed data too. Others are skipped where that
-could be lost. Schedules that somebody wrote are read so, unless they say `"asked": false`.
-
-A fault that is `beyond` does the same, and once it has destroyed what had been durable, only those rules are judged
-that hold even so (`fencepost.checkers.policy`). `--faults beyond` draws such faults.
-
-A fault that `remains` has no duration: it outlasts the heal, to the end of the run. It strikes a server only if a
-majority of its role is left, or if it is asked; what is demanded of the quiet phase is demanded of all others.
-
-What else a fault needs or may have is said by its kind, and nothing beyond that is accepted.
+`docs/reference/schedules.md` describes every field. `schedule.reading` reads faults and checks them against their
+kinds.
 """
 
 from collections.abc import Mapping, Sequence
@@ -39,10 +21,10 @@ NOT_GIVEN: Any = None
 
 @dataclass(frozen=True, slots=True)
 class Trigger:
-    """`delay_us` after the `count`-th passing of `point` (counted from 1, from `from_us` on).
+    """Triggers a fault `delay_us` after the failpoint `point` is reached for the `count`-th time since `from_us`.
 
-    by: only the node counts that the fault of that name struck; None: every node.
-    is_generated: a Hypothesis strategy chose it, so a fault that waits for it in vain does not fail a test.
+    by: count only on the node that the fault with this name hit; None counts on every node.
+    is_generated: a Hypothesis strategy chose this trigger, so the test does not fail if it never fires.
     """
 
     point: str
@@ -53,7 +35,7 @@ class Trigger:
     is_generated: bool = field(default=False, compare=False, repr=False)
 
     def to_data(self) -> dict[str, Any]:
-        """As a fault's data holds it."""
+        """Return the trigger as a schedule stores it."""
         data: dict[str, Any] = {"point": self.point, "count": self.count, "from_us": self.from_us}
         if self.delay_us:
             data["delay_us"] = self.delay_us
@@ -66,13 +48,15 @@ class Trigger:
 class Fault:
     """One fault of a schedule. Times are virtual microseconds since the start of the run.
 
-    Exactly one of `at_us` and `at_point` is set. A later fault may target the node that the one of that `name` struck.
-    draws: the number of the stream from which the fault's choices are drawn; None: its place in the schedule.
-    asked: somebody wants it whatever it destroys; None unless it is given. beyond: it may destroy what the protocol
-    promises to keep.
+    Exactly one of `at_us` and `at_point` is set.
+    name: lets later faults target the node that this fault hit.
+    draws: the number of the random stream for the fault's own choices; None means its position in the schedule.
+    asked: inject the fault even if it destroys the last copy of committed data; None if not given.
+    beyond: like `asked`, and afterwards only the rules that must survive such a loss are checked.
+    remains: the fault has no duration and lasts to the end of the run.
 
-    It takes the spellings of schedule files too: `Fault("kill", at="1s", duration="500ms", target="leader orders-0")`,
-    and a dict as `at_point`. They are converted at once; InputError is raised for one that cannot be read.
+    The short forms of schedule files work too: `Fault("kill", at="1s", duration="500ms", target="leader orders-0")`,
+    and a dict as `at_point`. Raises InputError if one cannot be read, or if a required duration is missing.
     """
 
     kind: str
@@ -133,29 +117,29 @@ class Fault:
 
     @property
     def destroys(self) -> bool:
-        """Whether it strikes even where the last copy of something is lost by it."""
+        """Whether the fault is injected even if it destroys the last copy of committed data."""
         return self.asked or self.beyond
 
     @property
     def begin_us(self) -> int:
-        """When it strikes, or from when on it waits for its point."""
+        """The time of the fault, or the time from which it waits for its failpoint."""
         if self.at_us is not None:
             return self.at_us
         assert self.at_point is not None
         return self.at_point.from_us
 
     def __repr__(self) -> str:
-        """As one would write it: without what was not given."""
+        """Return the constructor call, without the fields that have their defaults."""
         given = [f"{item.name}={value!r}" for item in fields(self)[2:]
                  if (value := getattr(self, item.name)) not in (item.default, {})]
         return f"Fault({', '.join([repr(self.kind), repr(self.duration_us), *given])})"
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
-        """For Hypothesis and IPython, which would show every field."""
+        """Make Hypothesis and IPython use `repr`. They would print every field."""
         printer.text(repr(self))
 
     def to_data(self) -> dict[str, Any]:
-        """The fault as a spec or a schedule file stores it."""
+        """Return the fault as a spec or a schedule file stores it."""
         data: dict[str, Any] = {"kind": self.kind}
         if self.name is not None:
             data["name"] = self.name
@@ -180,6 +164,7 @@ class Fault:
 
 
 def trigger_from_data(data: Any, where: str) -> Trigger:
+    """Read the field `at_point`. Raises FaultError, with a message that begins with `where`."""
     if not isinstance(data, dict) or not isinstance(data.get("point"), str):
         raise FaultError(f"{where}: at_point needs a point, such as {{\"point\": \"broker.appended\"}}")
     for name in data:

@@ -1,7 +1,6 @@
-"""The fields that kinds of fault take: what may stand in each, and what it means.
+"""The fields of faults: their allowed values and their meaning.
 
-Which kind takes which is said by the kind itself (`fencepost.nemesis.kinds`). A field that a new kind brings along is
-added to `FIELDS` here and to the record (`fencepost.nemesis.core.faults.Fault`).
+Each kind declares which fields it takes. A new field needs an entry in `FIELDS` and an attribute of `Fault`.
 """
 
 from collections.abc import Callable
@@ -10,20 +9,21 @@ from typing import Any
 
 from fencepost.nemesis.core.targets import check_target, is_partition, is_topic
 
-#: The kinds of node that `others` may name.
+#: The allowed values of the field `others`.
 OTHERS = ("controllers", "brokers", "clients", "zookeepers")
 
 
 class FaultError(ValueError):
-    """A fault in a schedule cannot be read; the message says which fault and field, and what to write."""
+    """A fault cannot be read. The message names the fault and the field, and says what to write."""
 
 
 @dataclass(frozen=True, slots=True)
 class Field:
-    """`allowed` says in words which values may stand there, `is_allowed` whether one may; `meaning` is for people.
+    """One field of a fault.
 
+    allowed: the allowed values in words, for messages. is_allowed: checks a value. meaning: for the reference.
     examples: values from the mildest to the harshest, for property tests.
-    recorded: the history says what it was when the fault struck.
+    recorded: the fault's event in the history includes this field.
     """
 
     allowed: str
@@ -33,7 +33,7 @@ class Field:
     recorded: bool = True
 
     def read(self, value: Any, name: str, where: str) -> Any:
-        """The value; raises FaultError."""
+        """Return the value if it is allowed. Raises FaultError otherwise."""
         if not self.is_allowed(value):
             raise FaultError(f"{where}: {name} must be {self.allowed}, not {value!r:.60}")
         return value
@@ -63,26 +63,26 @@ def _is_setting(value: Any) -> bool:
     return isinstance(value, str) and all(value.partition("=")[::2])
 
 
-#: Fields that every fault may have, and the time that it takes.
-DURATION = _microseconds("how long it lasts; 0 for what happens in an instant")
-AT = _microseconds("when it strikes, from the start of the run")
-DRAWS = Field("a whole number", lambda value: _whole(value, 0), "the stream of its choices")
-ASKED = Field("true or false", lambda value: isinstance(value, bool), "it strikes whatever it destroys")
-BEYOND = Field("true or false", lambda value: isinstance(value, bool), "it may destroy what should last")
-#: How much longer something takes: a little, about a time-out's part, about a time-out.
+#: The fields that every fault can have.
+DURATION = _microseconds("how long the fault lasts; 0 for an instant fault")
+AT = _microseconds("the time of the fault, from the start of the run")
+DRAWS = Field("a whole number", lambda value: _whole(value, 0), "the random stream for its choices")
+ASKED = Field("true or false", lambda value: isinstance(value, bool), "inject it even if it destroys data")
+BEYOND = Field("true or false", lambda value: isinstance(value, bool), "it may destroy durable data")
+#: Example delays: short, a fraction of a timeout, and about one timeout.
 _DELAYS_US = (5_000, 50_000, 500_000)
 
-#: By name, in the order in which a schedule file has them.
+#: The fields that kinds can take, in the order in which a stored schedule has them.
 FIELDS: dict[str, Field] = {
-    "other": Field("a target", _is_target, "the target at the link's other end",
+    "other": Field("a target", _is_target, "the other end of the link",
         tuple({"role": role} for role in ("broker", "active-controller")), recorded=False),
     "others": Field(
-        f"{', '.join(OTHERS[:-1])} or {OTHERS[-1]}", lambda value: value in OTHERS, "a kind of node",
+        f"{', '.join(OTHERS[:-1])} or {OTHERS[-1]}", lambda value: value in OTHERS, "a type of node",
         ("brokers", "controllers", "clients"), recorded=False),
     "direction": Field(
         "in or out", lambda value: value in ("in", "out"), "towards the target (in) or from it (out)", ("in", "out"),
         recorded=False),
-    "delay_us": _microseconds("how much longer each thing takes", _DELAYS_US),
+    "delay_us": _microseconds("the added delay", _DELAYS_US),
     "file": Field(
         "the name of a log", lambda value: isinstance(value, str) and bool(value),
         "a topic-partition (`orders-0`), `__cluster_metadata-0` or `zookeeper-log`",
@@ -91,7 +91,7 @@ FIELDS: dict[str, Field] = {
         "the name of a topic-partition", is_partition, "such as `orders-0`", ("orders-0", "__consumer_offsets-0")),
     "directory": Field(
         "a whole number from 0", lambda value: _whole(value, 0), "an index into `log.dirs`, from 0", (0,)),
-    "wiped": Field("true or false", lambda value: isinstance(value, bool), "its data is lost for good", (True,)),
+    "wiped": Field("true or false", lambda value: isinstance(value, bool), "the data is lost", (True,)),
     "replicas": Field(
         "a list of different brokers' ids", _are_brokers, "such as `[2, 1]`; the first is the preferred leader",
         ([1, 2], [2, 1])),
@@ -104,19 +104,18 @@ FIELDS: dict[str, Field] = {
     "election": Field(
         "preferred or unclean", lambda value: value in ("preferred", "unclean"), "which leader is elected",
         ("preferred", "unclean")),
-    "latency_us": _microseconds("how much longer each message is on its way", _DELAYS_US),
-    "period_us": _microseconds("after that time it begins anew", (1_000_000, 300_000, 50_000), low=1_000),
+    "latency_us": _microseconds("the added latency", _DELAYS_US),
+    "period_us": _microseconds("the time between repetitions", (1_000_000, 300_000, 50_000), low=1_000),
     "loss_per_mille": Field(
         "a whole number from 1 to 1000", lambda value: _whole(value, 1, 1000), "how many of 1,000 messages are lost",
         (50, 300, 900)),
     "offset_us": Field(
         "a whole number of microseconds, not 0, negative for back", lambda value: _whole(value) and value != 0,
-        "how far the wall clock is put forward or (negative) back", (100_000, -100_000, 2_000_000, -2_000_000)),
+        "how far the wall clock moves", (100_000, -100_000, 2_000_000, -2_000_000)),
     "rate_ppm": Field(
         "a whole number from -900000 to 10000000, not 0",
         lambda value: _whole(value, -900_000, 10_000_000) and value != 0,
-        "by how many millionths the wall clock runs too fast or (negative) too slow", (500, -500, 500_000, -500_000)),
+        "the drift in parts per million; negative is slow", (500, -500, 500_000, -500_000)),
     "remains": Field(
-        "true", lambda value: value is True, "it outlasts the heal, and has no `duration_us`: the quiet phase is about "
-        "all other nodes", (True,)),
+        "true", lambda value: value is True, "the fault lasts to the end of the run", (True,)),
 }

@@ -1,11 +1,11 @@
-"""The modes of a cluster, and what there is in each."""
+"""The modes of a cluster: KRaft, ZooKeeper and migration."""
 
 from collections.abc import Collection
 
-#: What each mode is called in sentences.
+#: The name of each mode in messages.
 MODE_WORDS = {"kraft": "KRaft", "zk": "ZooKeeper", "migration": "migration"}
 
 
 def supports_mode(modes: Collection[str], mode: str) -> bool:
-    """Whether what these modes have is in a cluster of this one: a migration has all of both."""
+    """Return whether a feature of `modes` exists in `mode`. A migration has the features of all modes."""
     return mode in modes or (mode == "migration" and bool(modes))

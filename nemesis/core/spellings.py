@@ -11,16 +11,16 @@ from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.core.targets import ROLE_NEEDS, ROLES
 
-#: Times of a fault and of a trigger by their names without a unit.
+#: The stored name of each time field, by its short name.
 _TIMES = {
     name.removesuffix("_us"): name for name in ("at_us", "duration_us", *FIELDS) if name.endswith("_us")}
 _TRIGGER_TIMES = {"from": "from_us", "delay": "delay_us"}
 
 
 def stored_form(data: Any, where: str) -> Any:
-    """A fault's fields as `spec.json` has them; anything but a dict is returned as it is.
+    """Return a fault's fields in the form of `spec.json`. Anything but a dict is returned unchanged.
 
-    Raises InputError, in one line that begins with `where` and names the field.
+    Raises InputError, with a message that begins with `where` and names the field.
     """
     if not isinstance(data, dict):
         return data
@@ -34,7 +34,7 @@ def stored_form(data: Any, where: str) -> Any:
 
 
 def _times(data: dict[str, Any], names: dict[str, str], where: str) -> dict[str, Any]:
-    """The object with its durations in microseconds."""
+    """Return a copy of `data` with its times converted to microseconds."""
     read: dict[str, Any] = {}
     for name, value in data.items():
         stored = names.get(name)

@@ -1,29 +1,10 @@
-"""Symbolic targets: who is meant by "a follower of orders-0" at the moment when the fault strikes.
+"""Symbolic targets, such as "a follower of orders-0". They are resolved to nodes when the fault is injected.
 
-| role | who | further fields |
-| --- | --- | --- |
-| active-controller | the node that believes it is the active controller (one of them, if several do) | |
-| standby-controller | a controller that is not active | |
-| controller | any controller | |
-| broker | any broker | |
-| client | any client | |
-| zookeeper | any ZooKeeper server | |
-| zookeeper-leader | the ZooKeeper server that believes it leads the ensemble | |
-| zookeeper-follower | a ZooKeeper server that does not lead | |
-| leader | the leader of a partition | partition |
-| follower | a follower of a partition | partition |
-| coordinator | the group coordinator: the leader of a partition of __consumer_offsets | partition |
-| node | the node with that id | id |
-| rack | all servers of that rack (`broker.rack`), at the same moment | rack |
-| here | the node that passed the point which triggered the fault | |
-| previous | the node that the last fault with a single target struck | |
-| struck | the node that the fault of that name struck | name |
+If several nodes fit, the fault's own random stream chooses one, so a replay chooses the same node. A fault that is
+`asked` or `beyond` prefers a running node. Any target can have `but`, which excludes the node that the named fault hit.
 
-Any target may have `but`: the name of a fault whose node is not meant. Where several nodes fit, one is drawn by the
-fault's own stream, so that replay resolves it alike; for a fault that is asked, one whose process runs, if any does.
-
-A fault on a rack hits each server of the rack that it applies to. A network fault leaves the links inside the rack
-alone. `previous` and `struck` then mean the server with the highest id.
+A fault on a rack hits each server of the rack that its kind applies to. `previous` and `struck` then mean the server
+with the highest id.
 """
 
 import re
@@ -36,23 +17,37 @@ from fencepost.histories.suggestions import did_you_mean
 from fencepost.nemesis.core.aliases import ROLE_ALIASES
 from fencepost.nemesis.core.cluster import Cluster
 
-ROLES = (
-    "active-controller", "standby-controller", "controller", "broker", "client", "zookeeper", "zookeeper-leader",
-    "zookeeper-follower", "leader", "follower", "coordinator", "node", "rack", "here", "previous", "struck",
-)
-
-#: The fields that a role needs besides.
+#: The meaning of each role.
+ROLES = {
+    "active-controller": "a node that believes it is the active controller",
+    "standby-controller": "a controller that is not active",
+    "controller": "any controller",
+    "broker": "any broker",
+    "client": "any client",
+    "zookeeper": "any ZooKeeper server",
+    "zookeeper-leader": "a ZooKeeper server that believes it is the leader",
+    "zookeeper-follower": "any other ZooKeeper server",
+    "leader": "the leader of the partition",
+    "follower": "a follower of the partition",
+    "coordinator": "the leader of that partition of __consumer_offsets",
+    "node": "the node with that id",
+    "rack": "all servers of the rack (`broker.rack`) at once",
+    "here": "the node that reached the fault's point",
+    "previous": "the node that the last fault with a target hit",
+    "struck": "the node that the named fault hit",
+}
+#: The additional field that some roles require.
 ROLE_NEEDS = {
     "leader": "partition", "follower": "partition", "coordinator": "partition", "node": "id", "struck": "name",
     "rack": "rack"}
 
 
 def check_target(data: Any) -> str | None:
-    """What is wrong with a target as a schedule file has it, or None."""
+    """Return what is wrong with a target in its stored form, or None."""
     if not isinstance(data, dict):
         return f"a target must be a text such as \"broker\" or \"leader orders-0\", not {data!r:.60}"
     role = data.get("role")
-    if role not in ROLES:
+    if not isinstance(role, str) or role not in ROLES:
         return f"unknown role {role!r:.60}; " + did_you_mean(
             role, ROLES, listed_by="fencepost faults targets", other_words=ROLE_ALIASES)
     needed = ROLE_NEEDS.get(role)
@@ -77,66 +72,67 @@ def check_target(data: Any) -> str | None:
 
 
 def is_topic(name: Any) -> bool:
-    """Whether Kafka takes a topic's name."""
+    """Return whether `name` is a valid Kafka topic name."""
     fits = isinstance(name, str) and re.fullmatch(r"[A-Za-z0-9._-]{1,249}", name) is not None
     return fits and name not in (".", "..")
 
 
 def is_partition(name: Any) -> bool:
-    """Whether it is the name of a topic-partition: topic-index."""
+    """Return whether `name` has the form topic-index."""
     return isinstance(name, str) and re.fullmatch(r"0|[1-9][0-9]{0,8}", name.rpartition("-")[2]) is not None and (
         is_topic(name.rpartition("-")[0]))
 
 
 class RandomSource(Protocol):
-    """The source of random choices (a named stream of the run)."""
+    """A source of random choices: one named stream of the run."""
 
     def below(self, bound: int) -> int:
-        """A uniform integer in [0, bound)."""
+        """Return a uniform integer in [0, bound)."""
 
     def between(self, low: int, high: int) -> int:
-        """A uniform integer in [low, high]."""
+        """Return a uniform integer in [low, high]."""
 
     def chance(self, numerator: int, denominator: int) -> bool:
-        """True with probability numerator/denominator."""
+        """Return True with probability numerator/denominator."""
 
     def choice(self, items: Sequence[Any]) -> Any:
-        """One item."""
+        """Return one of the items."""
 
     def weighted(self, items: Sequence[tuple[Any, int]]) -> Any:
-        """One item by integer weights."""
+        """Return one item from (item, weight) pairs."""
 
     def shuffled(self, items: Sequence[Any]) -> list[Any]:
-        """A shuffled copy."""
+        """Return a shuffled copy."""
 
 
 @dataclass(slots=True)
 class TargetBindings:
-    """What targets refer back to.
+    """The nodes that the roles `here`, `previous` and `struck` refer to.
 
-    here: the node that passed the point which triggers the fault at hand.
-    previous: the node struck last. struck: the nodes struck by faults with a name.
+    here: the node that reached the failpoint of the current fault.
+    previous: the node that the last fault hit.
+    named: the node that each named fault hit.
     """
 
     here: int | None = None
     previous: int | None = None
-    struck: dict[str, int] = field(default_factory=dict)
+    named: dict[str, int] = field(default_factory=dict)
 
 
-def candidates(target: Mapping[str, Any], cluster: Cluster, memory: TargetBindings) -> list[int]:
-    """All nodes that fit the target now, in ascending order."""
-    spared = memory.struck.get(str(target.get("but")))
-    return [node for node in _fitting(target, cluster, memory) if node != spared]
+def candidates(target: Mapping[str, Any], cluster: Cluster, bindings: TargetBindings) -> list[int]:
+    """Return all nodes that fit the target now, in ascending order."""
+    spared = bindings.named.get(str(target.get("but")))
+    return [node for node in _fitting(target, cluster, bindings) if node != spared]
 
 
-def _fitting(target: Mapping[str, Any], cluster: Cluster, memory: TargetBindings) -> list[int]:
+def _fitting(target: Mapping[str, Any], cluster: Cluster, bindings: TargetBindings) -> list[int]:
     role = target.get("role")
     if role == "node":
         return [int(target["id"])]
     if role == "rack":
         return sorted(node for node, rack in cluster.racks.items() if rack == target["rack"])
     if role in ("here", "previous", "struck"):
-        node = memory.struck.get(str(target.get("name"))) if role == "struck" else getattr(memory, role)
+        node = bindings.named.get(str(target.get("name"))) if role == "struck" else getattr(bindings, role)
         return [] if node is None else [node]
     if role in ("active-controller", "standby-controller"):
         roles = cluster.roles()
@@ -161,25 +157,22 @@ def _fitting(target: Mapping[str, Any], cluster: Cluster, memory: TargetBindings
 
 
 def resolve(
-    target: Mapping[str, Any], cluster: Cluster, draws: RandomSource, memory: TargetBindings,
-        prefer_running: bool = False
+    target: Mapping[str, Any], cluster: Cluster, rng: RandomSource, bindings: TargetBindings,
+    prefer_running: bool = False,
 ) -> int | None:
-    """One node that fits the target now, or None when there is none.
-
-    prefer_running: one whose process runs, if there is any.
-    """
-    nodes = candidates(target, cluster, memory)
+    """Return one node that fits the target now, or None. With `prefer_running`, a running node if one fits."""
+    nodes = candidates(target, cluster, bindings)
     if prefer_running:
         nodes = [node for node in nodes if cluster.is_running(node)] or nodes
-    return draws.choice(nodes) if nodes else None
+    return rng.choice(nodes) if nodes else None
 
 
 def resolve_all(
-    target: Mapping[str, Any], cluster: Cluster, draws: RandomSource, memory: TargetBindings,
-        prefer_running: bool = False
+    target: Mapping[str, Any], cluster: Cluster, rng: RandomSource, bindings: TargetBindings,
+    prefer_running: bool = False,
 ) -> list[int]:
-    """The nodes that a fault hits: all of a rack, else the one that `resolve` chooses. Empty if none fits."""
+    """Return the nodes that a fault hits: all of a rack, else the one that `resolve` chooses. Empty if none fits."""
     if target.get("role") == "rack":
-        return candidates(target, cluster, memory)
-    node = resolve(target, cluster, draws, memory, prefer_running)
+        return candidates(target, cluster, bindings)
+    node = resolve(target, cluster, rng, bindings, prefer_running)
     return [] if node is None else [node]

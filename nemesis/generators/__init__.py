@@ -1,1 +1,1 @@
-"""Generating a schedule of faults from a seed."""
+"""Generate a schedule of faults from a seed."""

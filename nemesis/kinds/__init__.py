@@ -1,4 +1,4 @@
-"""The kinds of fault. Each is one class, in the module of what it strikes; to add one, write it there (see `kind`)."""
+"""The kinds of fault, one class each. The module `kind` explains how to add one."""
 
 from fencepost.nemesis.kinds import (
     administration,
@@ -16,7 +16,7 @@ from fencepost.nemesis.kinds import (
 )
 from fencepost.nemesis.kinds.kind import DEFINED, PLANES, Injection, Kind
 
-#: Every kind by its name, plane by plane.
+#: Every kind by its name, ordered by plane.
 KINDS: dict[str, Kind] = dict(sorted(DEFINED.items(), key=lambda item: PLANES.index(item[1].plane)))
 
 __all__ = [

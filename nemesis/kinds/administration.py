@@ -1,7 +1,7 @@
-"""Administration under fault: what operators do to a cluster while it is struck.
+"""Administrative operations that an operator requests while other faults are active.
 
-They do it by a client of their own (`Cluster.administer`), so that the history has an operation of it, with its answer;
-the fault says only that it was asked for. Whether it takes effect is decided by the cluster.
+The operator has a client of its own (`Cluster.administer`), so the history has the operation and its answer. The fault
+event only records the request. The cluster decides whether it takes effect.
 """
 
 from collections.abc import Mapping
@@ -14,25 +14,24 @@ from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 from fencepost.nemesis.kinds.process import DOWN, ProcessKind, start_again
 
-#: The topics that drawn schedules create and delete.
+#: The topics that generated schedules create and delete.
 OPERATORS_TOPICS = ("passing-a", "passing-b")
-#: How many partitions a topic gets that a fault creates.
+#: The number of partitions of a topic that `create-topic` creates.
 CREATED_PARTITIONS = 2
-#: A cluster that grows has no more.
+#: `add-broker` does not grow a cluster beyond this size.
 MOST_BROKERS = 6
-#: How often it is looked whether a broker has ended.
-_LOOK_US = 50_000
+#: The interval at which `remove-broker` checks whether the broker has stopped.
+_POLL_US = 50_000
 
 
 class AdministrationKind(Kind):
-    """Asks the cluster for something, once."""
+    """Sends one administrative request."""
 
     plane = "administration"
     has_target = False
     ignores = ("target",)
 
     def inject(self, injection: Injection) -> None:
-        """Ask."""
         operation = self.operation(injection)
         if isinstance(operation, str):
             injection.skip(operation)
@@ -41,16 +40,15 @@ class AdministrationKind(Kind):
         injection.cluster.administer(operation)
 
     def operation(self, injection: Injection) -> dict[str, Any] | str:
-        """What is asked for, or why nothing is."""
+        """Return the operation to request, or the reason why the fault is skipped."""
         raise NotImplementedError
 
 
 @kind
 class ReassignPartition(AdministrationKind):
-    """The `partition` is given these `replicas`, or if none are named others: as many as it has, drawn, in a drawn
-    order.
+    """Reassigns `partition` to `replicas`, or else to the same number of random brokers.
 
-    Stands for: an operator, or Cruise Control, moves load (kafka-reassign-partitions).
+    Stands for: an operator or Cruise Control moves load (kafka-reassign-partitions).
     """
 
     name = "reassign-partition"
@@ -58,116 +56,106 @@ class ReassignPartition(AdministrationKind):
     may = ("replicas",)
     description = "operators asked for {replicas} of {partition}"
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`."""
-        return {"partition": draws.choice(rhythm.partitions)}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        return {"partition": rng.choice(timing.partitions)}
 
     def operation(self, injection: Injection) -> dict[str, Any] | str:
-        """See `AdministrationKind`."""
         cluster, partition = injection.cluster, str(injection.fault.partition)
         if injection.fault.replicas is not None:
             return {"f": "reassign", "key": partition, "replicas": list(injection.fault.replicas)}
         count = len(cluster.replicas_of(partition))
         if not count:
             return f"no running broker knows {partition}"
-        replicas = injection.draws.shuffled(sorted(cluster.brokers))[:count]
+        replicas = injection.rng.shuffled(sorted(cluster.brokers))[:count]
         return {"f": "reassign", "key": partition, "replicas": replicas}
 
 
 @kind
 class ElectLeader(AdministrationKind):
-    """A leader of the `partition` is elected as an administrator may ask for it: the `preferred` one, or if nobody
-    leads, `unclean`, any replica that lives. What an unclean election loses is excused, for it was asked for.
+    """Requests a `preferred` or `unclean` leader election. Records that a requested unclean election loses are an
+    expected loss.
 
-    Stands for: kafka-leader-election; the last way out when the in-sync replicas are gone.
+    Stands for: kafka-leader-election, for example after all in-sync replicas are lost.
     """
 
     name = "elect-leader"
     needs = ("partition", "election")
     description = "operators asked for an election ({election}) of the leader of {partition}"
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`."""
-        return {"partition": draws.choice(rhythm.partitions),
-                "election": draws.weighted((("preferred", 2), ("unclean", 1)))}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        return {"partition": rng.choice(timing.partitions),
+                "election": rng.weighted((("preferred", 2), ("unclean", 1)))}
 
     def operation(self, injection: Injection) -> dict[str, Any] | str:
-        """See `AdministrationKind`."""
         return {"f": "elect-leader", "key": injection.fault.partition, "election_type": injection.fault.election}
 
 
 @kind
 class CreateTopic(AdministrationKind):
-    """The `topic` is created, of two partitions.
+    """Creates `topic` with two partitions.
 
-    Stands for: a deployment, an application that creates what it needs.
+    Stands for: a deployment, or an application that creates its topics.
     """
 
     name = "create-topic"
     needs = ("topic",)
-    description = "operators asked for the topic {topic}"
+    description = "operators asked to create the topic {topic}"
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`."""
-        return {"topic": draws.choice(OPERATORS_TOPICS)}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        return {"topic": rng.choice(OPERATORS_TOPICS)}
 
     def operation(self, injection: Injection) -> dict[str, Any] | str:
-        """See `AdministrationKind`."""
         return {"f": "create-topic", "key": injection.fault.topic, "partitions": CREATED_PARTITIONS,
                 "replication_factor": min(3, len(injection.cluster.brokers)), "configs": {}}
 
 
 @kind
 class DeleteTopic(AdministrationKind):
-    """The `topic` is deleted; `__consumer_offsets` is refused. Kafka does let an administrator delete that one, but
-    then every group's offsets are gone by order, and no rule about them could tell a loss from what was asked for.
+    """Deletes `topic`. `__consumer_offsets` is refused, although Kafka allows it: no rule could distinguish lost
+    offsets from deleted ones.
 
-    Stands for: a deployment that cleans up, an operator's slip.
+    Stands for: a cleanup, or an operator's mistake.
     """
 
     name = "delete-topic"
     needs = ("topic",)
-    description = "operators asked for the deletion of the topic {topic}"
+    description = "operators asked to delete the topic {topic}"
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`."""
-        return {"topic": draws.choice(OPERATORS_TOPICS)}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        return {"topic": rng.choice(OPERATORS_TOPICS)}
 
     def operation(self, injection: Injection) -> dict[str, Any] | str:
-        """See `AdministrationKind`."""
         return {"f": "delete-topic", "key": injection.fault.topic}
 
     def refusal(self, fields: Mapping[str, Any]) -> str | None:
-        """See `Kind`."""
         if fields["topic"] != OFFSETS_TOPIC:
             return None
-        return f"topic: {OFFSETS_TOPIC} cannot be deleted, all committed offsets would be lost; name another topic"
+        return f"topic: {OFFSETS_TOPIC} cannot be deleted: all committed offsets would be lost; name another topic"
 
 
 @kind
 class AlterConfig(AdministrationKind):
-    """A setting of the `topic` is changed (`setting`: `name=value`), and at the end its own value is deleted again.
+    """Applies `setting` to `topic`, and deletes the override at the end.
 
-    Stands for: kafka-configs, under load.
+    Stands for: kafka-configs under load.
     """
 
     name = "alter-config"
     needs = ("topic", "setting")
     description = "operators set {setting} for the topic {topic}"
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """More replicas than may be there, or something that decides nothing."""
-        names = sorted({partition.rpartition("-")[0] for partition in rhythm.partitions})
-        setting = draws.choice(("min.insync.replicas=3", f"retention.ms={draws.between(1, 1_000) * 1_000_000}"))
-        return {"topic": draws.choice([name for name in names if not name.startswith("__")]), "setting": setting}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        """Choose a min.insync.replicas that may exceed the live replicas, or a harmless setting."""
+        names = sorted({partition.rpartition("-")[0] for partition in timing.partitions})
+        setting = rng.choice(("min.insync.replicas=3", f"retention.ms={rng.between(1, 1_000) * 1_000_000}"))
+        return {"topic": rng.choice([name for name in names if not name.startswith("__")]), "setting": setting}
 
     def operation(self, injection: Injection) -> dict[str, Any] | str:
-        """See `AdministrationKind`."""
         name, _, value = str(injection.fault.setting).partition("=")
         return {"f": "alter-config", "key": injection.fault.topic, "name": name, "value": value}
 
     def undo(self, injection: Injection) -> None:
-        """What the topic's own value was before is not known; it has none, as a rule."""
+        """Delete the override. An earlier override is not restored, because its value is not known."""
         name = str(injection.fault.setting).partition("=")[0]
         injection.cluster.administer(
             {"f": "alter-config", "key": injection.fault.topic, "name": name, "value": None, "retry": True})
@@ -175,10 +163,10 @@ class AlterConfig(AdministrationKind):
 
 @kind
 class AddBroker(Kind):
-    """A broker that was not there before is started, with an empty disk; at the end the `partition` gets it as its
-    first replica, for its last one. It stays, and later faults may strike it. A cluster grows to 6 brokers at most.
+    """Starts a new broker, up to 6 in all. At the end it becomes the first replica of `partition`, which drops its last
+    one. The broker stays.
 
-    Stands for: a cluster that is scaled out.
+    Stands for: scaling a cluster out.
     """
 
     name = "add-broker"
@@ -188,12 +176,10 @@ class AddBroker(Kind):
     ignores = ("target",)
     description = "{nodes} was added to the cluster, to get a replica of {partition},"
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`."""
-        return {"partition": draws.choice(rhythm.partitions)}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        return {"partition": rng.choice(timing.partitions)}
 
     def inject(self, injection: Injection) -> None:
-        """Start it."""
         if len(injection.cluster.brokers) >= MOST_BROKERS:
             injection.skip(f"there are {MOST_BROKERS} brokers already")
             return
@@ -202,7 +188,7 @@ class AddBroker(Kind):
         injection.state = node
 
     def undo(self, injection: Injection) -> None:
-        """It has registered by now, as a rule; else the operation says so."""
+        """Move the partition to the new broker. If the broker has not registered yet, the operation fails."""
         partition = str(injection.fault.partition)
         former = injection.cluster.replicas_of(partition)
         if former:
@@ -211,27 +197,25 @@ class AddBroker(Kind):
 
 
 class MembershipKind(ProcessKind):
-    """Takes a broker out of the cluster, and lets it in again at the end: it registers anew."""
+    """Takes a broker out of the cluster. At the end the broker registers again."""
 
     plane = "administration"
 
     def applies_to(self, cluster: Cluster, node: int) -> bool:
-        """Only brokers are members."""
         return node in cluster.brokers
 
-    def prevented(self, injection: Injection) -> str | None:
-        """Only brokers are members."""
+    def skip_reason(self, injection: Injection) -> str | None:
         return None if injection.target in injection.cluster.brokers else f"node {injection.target} is no broker"
 
     @staticmethod
     def unregister(injection: Injection) -> None:
-        """Have the controller forget the broker; without controllers there is nothing to forget but its session."""
+        """Unregister the broker. In ZooKeeper mode there is nothing to do: the registration ends with the session."""
         if injection.cluster.controllers:
             injection.cluster.administer(_unregistration(injection))
 
     @staticmethod
-    def keep(injection: Injection) -> None:
-        """Operators who have not come to it yet, for they wait for another answer, must not do it any more."""
+    def withdraw_unregistration(injection: Injection) -> None:
+        """Withdraw the request to unregister, in case the operator has not sent it yet."""
         injection.cluster.withdraw(_unregistration(injection))
 
 
@@ -241,10 +225,10 @@ def _unregistration(injection: Injection) -> dict[str, Any]:
 
 @kind
 class RemoveBroker(MembershipKind):
-    """A broker is asked to end (a controlled shutdown) and is unregistered once it is down (KRaft mode); at the end it
-    is added again: started, with its disk, under its id. Its replicas stay assigned to it.
+    """Shuts a broker down and, in KRaft mode, unregisters it. Its replicas stay assigned. At the end it starts with its
+    disk and id.
 
-    Stands for: a cluster that shrinks and grows, a broker that moves to another host with its volume.
+    Stands for: a cluster that shrinks and grows, or a broker that moves to another host with its volume.
     """
 
     name = "remove-broker"
@@ -252,48 +236,42 @@ class RemoveBroker(MembershipKind):
     description = "{nodes} was taken out of the cluster"
 
     def begin(self, injection: Injection) -> None:
-        """Ask it to end."""
         injection.hold(DOWN, injection.target)
         injection.cluster.shut_down(injection.target)
-        injection.after(_LOOK_US, self._look)
+        injection.after(_POLL_US, self._unregister_when_down)
 
-    def _look(self, injection: Injection) -> None:
+    def _unregister_when_down(self, injection: Injection) -> None:
         if injection.cluster.is_running(injection.target):
-            injection.after(_LOOK_US, self._look)
+            injection.after(_POLL_US, self._unregister_when_down)
         else:
             self.unregister(injection)
 
     def undo(self, injection: Injection) -> None:
-        """Add it."""
-        self.keep(injection)
+        self.withdraw_unregistration(injection)
         start_again(injection, injection.target)
 
 
 @kind
 class UnregisterBroker(MembershipKind):
-    """A broker is unregistered while it runs: it leads nothing any more, is out of the ISRs, and never finds back by
-    itself; at the end its process is killed and started, and registers anew.
+    """Unregisters a running broker. It loses its leaderships and ISR memberships until it is restarted at the end.
 
-    Stands for: an operator who unregisters the wrong broker (kafka-cluster unregister).
+    Stands for: an operator unregisters the wrong broker (kafka-cluster unregister).
     """
 
     name = "unregister-broker"
     modes = ("kraft",)
     description = "operators unregistered {nodes}"
 
-    def prevented(self, injection: Injection) -> str | None:
-        """There is no such request in ZooKeeper mode."""
+    def skip_reason(self, injection: Injection) -> str | None:
         if not injection.cluster.controllers:
             return "brokers are unregistered in KRaft mode only"
-        return super().prevented(injection)
+        return super().skip_reason(injection)
 
     def begin(self, injection: Injection) -> None:
-        """Ask for it."""
         self.unregister(injection)
 
     def undo(self, injection: Injection) -> None:
-        """A process that runs is started anew."""
-        self.keep(injection)
+        self.withdraw_unregistration(injection)
         if injection.cluster.is_running(injection.target):
             injection.cluster.kill(injection.target)
             injection.cluster.start_node(injection.target)

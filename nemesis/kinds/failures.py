@@ -1,4 +1,4 @@
-"""Failures inside of a step that nothing outside of the process causes; drawn only where somebody names them."""
+"""Failures inside a process that have no outside cause. They are generated only if `--faults` names them."""
 
 from typing import Any
 
@@ -10,10 +10,9 @@ from fencepost.nemesis.kinds.process import ProcessKind
 
 @kind
 class ControllerException(Kind):
-    """The next request that the active controller handles ends in an exception: another controller has to take over.
-    Drawn only where `--faults` names it.
+    """The active controller's next request ends in an exception, so another controller must take over.
 
-    Stands for: a bug in the controller, a request that it runs out of memory over.
+    Stands for: a bug in the controller, or a request that exhausts its memory.
     """
 
     name = "controller-exception"
@@ -22,10 +21,10 @@ class ControllerException(Kind):
     has_target = False
     ignores = ("target",)
     only_if_named = True
-    description = "{nodes} met an exception in its controller"
+    description = "the controller of {nodes} threw an exception"
 
     def inject(self, injection: Injection) -> None:
-        """Let it fail; where two believe to be the active one, both."""
+        """Fail every controller that believes it is active."""
         cluster = injection.cluster
         failed = [node for node in cluster.roles()["active-controller"] if cluster.fail_controller(node)]
         if failed:
@@ -36,10 +35,9 @@ class ControllerException(Kind):
 
 @kind
 class LateTimers(ProcessKind):
-    """Each timer that the process sets meanwhile fires `delay_us` late. It handles messages as quickly as ever. Drawn
-    only where `--faults` names it.
+    """Timers set during the fault fire `delay_us` late. Messages are handled as usual.
 
-    Stands for: a scheduler whose thread is busy with another task.
+    Stands for: a scheduler thread that is busy with another task.
     """
 
     name = "late-timers"
@@ -48,24 +46,20 @@ class LateTimers(ProcessKind):
     description = "the timers of {nodes} fired {delay_us} late"
 
     def begin(self, injection: Injection) -> None:
-        """Let them lag."""
         injection.cluster.stall_threads(injection.target, timer_lag_us=injection.fault.delay_us or 0)
 
     def undo(self, injection: Injection) -> None:
-        """Those that are set from now on are in time."""
         injection.cluster.stall_threads(injection.target, timer_lag_us=-(injection.fault.delay_us or 0))
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`."""
-        return {"delay_us": draws.between(rhythm.fetch_timeout_us // 10, rhythm.session_timeout_us)}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        return {"delay_us": rng.between(timing.fetch_timeout_us // 10, timing.session_timeout_us)}
 
 
 @kind
 class FullQueue(ProcessKind):
-    """The process takes no request: they wait, and are handled in their order afterwards. Its timers and its own
-    requests go on, so that it seems to be well. Drawn only where `--faults` names it.
+    """Incoming requests wait until the end. Timers and outgoing requests continue, so the process looks healthy.
 
-    Stands for: request handlers that are all blocked, with `queued.max.requests` reached.
+    Stands for: all request handlers are blocked and `queued.max.requests` is reached.
     """
 
     name = "full-queue"
@@ -73,9 +67,7 @@ class FullQueue(ProcessKind):
     description = "the request queue of {nodes} was full"
 
     def begin(self, injection: Injection) -> None:
-        """Fill it."""
         injection.cluster.stall_threads(injection.target, full_queues=1)
 
     def undo(self, injection: Injection) -> None:
-        """What has waited is handled."""
         injection.cluster.stall_threads(injection.target, full_queues=-1)

@@ -1,9 +1,23 @@
-"""What a kind of fault is, and what it is given when it strikes.
+"""The base class of all kinds of fault, and the state of one injected fault.
 
-A kind is a class that says in its docstring what happens and which real event that stands for, lists the fields that
-it takes, strikes, and takes back what it did. There is one instance of each, so whatever a fault at work has to
-remember is kept in its `Injection`. Writing the class, under the decorator `kind`, is all that adding a kind takes; a
-module of kinds is imported by the package.
+To add a kind:
+
+1. Write a subclass of `Kind` with the decorator `@kind` in one of the modules of this package. A new module must be
+   imported in `__init__`. Set `name` and `description`, and implement `inject` and `undo`. `ProcessKind` and `LinkKind`
+   already do most of this; `failures.FullQueue` is a short example.
+2. Give the class a docstring. It goes into the reference, except for its last paragraph. That begins with "Stands for:
+   " and names the real event; `fencepost faults` prints it.
+3. Add a row to `TRAITS` in `histories/fault_traits.py`. Checkers, reports and real clusters read it.
+4. Run `make docs`.
+
+That is all if the methods of `Cluster` and the existing fields are enough. Otherwise:
+
+- A new field needs an entry in `core.fields.FIELDS` and an attribute of `core.faults.Fault`. If the field is required,
+  return it from `random_fields`.
+- A new action needs a method in `core.cluster.Cluster` and in `model.cluster.simulated_cluster`. Also implement it in
+  `harness.real.cluster`, or give the kind the trait SIMULATION_ONLY.
+
+A new kind joins the default schedules, which changes the faults of existing seeds. `only_if_named = True` avoids that.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -16,7 +30,7 @@ from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.core.targets import RandomSource, TargetBindings, resolve_all
 
-#: What faults strike, the mildest first.
+#: The parts of a cluster that faults affect, the mildest first.
 PLANES = ("network", "process", "clock", "disk", "administration")
 
 #: A directed link: source, destination.
@@ -24,83 +38,79 @@ Link = tuple[int, int]
 
 
 class Injection:
-    """One fault at work: where it strikes, what it has to remember, and what is written down of it.
+    """The state of one injected fault. Each `Kind` has only one instance, so it keeps all state here.
 
-    node: whom it strikes; None for kinds that have no target. links: those that it touched.
-    nodes: the same as a list; all servers of a rack, for a kind that `hits_together`.
-    over: it has ended, or everything was healed. struck: it was written down as done, not as skipped.
-    left: whom it has yet to strike. state: whatever number a kind that goes on striking has to remember.
+    node: the target; None for a kind without one.
+    nodes: the target as a list, or all servers of a rack if the kind `hits_together`.
+    links: the links that the fault affects.
+    remaining, state: a list and a number for the kind's own use, such as the nodes that it has yet to restart.
+    is_injected: the fault was recorded as injected, not as skipped.
+    is_over: the fault has ended.
     """
 
     __slots__ = (
-        "_holds", "_memory", "cluster", "draws", "fault", "index", "left", "links", "node", "nodes", "over", "state",
-        "struck")
+        "_bindings", "_holds", "cluster", "fault", "index", "is_injected", "is_over", "links", "node", "nodes",
+        "remaining", "rng", "state")
 
     def __init__(
-        self, cluster: Cluster, index: int, fault: Fault, draws: RandomSource, memory: TargetBindings,
+        self, cluster: Cluster, index: int, fault: Fault, rng: RandomSource, bindings: TargetBindings,
         holds: dict[tuple[str, int], int],
     ) -> None:
         self.cluster = cluster
         self.index = index
         self.fault = fault
-        self.draws = draws
+        self.rng = rng
         self.node: int | None = None
         self.nodes: list[int] = []
         self.links: list[Link] = []
-        self.left: list[int] = []
+        self.remaining: list[int] = []
         self.state = 0
-        self.over = False
-        self.struck = False
-        self._memory = memory
+        self.is_over = False
+        self.is_injected = False
+        self._bindings = bindings
         self._holds = holds
 
     @property
     def target(self) -> int:
-        """The node that is struck, of a kind that has a target."""
+        """The target node. Only for kinds that have one."""
         assert self.node is not None
         return self.node
 
     def resolve(self, target: Any) -> list[int]:
-        """The nodes that a target means now: one, all of a rack, or none."""
-        return resolve_all(target, self.cluster, self.draws, self._memory, self.fault.destroys)
+        """Return the nodes that a target means now: one node, all servers of a rack, or none."""
+        return resolve_all(target, self.cluster, self.rng, self._bindings, self.fault.destroys)
 
-    def may_destroy(self, log: str | None) -> str | None:
-        """Why this log of the target, or (None) its whole disk, must not be destroyed; None where it may be.
+    def why_not_destroy(self, log: str | None) -> str | None:
+        """Return why the target's `log` (None: its whole disk) must not be destroyed, or None if it may be.
 
-        It may be if others hold what is committed, or if the fault is one that may destroy that.
+        It may be destroyed if other nodes hold the committed data, or if the fault is `asked` or `beyond`.
         """
         return None if self.fault.destroys else self.cluster.last_copy_on(self.target, log)
 
-    # --- what overlaps --------------------------------------------------------------------------------------------
-
     def hold(self, what: str, node: int) -> None:
-        """This fault is one more of those that keep the node so (paused, say)."""
+        """Count this fault among those that keep the node in the condition `what`, such as paused."""
         self._holds[what, node] = self._holds.get((what, node), 0) + 1
 
     def release(self, what: str, node: int) -> bool:
-        """It is no longer; whether it was the last that kept the node so."""
+        """Undo `hold`. Return True if no other fault keeps the node in that condition."""
         self._holds[what, node] -= 1
         return self._holds[what, node] == 0
 
-    # --- what repeats ---------------------------------------------------------------------------------------------
-
     def after(self, delay_us: int, step: Callable[["Injection"], None]) -> None:
-        """Take a further step in `delay_us`, unless it is over by then."""
+        """Call `step` after `delay_us`, unless the fault has ended by then."""
         self.cluster.schedule(delay_us, self._step, step)
 
     def _step(self, step: Callable[["Injection"], None]) -> None:
-        if not self.over:
+        if not self.is_over:
             step(self)
 
-    # --- writing down ---------------------------------------------------------------------------------------------
-
     def record(self, nodes: Sequence[int], links: Sequence[Link] | None = None, **more: Any) -> None:
-        """Write down that it strikes, and whom; later targets may refer to it."""
+        """Record in the history that the fault hits `nodes`. Later faults can then refer to its target."""
         fault = self.fault
         if self.node is not None:
-            self._memory.previous = self.node
+            self._bindings.previous = self.node
             if fault.name is not None:
-                self._memory.struck[fault.name] = self.node
+                self._bindings.named[fault.name] = self.node
         value: dict[str, Any] = {
             "fault": self.index, "nodes": list(nodes), "duration_us": fault.duration_us, "target": dict(fault.target)}
         if fault.at_point is not None:
@@ -110,34 +120,36 @@ class Injection:
         for name, field in FIELDS.items():
             if field.recorded and getattr(fault, name) is not None:
                 value[name] = getattr(fault, name)
-        value.update(self._why_so())
+        value.update(self._force_flags())
         value.update(more)
-        self.struck = True
+        self.is_injected = True
         self.cluster.recorder.fault(self.cluster.now_us, fault.kind, nodes[0] if len(nodes) == 1 else None, value)
 
-    def _why_so(self) -> dict[str, bool]:
+    def _force_flags(self) -> dict[str, bool]:
         return {name: True for name in ("asked", "beyond") if getattr(self.fault, name)}
 
     def skip(self, why: str) -> None:
-        """Write down that it does not strike."""
-        value = {"fault": self.index, "nodes": [], **self._why_so()}
+        """Record in the history that the fault is skipped, and why."""
+        value = {"fault": self.index, "nodes": [], **self._force_flags()}
         self.cluster.recorder.fault(self.cluster.now_us, self.fault.kind, None, value, why)
 
 
 class Kind:
     """A kind of fault.
 
-    name: as schedules write it. needs, may: the fields that it takes besides the common ones.
-    ignores: fields that mean nothing to it and may be there: storylines draw one of several kinds.
-    plane: what it strikes, one of `PLANES`, and under which heading it is described.
-    has_target: False for kinds that strike all Kafka nodes, or what they share. default_target: whom it strikes if the
-        fault does not say; None: it must.
-    lasts: False for what happens in an instant. modes: in which modes of a cluster there is such a thing.
-    only_if_named: it is drawn only where somebody names it.
-    hits_together: on a rack it acts once for all servers, not once for each.
-    heal_rank: at the heal, kinds with a lower rank end first.
-    milder: the kind that says less to a reader and may do as well; it takes no field that this one does not have.
-    description: what happened, for explanations; `{nodes}`, `{others}` and field names are placeholders.
+    name: the name in schedules.
+    plane: what it affects, one of `PLANES`. This is its heading in the reference.
+    needs, may: the required and the optional fields, besides those of every fault.
+    ignores: fields that are accepted and have no effect, so that a fault sequence can choose among several kinds.
+    has_target: False for a kind that affects the whole cluster.
+    default_target: the target if the fault has none; None makes the target required.
+    modes: the cluster modes that support it.
+    only_if_named: it is generated only if `--faults` names it.
+    hits_together: on a rack it is injected once for all servers, not once for each.
+    heal_rank: at the heal, kinds with a lower rank are undone first.
+    milder: a simpler kind that shrinking tries in its place. It must not need a field that this kind lacks.
+    description: the words for it in the explanation of a violation. `{nodes}`, `{others}` and the names of recorded
+    fields are placeholders. The time is appended.
     """
 
     name: ClassVar[str]
@@ -164,38 +176,40 @@ class Kind:
         """Whether a fault of this kind has a duration."""
         return Trait.INSTANT not in self.traits
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """The fields that it needs besides a target, for a schedule that is drawn; `duration_us` among them where a
-        length that has nothing to do with it will not do, and a `target` where others than the usual are meant."""
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        """Return random values of the kind's own fields, for a generated schedule.
+
+        The result may also have `duration_us` or `target`, which then replace the generator's choice.
+        """
         return {}
 
     def refusal(self, fields: Mapping[str, Any]) -> str | None:
-        """Why no schedule may have it with these fields, each of which is well-formed; None: it may."""
+        """Return why this combination of well-formed fields is not allowed, or None."""
         return None
 
     def applies_to(self, cluster: Cluster, node: int) -> bool:
-        """Whether a fault on a rack includes this server of the rack."""
+        """Return whether a fault on a rack includes this server."""
         return True
 
     def inject(self, injection: Injection) -> None:
-        """Do it and record it, or skip it."""
+        """Call `injection.record` and apply the fault, or call `injection.skip`."""
         raise NotImplementedError
 
     def undo(self, injection: Injection) -> None:
-        """Take it back, at its end or at the heal."""
+        """Undo the fault, at its end or at the heal."""
 
     def reapply(self, injection: Injection) -> None:
-        """It remains after the heal: see to it that it is so still, whatever else has struck since."""
+        """Restore a fault that `remains` after the heal, in case another fault has undone its effect."""
 
 
-#: Every kind that is defined so far, by its name. Use `fencepost.nemesis.kinds.KINDS`, which has all.
+#: The kinds registered so far, by name. Use `fencepost.nemesis.kinds.KINDS`, which is complete.
 DEFINED: dict[str, Kind] = {}
 
 K = TypeVar("K", bound=type[Kind])
 
 
 def kind(cls: K) -> K:
-    """Make a kind known."""
+    """Register a kind. Raises LookupError if it has no row in the table of traits."""
     assert cls.name not in DEFINED, cls.name
     if cls.name not in TRAITS:
         raise LookupError(f'the kind {cls.name} has no traits; add the row `"{cls.name}": Trait.NONE,` to TRAITS in '
@@ -205,5 +219,5 @@ def kind(cls: K) -> K:
 
 
 def servers(cluster: Cluster) -> list[int]:
-    """Every node that is no client's."""
+    """Return the ids of all nodes that are not clients, sorted."""
     return sorted({*cluster.controllers, *cluster.brokers, *cluster.zookeepers})

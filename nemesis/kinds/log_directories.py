@@ -6,24 +6,25 @@ from typing import Any, ClassVar
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.disk import FAILING, mend
+from fencepost.nemesis.kinds.disk import FAILING, repair
 from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 from fencepost.nemesis.kinds.process import DOWN, start_again
 from fencepost.nemesis.kinds.voters import replace_lost_voter
 
 #: The controlled shutdown for the repair begins at most this long before the end of the fault.
 _SHUTDOWN_US = 1_000_000
-#: `Injection.state`: the broker runs; it was asked to shut down for the repair; the failure has stopped it.
+#: Values of `Injection.state`: the broker runs, it shuts down for the repair, or the failure has stopped it.
 _RUNS, _SHUTS_DOWN, _HALTED = range(3)
 
 
 @kind
 class LogDirectoryFailure(Kind):
-    """One log directory of a broker fails: the one with the index `directory`, the one that holds `partition`, or a
-    random one. Its replicas go offline, and the broker keeps serving the others. The broker stops if that was its last
-    directory or the one with the KRaft metadata log, and always in a migration. With `wiped` the data is lost; unless
-    the fault is asked, it is then skipped where that could be the last copy. At the end the broker is restarted with
-    the directory repaired. Generated only for brokers with several `log.dirs`, or where `--faults` names it.
+    """Fails one of a broker's log directories: number `directory`, the one that holds `partition`, or a random one. At
+    the end the broker restarts with the directory repaired.
+
+    The replicas in that directory go offline, and the broker keeps serving the others. The broker stops if that was its
+    last directory or the one with the KRaft metadata log, and always in a migration. With `wiped` the data is lost.
+    `--faults all` includes this kind for brokers with several `log.dirs`.
 
     Stands for: one disk of several fails (JBOD; KIP-112, KIP-858).
     """
@@ -36,30 +37,27 @@ class LogDirectoryFailure(Kind):
     heal_rank = 1
     description = "a log directory of {nodes} failed"
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """The directory of a partition's leader or follower, with its data or without."""
-        partition = draws.choice(rhythm.partitions)
-        return {"target": {"role": draws.choice(("leader", "follower")), "partition": partition},
-                "partition": partition, **({"wiped": True} if draws.chance(1, 2) else {})}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        """Choose the directory of a partition on its leader or a follower, wiped or not."""
+        partition = rng.choice(timing.partitions)
+        return {"target": {"role": rng.choice(("leader", "follower")), "partition": partition},
+                "partition": partition, **({"wiped": True} if rng.chance(1, 2) else {})}
 
     def refusal(self, fields: Mapping[str, Any]) -> str | None:
-        """A directory is chosen in one way."""
         both = "directory" in fields and "partition" in fields
         return "directory and partition both choose the log directory; keep one of them" if both else None
 
     def applies_to(self, cluster: Cluster, node: int) -> bool:
-        """Only brokers have log.dirs."""
         return node in cluster.brokers
 
     def inject(self, injection: Injection) -> None:
-        """Choose the directory, and let it fail."""
         cluster, node, fault = injection.cluster, injection.target, injection.fault
         index = self._directory(injection)
         if isinstance(index, str):
             injection.skip(index)
             return
         injection.record([node], directory=index, partitions=cluster.log_directories(node)[index])
-        injection.left = [index]
+        injection.remaining = [index]
         if not cluster.fail_log_directory(node, index, bool(fault.wiped)):
             injection.state = _HALTED
             injection.hold(DOWN, node)
@@ -70,7 +68,7 @@ class LogDirectoryFailure(Kind):
 
     @staticmethod
     def _directory(injection: Injection) -> int | str:
-        """The index of the directory, or why none fails."""
+        """Return the index of the directory to fail, or the reason why the fault is skipped."""
         cluster, node, fault = injection.cluster, injection.target, injection.fault
         if node not in cluster.brokers:
             return f"node {node} is no broker"
@@ -80,8 +78,8 @@ class LogDirectoryFailure(Kind):
                    if fault.directory in (None, index) and fault.partition in (None, *partitions)]
         if not fitting:
             return f"node {node} has no such log directory that works"
-        danger = injection.may_destroy(None) if fault.wiped else None
-        return danger or int(injection.draws.choice(fitting))
+        danger = injection.why_not_destroy(None) if fault.wiped else None
+        return danger or int(injection.rng.choice(fitting))
 
     @staticmethod
     def _shut_down(injection: Injection) -> None:
@@ -90,14 +88,14 @@ class LogDirectoryFailure(Kind):
         injection.cluster.shut_down(injection.target)
 
     def undo(self, injection: Injection) -> None:
-        """Repair the directory while the broker is down, and start it."""
+        """Repair the directory while the broker is down, then start the broker."""
         cluster, node = injection.cluster, injection.target
         if injection.state == _RUNS:
             injection.hold(DOWN, node)
         if cluster.is_running(node):
             cluster.kill(node)
-        cluster.repair_log_directory(node, injection.left[0])
+        cluster.repair_log_directory(node, injection.remaining[0])
         if injection.state == _HALTED:
-            mend(injection)
+            repair(injection)
         start_again(injection, node)
         replace_lost_voter(injection, node)

@@ -1,4 +1,4 @@
-"""What the operator of a migration from ZooKeeper to KRaft does wrong, or leaves for later."""
+"""Delays and mistakes of the operator who migrates a cluster from ZooKeeper to KRaft."""
 
 from typing import Any
 
@@ -8,14 +8,14 @@ from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 
 _HELD = "left out of the migration"
-_NOBODY = "nobody migrates this cluster"
+_NO_MIGRATION = "nobody migrates this cluster"
 
 
 @kind
 class DelayMigration(Kind):
-    """The operator of the migration takes no further step.
+    """The operator takes no further step.
 
-    Stands for: a night, or a month, between two steps.
+    Stands for: a night, or a month, between two steps of a migration.
     """
 
     name = "delay-migration"
@@ -23,32 +23,28 @@ class DelayMigration(Kind):
     modes = ("migration",)
     has_target = False
     ignores = ("target",)
-    description = "the operator left the migration as it was"
+    description = "the operator paused the migration"
 
     def inject(self, injection: Injection) -> None:
-        """Stop where the operator is."""
         if injection.cluster.hold_migration(None, True):
             injection.hold(_HELD, 0)
             injection.record([])
         else:
-            injection.skip(_NOBODY)
+            injection.skip(_NO_MIGRATION)
 
     def undo(self, injection: Injection) -> None:
-        """Go on, unless another fault still says no."""
         if injection.release(_HELD, 0):
             injection.cluster.hold_migration(None, False)
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`."""
-        return {"duration_us": draws.between(1, rhythm.end_us)}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        return {"duration_us": rng.between(1, timing.end_us)}
 
 
 @kind
 class ForgetBroker(Kind):
-    """The operator of the migration leaves a broker as it is, and takes the next steps without it: ends the migration
-    while it is still on ZooKeeper, at worst. Then the operator finds out, and makes up for it.
+    """The operator skips a broker, and may even finalise the migration without it. At the end the operator migrates it.
 
-    Stands for: a host that is not on the list.
+    Stands for: a host that is missing from the operator's list.
     """
 
     name = "forget-broker"
@@ -57,33 +53,29 @@ class ForgetBroker(Kind):
     description = "the operator of the migration forgot {nodes}"
 
     def applies_to(self, cluster: Cluster, node: int) -> bool:
-        """The operator's list has only brokers."""
         return node in cluster.brokers
 
     def inject(self, injection: Injection) -> None:
-        """Cross it off the list."""
         if injection.target not in injection.cluster.brokers:
             injection.skip(f"node {injection.target} is no broker")
         elif injection.cluster.hold_migration(injection.target, True):
             injection.hold(_HELD, injection.target)
             injection.record([injection.target])
         else:
-            injection.skip(_NOBODY)
+            injection.skip(_NO_MIGRATION)
 
     def undo(self, injection: Injection) -> None:
-        """Remember it, unless another fault has it forgotten as well."""
         if injection.release(_HELD, injection.target):
             injection.cluster.hold_migration(injection.target, False)
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`."""
-        return {"duration_us": draws.between(1, rhythm.end_us)}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        return {"duration_us": rng.between(1, timing.end_us)}
 
 
 @kind
 class RushBroker(ForgetBroker):
-    """The operator of the migration restarts a broker in KRaft mode when it should only join the migration. The quorum
-    refuses it, and waits for it. Then the operator finds out, and restarts it on ZooKeeper.
+    """The operator restarts a broker in KRaft mode too early. The quorum refuses it and waits until it is restarted on
+    ZooKeeper at the end.
 
     Stands for: restarts in the wrong order.
     """
@@ -92,7 +84,6 @@ class RushBroker(ForgetBroker):
     description = "the operator of the migration gave {nodes} the configuration for KRaft mode too early"
 
     def inject(self, injection: Injection) -> None:
-        """Mix its files up."""
         cluster, node = injection.cluster, injection.target
         why = cluster.rush_migration(node, True) if node in cluster.brokers else f"node {node} is no broker"
         if why is None:
@@ -101,46 +92,42 @@ class RushBroker(ForgetBroker):
             injection.skip(why)
 
     def undo(self, injection: Injection) -> None:
-        """Find out."""
         injection.cluster.rush_migration(injection.target, False)
 
 
 @kind
 class FinaliseEarly(DelayMigration):
-    """The operator of the migration restarts no more brokers, and ends the migration if the quorum has taken over.
-    Brokers that are still on ZooKeeper are told nothing any more. Then the operator finds out, and restarts them.
+    """The operator stops restarting brokers, and finalises the migration if the quorum has taken over. Brokers on
+    ZooKeeper get no updates until they are restarted at the end.
 
-    Stands for: "Completed migration of metadata" in the controller's log, taken for the end.
+    Stands for: an operator mistakes the log line "Completed migration of metadata" for the end.
     """
 
     name = "finalise-early"
-    description = "the operator went on to end the migration before all brokers had come over"
+    description = "the operator began to finalise the migration before all brokers were migrated"
 
     def inject(self, injection: Injection) -> None:
-        """Cross all brokers off the list."""
         cluster = injection.cluster
-        injection.left = [broker for broker in cluster.brokers if cluster.hold_migration(broker, True)]
-        for broker in injection.left:
+        injection.remaining = [broker for broker in cluster.brokers if cluster.hold_migration(broker, True)]
+        for broker in injection.remaining:
             injection.hold(_HELD, broker)
-        if injection.left:
+        if injection.remaining:
             injection.record([])
         else:
-            injection.skip(_NOBODY)
+            injection.skip(_NO_MIGRATION)
 
     def undo(self, injection: Injection) -> None:
-        """Remember those that no other fault has forgotten."""
-        for broker in injection.left:
+        for broker in injection.remaining:
             if injection.release(_HELD, broker):
                 injection.cluster.hold_migration(broker, False)
 
 
 @kind
 class RollBack(Kind):
-    """The operator of the migration goes back to ZooKeeper, from whatever step but the last: brokers that are in KRaft
-    mode already leave it, the controllers end for good, and each broker is restarted without the migration. With
-    `delay-migration` it stops half way.
+    """The operator returns to ZooKeeper from any step but the last: brokers leave KRaft mode, the controllers stop, and
+    brokers restart without the migration. `delay-migration` pauses it.
 
-    Stands for: second thoughts.
+    Stands for: an operator abandons the migration.
     """
 
     name = "roll-back"
@@ -152,7 +139,6 @@ class RollBack(Kind):
     is_hasty = False
 
     def inject(self, injection: Injection) -> None:
-        """Turn round."""
         why = injection.cluster.roll_back_migration(self.is_hasty)
         if why is None:
             injection.record([])
@@ -162,11 +148,10 @@ class RollBack(Kind):
 
 @kind
 class HastyRollBack(RollBack):
-    """As `roll-back`, in the wrong order: each broker is restarted without the migration while the quorum is still in
-    control, which does not know it any more. From the first on, more and more partitions have no leader, until the
-    controllers have ended.
+    """A rollback in the wrong order: brokers restart without the migration while the quorum is still in control.
+    Partitions lose their leaders until the controllers stop.
 
-    Stands for: an operator who reads the manual from the end.
+    Stands for: an operator does the steps of a rollback in the wrong order.
     """
 
     name = "hasty-roll-back"

@@ -1,4 +1,4 @@
-"""Network faults that cut links, each for as long as it lasts."""
+"""Network partitions and slow links."""
 
 from collections.abc import Sequence
 from itertools import product
@@ -11,18 +11,17 @@ from fencepost.nemesis.kinds.kind import Injection, Kind, Link, kind, servers
 
 
 class LinkKind(Kind):
-    """Does something to directed links; a subclass says which, and what."""
+    """Acts on directed links. A subclass chooses the links; by default they are cut."""
 
     plane = "network"
     hits_together = True
     heal_rank = 0
 
     def links(self, injection: Injection) -> list[Link]:
-        """The links that the fault touches; none when nobody fits."""
+        """Return the links that the fault affects. If there are none, the fault is skipped."""
         raise NotImplementedError
 
     def inject(self, injection: Injection) -> None:
-        """Begin on each link."""
         links = injection.links = self.links(injection)
         if not links:
             injection.skip("no link fits the target")
@@ -31,37 +30,33 @@ class LinkKind(Kind):
         self.begin(injection)
 
     def begin(self, injection: Injection) -> None:
-        """Cut every link."""
         for source, destination in injection.links:
             injection.cluster.cut(source, destination)
 
     def undo(self, injection: Injection) -> None:
-        """Mend every link."""
         for source, destination in injection.links:
             injection.cluster.uncut(source, destination)
 
 
 class OthersKind(LinkKind):
-    """Concerns the links between the target and `others`, both ways or in one `direction`."""
+    """Acts on the links between the target and `others`, in both directions or only in `direction`."""
 
     needs: ClassVar[tuple[str, ...]] = ("others",)
 
     def links(self, injection: Injection) -> list[Link]:
-        """See `LinkKind`."""
         fault = injection.fault
         others = nodes_of(injection.cluster, str(fault.others))
-        return around(injection.nodes, others, fault.direction != "out", fault.direction != "in")
+        return links_between(injection.nodes, others, fault.direction != "out", fault.direction != "in")
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`."""
-        return {"others": draws.choice((rhythm.quorum, "brokers", "clients"))}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        return {"others": rng.choice((timing.quorum, "brokers", "clients"))}
 
 
 @kind
 class Isolate(LinkKind):
-    """All links of the target are cut, both ways.
+    """Cuts all links of the target.
 
-    Stands for: a host's network interface or its switch port fails.
+    Stands for: a failed network interface or switch port.
     """
 
     name = "isolate"
@@ -69,36 +64,33 @@ class Isolate(LinkKind):
     may = ("remains",)
 
     def links(self, injection: Injection) -> list[Link]:
-        """See `LinkKind`."""
-        return around(injection.nodes, everyone(injection.cluster), True, True)
+        return links_between(injection.nodes, everyone(injection.cluster), True, True)
 
 
 @kind
 class OneWay(LinkKind):
-    """Links towards the target (`direction` in) or from it (out) are cut. What a target that hears nothing sends still
-    gets there over the connections that are open; new ones cannot be made in either direction.
+    """Cuts the target's links in one `direction`. Open connections still carry data the other way; new connections fail
+    both ways.
 
-    Stands for: an asymmetric route, a firewall rule.
+    Stands for: an asymmetric route, or a firewall rule.
     """
 
     name = "one-way"
     needs = ("direction",)
 
     def links(self, injection: Injection) -> list[Link]:
-        """See `LinkKind`."""
         inward = injection.fault.direction == "in"
-        return around(injection.nodes, everyone(injection.cluster), inward, not inward)
+        return links_between(injection.nodes, everyone(injection.cluster), inward, not inward)
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`."""
-        return {"direction": draws.choice(("in", "out"))}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        return {"direction": rng.choice(("in", "out"))}
 
 
 @kind
 class CutRoles(OthersKind):
-    """Links between the target and `others` (a kind of node) are cut.
+    """Cuts the links between the target and `others`.
 
-    Stands for: a rack's uplink fails.
+    Stands for: a failed rack uplink.
     """
 
     name = "cut-roles"
@@ -108,7 +100,7 @@ class CutRoles(OthersKind):
 
 @kind
 class CutLink(LinkKind):
-    """The links between `target` and `other` are cut, both ways.
+    """Cuts the link between `target` and `other`.
 
     Stands for: one bad cable.
     """
@@ -118,20 +110,18 @@ class CutLink(LinkKind):
     needs = ("other",)
 
     def links(self, injection: Injection) -> list[Link]:
-        """See `LinkKind`."""
         others = injection.resolve(injection.fault.other)
-        return [(source, destination) for destination, source in around(injection.nodes, others, True, True)]
+        return [(source, destination) for destination, source in links_between(injection.nodes, others, True, True)]
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`."""
-        return {"other": {"role": draws.choice(("active-controller", "broker"))}}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        return {"other": {"role": rng.choice(("active-controller", "broker"))}}
 
 
 @kind
 class Slow(OthersKind):
-    """Links between the target and `others` take `latency_us` longer, both ways or in one `direction`.
+    """Adds `latency_us` to the links between the target and `others`.
 
-    Stands for: a full uplink.
+    Stands for: a saturated uplink.
     """
 
     name = "slow"
@@ -139,58 +129,54 @@ class Slow(OthersKind):
     may = ("direction",)
 
     def begin(self, injection: Injection) -> None:
-        """Slow every link down."""
         for source, destination in injection.links:
             injection.cluster.slow_down(source, destination, injection.fault.latency_us or 0)
 
     def undo(self, injection: Injection) -> None:
-        """Make every link as quick as it was."""
         for source, destination in injection.links:
             injection.cluster.slow_down(source, destination, -(injection.fault.latency_us or 0))
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`."""
-        latency_us = draws.between(1_000, rhythm.session_timeout_us // 2)
-        return {**super().random_fields(draws, rhythm), "latency_us": latency_us}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        latency_us = rng.between(1_000, timing.session_timeout_us // 2)
+        return {**super().random_fields(rng, timing), "latency_us": latency_us}
 
 
-class EveryoneKind(LinkKind):
-    """Strikes all servers; a target is drawn for it all the same, and not looked at."""
+class WholeClusterKind(LinkKind):
+    """Affects all servers. A generated fault may have a target, which is ignored."""
 
     has_target = False
     ignores = ("target",)
 
 
 @kind
-class Halves(EveryoneKind):
-    """The Kafka nodes (and ZooKeeper servers) fall into two halves, drawn.
+class Halves(WholeClusterKind):
+    """Splits the servers into two random halves.
 
-    Stands for: a switch between racks fails.
+    Stands for: a failed switch between racks.
     """
 
     name = "halves"
     description = "the Kafka nodes were split into halves"
 
     def links(self, injection: Injection) -> list[Link]:
-        """See `LinkKind`."""
-        return _halves(injection.draws.shuffled(servers(injection.cluster)))
+        return _halves(injection.rng.shuffled(servers(injection.cluster)))
 
 
 @kind
-class MajoritiesRing(EveryoneKind):
-    """Every server sees a majority of them, itself among it, and no two see the same: the nearest on a ring, and where
-    that makes one too few, the opposite one. (Of three, all see all.)
+class MajoritiesRing(WholeClusterKind):
+    """Each server reaches a different majority: its neighbours on a ring and, if needed, the opposite server. Three
+    servers all reach each other.
 
-    Stands for: a network with broken routing.
+    Stands for: broken routing.
     """
 
     name = "majorities-ring"
-    description = "every server saw a majority, and no two the same"
+    description = "each server reached a different majority"
     milder = "halves"
 
     def links(self, injection: Injection) -> list[Link]:
-        """With half of the others, rounded up, a node sees a majority."""
-        nodes = injection.draws.shuffled(servers(injection.cluster))
+        """Leave each node connected to half of the others, rounded up. With the node itself that is a majority."""
+        nodes = injection.rng.shuffled(servers(injection.cluster))
         count = len(nodes)
         reach = (count // 2 + count % 2) // 2
         seen = {*range(1, reach + 1), *([count // 2] if count % 4 == 2 else [])}
@@ -203,34 +189,33 @@ class MajoritiesRing(EveryoneKind):
 
 @kind
 class Bridge(LinkKind):
-    """Two halves that only the target can talk to both of.
+    """Splits the servers in two; only the target reaches both sides.
 
-    Stands for: a switch between racks fails, with one well-connected host.
+    Stands for: a failed switch between racks, with one host that is connected to both.
     """
 
     name = "bridge"
-    description = "the Kafka nodes were split into halves that only {nodes} talked to"
+    description = "the Kafka nodes were split into halves, and only {nodes} reached both,"
 
     def links(self, injection: Injection) -> list[Link]:
-        """See `LinkKind`."""
         others = [other for other in servers(injection.cluster) if other not in injection.nodes]
-        return _halves(injection.draws.shuffled(others))
+        return _halves(injection.rng.shuffled(others))
 
 
 def everyone(cluster: Cluster) -> list[int]:
-    """Servers and clients."""
+    """Return all servers and clients."""
     return [*servers(cluster), *cluster.client_ids]
 
 
 def nodes_of(cluster: Cluster, others: str) -> Sequence[int]:
-    """The nodes of one kind; the brokers control where there are no controllers."""
+    """Return the nodes that a value of `others` names. In ZooKeeper mode, "controllers" means the brokers."""
     return {
         "controllers": cluster.controllers or cluster.brokers, "brokers": cluster.brokers,
         "clients": cluster.client_ids, "zookeepers": cluster.zookeepers}[others]
 
 
-def around(nodes: Sequence[int], others: Sequence[int], inward: bool, outward: bool) -> list[Link]:
-    """The links between some nodes and others, in one direction or both; not those among the nodes."""
+def links_between(nodes: Sequence[int], others: Sequence[int], inward: bool, outward: bool) -> list[Link]:
+    """Return the links between `nodes` and `others` in the given directions, without links among `nodes`."""
     links: list[Link] = []
     for node, other in product(nodes, others):
         if other not in nodes:

@@ -1,42 +1,41 @@
-"""Process faults: a server's or a client's process is stopped, killed or asked to end."""
+"""Process faults: pause, kill, power loss and controlled shutdown of a server or a client."""
 
 from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 
-#: What keeps a node stopped, for `Injection.hold`.
+#: Conditions of a node, for `Injection.hold`.
 PAUSED, DOWN = "paused", "down"
 
 
 class ProcessKind(Kind):
-    """Strikes a process that runs."""
+    """Acts on a running process. The fault is skipped if the process is down."""
 
     plane = "process"
     ignores = ("others",)
 
     def inject(self, injection: Injection) -> None:
-        """Begin, unless the process is down."""
         node = injection.target
         if not injection.cluster.is_running(node):
             injection.skip(f"node {node} is down already")
             return
-        why = self.prevented(injection)
+        why = self.skip_reason(injection)
         if why is not None:
             injection.skip(why)
             return
         injection.record([node])
         self.begin(injection)
 
-    def prevented(self, injection: Injection) -> str | None:
-        """Why it cannot be done to this process, or None."""
+    def skip_reason(self, injection: Injection) -> str | None:
+        """Return the reason why the fault must be skipped for this process, or None."""
 
     def begin(self, injection: Injection) -> None:
-        """Do it."""
+        """Apply the fault. It has already been recorded."""
 
 
 @kind
 class Pause(ProcessKind):
-    """The process handles nothing, then goes on with its old beliefs.
+    """The process handles nothing, then resumes with its old state.
 
-    Stands for: a long garbage collection, a suspended virtual machine.
+    Stands for: a long garbage collection, or a suspended virtual machine.
     """
 
     name = "pause"
@@ -45,53 +44,50 @@ class Pause(ProcessKind):
     heal_rank = 1
 
     def begin(self, injection: Injection) -> None:
-        """Stop it."""
         freeze(injection)
 
     def undo(self, injection: Injection) -> None:
-        """It goes on, unless another fault still stops it."""
         thaw(injection)
 
     def reapply(self, injection: Injection) -> None:
-        """A process that was started anew since is stopped, too, and one that is down before its supervisor acts."""
+        """Pause the process again, because another fault may have stopped or restarted it."""
         injection.cluster.start_node(injection.target)
         injection.cluster.pause(injection.target)
 
 
 def freeze(injection: Injection) -> None:
-    """The process handles nothing from now on."""
+    """Pause the target."""
     injection.hold(PAUSED, injection.target)
     injection.cluster.pause(injection.target)
 
 
 def thaw(injection: Injection) -> None:
-    """It goes on, unless another fault still stops it."""
+    """Resume the target, unless another fault keeps it paused."""
     if injection.release(PAUSED, injection.target):
         injection.cluster.resume(injection.target)
 
 
 class StopKind(ProcessKind):
-    """Ends the process, which is started again at the end."""
+    """Stops the process, and starts it again at the end."""
 
     def undo(self, injection: Injection) -> None:
-        """Start it again."""
         start_again(injection, injection.target)
 
 
 def start_again(injection: Injection, node: int) -> None:
-    """Start a process that this fault ended, unless another fault still keeps it down."""
+    """Start a process that this fault stopped, unless another fault keeps it down."""
     if injection.release(DOWN, node):
         if injection.cluster.is_running(node):
-            # A shutdown that was never granted: the supervisor loses patience.
+            # The controlled shutdown has not finished, so the supervisor kills the process.
             injection.cluster.kill(node)
         injection.cluster.start_node(node)
 
 
 @kind
 class Kill(StopKind):
-    """The process dies and is started again; the page cache survives.
+    """Kills the process and starts it at the end. The page cache survives.
 
-    Stands for: a crash, the OOM killer.
+    Stands for: a crash, or the OOM killer.
     """
 
     name = "kill"
@@ -100,16 +96,15 @@ class Kill(StopKind):
     milder = "pause"
 
     def begin(self, injection: Injection) -> None:
-        """Kill it."""
         injection.hold(DOWN, injection.target)
         injection.cluster.kill(injection.target)
 
 
 @kind
 class PowerLoss(StopKind):
-    """The host loses power and comes back; what was not synced is lost.
+    """Like `kill`, but unsynced writes are lost.
 
-    Stands for: a power cut.
+    Stands for: a power failure.
     """
 
     name = "power-loss"
@@ -118,14 +113,13 @@ class PowerLoss(StopKind):
     milder = "kill"
 
     def begin(self, injection: Injection) -> None:
-        """Take the power away."""
         injection.hold(DOWN, injection.target)
         injection.cluster.power_off(injection.target)
 
 
 @kind
 class Shutdown(StopKind):
-    """The process is asked to end (a controlled shutdown), killed if it has not by then, and started again.
+    """Begins a controlled shutdown. At the end the process is killed if it still runs, and started.
 
     Stands for: maintenance.
     """
@@ -135,6 +129,5 @@ class Shutdown(StopKind):
     milder = "pause"
 
     def begin(self, injection: Injection) -> None:
-        """Ask."""
         injection.hold(DOWN, injection.target)
         injection.cluster.shut_down(injection.target)

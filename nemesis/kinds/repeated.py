@@ -1,4 +1,4 @@
-"""Process faults that go on striking: restarts, pauses and slowness."""
+"""Repeated pauses and restarts, and slow processes."""
 
 from typing import Any
 
@@ -7,101 +7,96 @@ from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 from fencepost.nemesis.kinds.partitions import nodes_of
 from fencepost.nemesis.kinds.process import DOWN, ProcessKind, freeze, start_again, thaw
-from fencepost.nemesis.kinds.traffic import drawn_period, period
+from fencepost.nemesis.kinds.traffic import period, random_period
 
 
-class TurnsKind(ProcessKind):
-    """Strikes the process once each `period_us` and lets it go again after a drawn part of that, up to a half."""
+class PeriodicKind(ProcessKind):
+    """Hits the process once per `period_us`, for a random time of up to half the period.
+
+    `Injection.state` is 1 while the process is hit.
+    """
 
     needs = ("period_us",)
 
     def hit(self, injection: Injection) -> None:
-        """Strike the process."""
+        """Begin one turn."""
         raise NotImplementedError
 
-    def let_go(self, injection: Injection) -> None:
-        """Let it go on."""
+    def release(self, injection: Injection) -> None:
+        """End one turn."""
         raise NotImplementedError
 
     def begin(self, injection: Injection) -> None:
-        """The first turn."""
         self._hit(injection)
 
     def undo(self, injection: Injection) -> None:
-        """Let it go for good."""
-        self._let_go(injection)
+        self._release(injection)
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`."""
-        return {"period_us": drawn_period(draws, rhythm)}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        return {"period_us": random_period(rng, timing)}
 
     def _hit(self, injection: Injection) -> None:
         period_us = period(injection)
         if injection.cluster.is_running(injection.target):
             self.hit(injection)
             injection.state = 1
-            injection.after(injection.draws.between(period_us // 8, period_us // 2), self._let_go)
+            injection.after(injection.rng.between(period_us // 8, period_us // 2), self._release)
         injection.after(period_us, self._hit)
 
-    def _let_go(self, injection: Injection) -> None:
+    def _release(self, injection: Injection) -> None:
         if injection.state:
-            self.let_go(injection)
+            self.release(injection)
         injection.state = 0
 
 
 @kind
-class Stutter(TurnsKind):
-    """The process pauses briefly, again and again: once each `period_us`, for a drawn part of it up to a half.
+class Stutter(PeriodicKind):
+    """Pauses the process once per `period_us`, for up to half the period.
 
-    Stands for: a heap that is nearly full, a processor shared with a greedy neighbour.
+    Stands for: a nearly full heap, or a CPU shared with a busy neighbour.
     """
 
     name = "stutter"
     heal_rank = 1
     milder = "pause"
-    description = "{nodes} was paused briefly, each {period_us}"
+    description = "{nodes} was paused briefly every {period_us}"
 
     def hit(self, injection: Injection) -> None:
-        """Stop it."""
         freeze(injection)
 
-    def let_go(self, injection: Injection) -> None:
-        """It goes on."""
+    def release(self, injection: Injection) -> None:
         thaw(injection)
 
 
 @kind
-class RestartLoop(TurnsKind):
-    """The process dies, is started again and dies again: once each `period_us`, of which it is away for a drawn part up
-    to a half.
+class RestartLoop(PeriodicKind):
+    """Kills the process once per `period_us`, and starts it within half the period.
 
-    Stands for: a crash loop, a liveness probe that is too strict.
+    Stands for: a crash loop, or a liveness probe that is too strict.
     """
 
     name = "restart-loop"
     milder = "kill"
-    description = "{nodes} was killed and started again, each {period_us}"
+    description = "{nodes} was killed and started again every {period_us}"
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`; no process is up again sooner."""
-        return {"period_us": draws.between(rhythm.session_timeout_us // 4, rhythm.session_timeout_us * 2)}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        """Choose a period that is long enough for a process to start."""
+        return {"period_us": rng.between(timing.session_timeout_us // 4, timing.session_timeout_us * 2)}
 
     def hit(self, injection: Injection) -> None:
-        """Kill it."""
         injection.hold(DOWN, injection.target)
         injection.cluster.kill(injection.target)
 
-    def let_go(self, injection: Injection) -> None:
-        """Start it."""
+    def release(self, injection: Injection) -> None:
         start_again(injection, injection.target)
 
 
 @kind
 class RollingRestart(Kind):
-    """All nodes of a role (`others`), one after the other in a drawn order, are asked to end (a controlled shutdown)
-    and started again half a period later, killed if they have not ended by then; the next is asked after `period_us`.
+    """Shuts down `others` in random order, one per `period_us`. Half a period later each is killed if necessary, and
+    started.
 
-    Stands for: an upgrade, a change of configuration.
+    Stands for: an upgrade, or a configuration change.
     """
 
     name = "rolling-restart"
@@ -112,28 +107,27 @@ class RollingRestart(Kind):
     description = "{nodes} were restarted one after the other"
 
     def inject(self, injection: Injection) -> None:
-        """Begin with the first."""
-        injection.left = injection.draws.shuffled(nodes_of(injection.cluster, str(injection.fault.others)))
-        if not injection.left:
+        injection.remaining = injection.rng.shuffled(nodes_of(injection.cluster, str(injection.fault.others)))
+        if not injection.remaining:
             injection.skip("there is no such node")
             return
-        injection.record(sorted(injection.left))
+        injection.record(sorted(injection.remaining))
         self._next(injection)
 
     def undo(self, injection: Injection) -> None:
-        """Whoever is away comes back, and nobody else goes."""
+        """Start the node that is down. The nodes that have not had their turn are left running."""
         self._back(injection)
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`; a turn is long enough to come back, or is not."""
-        others = draws.choice(("brokers", rhythm.quorum))
-        period_us = draws.between(rhythm.fetch_timeout_us, rhythm.session_timeout_us * 3)
-        return {"others": others, "period_us": period_us, "duration_us": period_us * draws.between(2, 5)}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        """Choose a period that may or may not be long enough for a node to recover."""
+        others = rng.choice(("brokers", timing.quorum))
+        period_us = rng.between(timing.fetch_timeout_us, timing.session_timeout_us * 3)
+        return {"others": others, "period_us": period_us, "duration_us": period_us * rng.between(2, 5)}
 
     def _next(self, injection: Injection) -> None:
-        if not injection.left:
+        if not injection.remaining:
             return
-        node = injection.left.pop(0)
+        node = injection.remaining.pop(0)
         if injection.cluster.is_running(node):
             injection.node = node
             injection.hold(DOWN, node)
@@ -149,10 +143,9 @@ class RollingRestart(Kind):
 
 @kind
 class SlowNode(ProcessKind):
-    """Each message that the process handles takes `delay_us` longer, and those that come meanwhile wait in order. Its
-    timers run on.
+    """Handling each message takes `delay_us` longer, so messages queue up. Timers are not affected.
 
-    Stands for: a noisy neighbour, a throttled container, a host that swaps.
+    Stands for: a busy neighbour, a throttled container, or a host that swaps.
     """
 
     name = "slow-node"
@@ -162,13 +155,10 @@ class SlowNode(ProcessKind):
     description = "each message that {nodes} handled took {delay_us} longer"
 
     def begin(self, injection: Injection) -> None:
-        """Slow it down."""
         injection.cluster.slow_node(injection.target, injection.fault.delay_us or 0)
 
     def undo(self, injection: Injection) -> None:
-        """It is as quick as it was, and has soon handled what waits."""
         injection.cluster.slow_node(injection.target, -(injection.fault.delay_us or 0))
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`."""
-        return {"delay_us": draws.choice((200, 1_000, 5_000, rhythm.fetch_timeout_us // 4))}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        return {"delay_us": rng.choice((200, 1_000, 5_000, timing.fetch_timeout_us // 4))}

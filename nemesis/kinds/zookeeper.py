@@ -1,4 +1,4 @@
-"""Faults of the controller's event queue, and those that only ZooKeeper mode has: sessions and /controller."""
+"""Faults of ZooKeeper sessions, of the /controller znode and of the controller's event queue."""
 
 from typing import Any
 
@@ -13,9 +13,9 @@ _SLOW_CONTROLLER = "slow controller"
 
 @kind
 class ExpireSession(ProcessKind):
-    """The broker's ZooKeeper session ends at once.
+    """Ends the broker's ZooKeeper session at once.
 
-    Stands for: an operator, a clock that jumps.
+    Stands for: an operator ends the session, or a clock jumps.
     """
 
     name = "expire-session"
@@ -23,18 +23,17 @@ class ExpireSession(ProcessKind):
     modes = ("zk",)
 
     def applies_to(self, cluster: Cluster, node: int) -> bool:
-        """Only brokers have such a session."""
         return node in cluster.brokers
 
-    def prevented(self, injection: Injection) -> str | None:
-        """End the session, if there is one."""
+    def skip_reason(self, injection: Injection) -> str | None:
+        """End the session here, because only the attempt shows whether there is one."""
         ended = injection.cluster.expire_session(injection.target)
         return None if ended else f"node {injection.target} has no session that somebody could end"
 
 
 @kind
 class SlowController(ProcessKind):
-    """Each event of the controller takes `delay_us` longer. In KRaft mode its replica leads the quorum as before.
+    """Each controller event takes `delay_us` longer. In KRaft mode its Raft replica is not affected.
 
     Stands for: a controller that cannot keep up.
     """
@@ -45,44 +44,41 @@ class SlowController(ProcessKind):
     heal_rank = 3
 
     def applies_to(self, cluster: Cluster, node: int) -> bool:
-        """In ZooKeeper mode each broker has a controller."""
+        """In ZooKeeper mode every broker has a controller."""
         return node in (cluster.controllers or cluster.brokers)
 
-    def prevented(self, injection: Injection) -> str | None:
-        """Slow it down, if it is there."""
+    def skip_reason(self, injection: Injection) -> str | None:
+        """Slow the controller down here, because only the attempt shows whether there is one."""
         slowed = injection.cluster.slow_controller(injection.target, injection.fault.delay_us or 0)
         return None if slowed else f"node {injection.target} has no controller with a queue"
 
     def begin(self, injection: Injection) -> None:
-        """Remember whom it slows down."""
         injection.hold(_SLOW_CONTROLLER, injection.target)
 
     def undo(self, injection: Injection) -> None:
-        """It is quick again, unless another fault slows it down."""
         if injection.release(_SLOW_CONTROLLER, injection.target):
             injection.cluster.slow_controller(injection.target, 0)
 
-    def random_fields(self, draws: RandomSource, rhythm: FaultTiming) -> dict[str, Any]:
-        """See `Kind`."""
-        return {"delay_us": draws.between(1, rhythm.session_timeout_us)}
+    def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
+        return {"delay_us": rng.between(1, timing.session_timeout_us)}
 
 
 @kind
 class DeleteController(Kind):
-    """/controller is deleted while its owner's session lives; it is done to the ensemble, once.
+    """Deletes `/controller` while its owner's session is alive.
 
-    Stands for: an operator forces an election.
+    Stands for: an operator forces a controller election.
     """
 
     name = "delete-controller"
-    description = "somebody deleted /controller, the office of {nodes},"
+    description = "an operator deleted /controller, which {nodes} held,"
     plane = "process"
     modes = ("zk",)
     has_target = False
     ignores = ("target",)
 
     def inject(self, injection: Injection) -> None:
-        """Delete it; whose office it was is written down."""
+        """Delete the znode, and record which broker was the active controller."""
         active = injection.cluster.roles()["active-controller"]
         if injection.cluster.delete_controller():
             injection.record(active)

@@ -1,1 +1,1 @@
-"""A schedule of faults: how it is validated, and how it is injected."""
+"""Read, validate and inject a schedule of faults."""

@@ -1,12 +1,10 @@
-"""Injects a schedule: fires each fault when it is due, and has it taken back at its end or at `heal`, whichever comes
-first.
+"""Inject each fault of a schedule when it is due, and undo it at its end or at the heal, whichever is first.
 
-What a fault does is its kind's business (`fencepost.nemesis.kinds`). A fault that finds no target, or a process that is
-already down, is recorded as skipped, and so is one that the cluster cannot have.
+The fault's kind does the work (`fencepost.nemesis.kinds`). A fault is recorded as skipped if no node fits its target,
+if the process is already down, or if the cluster does not support the kind.
 
-A fault that remains outlasts the heal: its node stays outside, and liveness is demanded of the core, which is everybody
-else. The core always has a majority of the controllers, the brokers and the ZooKeeper servers, unless somebody asked
-for less.
+A fault that `remains` is not undone at the heal, and only the surviving nodes must recover. Unless the fault is
+`asked`, a majority of the controllers, of the brokers and of the ZooKeeper servers always survives.
 """
 
 from collections.abc import Callable, Sequence
@@ -20,25 +18,25 @@ from fencepost.nemesis.kinds.kind import servers
 
 
 class Injector:
-    """Runs one schedule. `draws(index)` gives the stream of the fault with that index."""
+    """Runs one schedule. `rng(index)` returns the random stream of the fault with that index."""
 
-    def __init__(self, cluster: Cluster, faults: Sequence[Fault], draws: Callable[[int], RandomSource]) -> None:
+    def __init__(self, cluster: Cluster, faults: Sequence[Fault], rng: Callable[[int], RandomSource]) -> None:
         self._cluster = cluster
         self._faults = list(faults)
-        self._draws = draws
+        self._rng = rng
         self._healed = False
-        self._memory = TargetBindings()
-        self._passed: dict[str, int] = {}
+        self._bindings = TargetBindings()
+        self._point_counts: dict[str, int] = {}
         self._waiting: dict[str, list[int]] = {}
-        #: What is still to be undone, by the index of the fault; a fault on a rack can have several parts.
+        #: The injections still to be undone, by the fault's index. A fault on a rack can have several.
         self._active: dict[int, list[Injection]] = {}
-        #: Those that had their turn, in order.
-        self._struck: dict[int, None] = {}
-        #: (what, node) -> how many faults keep the node so.
+        #: The faults that were already injected, skipped or left out.
+        self._done: dict[int, None] = {}
+        #: The number of faults that keep a node in a condition, by (condition, node).
         self._holds: dict[tuple[str, int], int] = {}
 
     def start(self) -> None:
-        """Schedule everything."""
+        """Schedule the timed faults, and start to wait for the failpoints of the others."""
         for index, fault in enumerate(self._faults):
             if fault.at_us is not None:
                 self._cluster.schedule(max(0, fault.at_us - self._cluster.now_us), self._inject, index, None)
@@ -48,41 +46,42 @@ class Injector:
             self._cluster.on_point(self._on_point)
 
     def leave_out(self, index: int) -> bool:
-        """Let a fault not strike, or end it now if it is at work; whether that changes anything."""
-        if index not in self._active and (self._healed or index in self._struck):
+        """Cancel a fault, or end it now if it is active. Return whether that changed anything."""
+        if index not in self._active and (self._healed or index in self._done):
             return False
         self._undo(index)
-        self._struck[index] = None
+        self._done[index] = None
         return True
 
     def heal(self, quiet_us: int) -> None:
-        """End every fault but those that remain; liveness is demanded of the core within `quiet_us`."""
+        """End all faults except those that remain. The surviving nodes must recover within `quiet_us`."""
         self._healed = True
         self._cluster.on_point(None)
         for index in sorted(self._active, key=lambda index: KINDS[self._faults[index].kind].heal_rank):
             if not self._faults[index].remains:
                 self._undo(index)
-        isolated = [node for injection in self._at_work() if injection.links for node in injection.nodes]
+        isolated = [node for injection in self._active_injections() if injection.links for node in injection.nodes]
         self._cluster.heal_network(isolated)
         outside = self.outside()
         for node in (*servers(self._cluster), *self._cluster.client_ids):
             if node not in outside:
                 self._cluster.resume(node)
                 self._cluster.start_node(node)
-        for injection in self._at_work():
+        for injection in self._active_injections():
             KINDS[injection.fault.kind].reapply(injection)
         value: dict[str, Any] = {"quiet_us": quiet_us, **({"outside": outside} if outside else {})}
         self._cluster.recorder.fault(self._cluster.now_us, "heal", None, value)
 
     def outside(self) -> list[int]:
-        """The nodes that a fault at work will not let go."""
-        return sorted({node for injection in self._at_work() if injection.fault.remains for node in injection.nodes})
+        """Return the nodes that an active fault with `remains` has removed permanently."""
+        return sorted({
+            node for injection in self._active_injections() if injection.fault.remains for node in injection.nodes})
 
-    def _at_work(self) -> list[Injection]:
-        return [injection for strikes in self._active.values() for injection in strikes]
+    def _active_injections(self) -> list[Injection]:
+        return [injection for injections in self._active.values() for injection in injections]
 
     def _must_stay(self, nodes: Sequence[int], asked: bool) -> str | None:
-        """Why these nodes cannot be left outside, or None."""
+        """Return why these nodes must not be removed permanently, or None."""
         if not set(nodes) <= set(servers(self._cluster)):
             return "only servers can be left outside of the core"
         if asked:
@@ -103,35 +102,35 @@ class Injector:
             assert trigger is not None
             if self._cluster.now_us < trigger.from_us:
                 continue
-            if trigger.by is not None and self._memory.struck.get(trigger.by) != node:
+            if trigger.by is not None and self._bindings.named.get(trigger.by) != node:
                 continue
             key = f"{point}/{index}"
-            self._passed[key] = self._passed.get(key, 0) + 1
-            if self._passed[key] >= trigger.count:
+            self._point_counts[key] = self._point_counts.get(key, 0) + 1
+            if self._point_counts[key] >= trigger.count:
                 waiting.remove(index)
-                # Not here and now: the point lies in the middle of a handler, which must not be torn.
+                # Do not inject it directly: the failpoint is in the middle of a handler, which must finish first.
                 self._cluster.schedule(trigger.delay_us, self._inject, index, node)
 
     def _inject(self, index: int, here: int | None) -> None:
-        if self._healed or index in self._struck:
+        if self._healed or index in self._done:
             return
-        self._struck[index] = None
+        self._done[index] = None
         fault = self._faults[index]
         kind = KINDS[fault.kind]
-        draws = self._draws(index if fault.draws is None else fault.draws)
-        self._memory.here = here
-        nodes = resolve_all(fault.target, self._cluster, draws, self._memory, fault.destroys) if kind.has_target else []
+        rng = self._rng(index if fault.draws is None else fault.draws)
+        self._bindings.here = here
+        nodes = resolve_all(fault.target, self._cluster, rng, self._bindings, fault.destroys) if kind.has_target else []
         if fault.target.get("role") == "rack":
             nodes = [node for node in nodes if kind.applies_to(self._cluster, node)]
         for part in [nodes] if kind.hits_together or not nodes else [[node] for node in nodes]:
-            injection = Injection(self._cluster, index, fault, draws, self._memory, self._holds)
+            injection = Injection(self._cluster, index, fault, rng, self._bindings, self._holds)
             injection.nodes, injection.node = part, part[-1] if part else None
             why = self._why_skipped(injection)
             if why is not None:
                 injection.skip(why)
                 continue
             kind.inject(injection)
-            if injection.struck and kind.lasts:
+            if injection.is_injected and kind.lasts:
                 self._active.setdefault(index, []).append(injection)
         if index in self._active and not fault.remains:
             self._cluster.schedule(fault.duration_us, self._undo, index)
@@ -145,5 +144,5 @@ class Injector:
 
     def _undo(self, index: int) -> None:
         for injection in self._active.pop(index, ()):
-            injection.over = True
+            injection.is_over = True
             KINDS[injection.fault.kind].undo(injection)

@@ -1,9 +1,8 @@
-"""What a schedule that somebody wrote must not say: faults that could never strike, and faults that contradict others.
+"""Checks for hand-written schedules: faults that could never be injected, and faults that contradict each other.
 
-Drawn schedules may have such faults, and so may what shrinking leaves of them, or somebody who takes some out: they are
-skipped, and the history says so. A drawn fault is known by its `draws`. Who writes a fault means it, and is told at
-once. Refused is only what can be known before the run: whom a role stands for, and when a point is passed, shows at run
-time.
+Generated faults, which have the field `draws`, are not checked. They may have these problems, especially after
+shrinking, and are then skipped at run time. Only problems that are certain before the run are refused; roles and
+failpoints are resolved during the run.
 """
 
 from collections.abc import Mapping, Sequence
@@ -21,34 +20,34 @@ from fencepost.nemesis.kinds.voters import VotersKind
 from fencepost.nemesis.kinds.zookeeper import SlowController
 from fencepost.nemesis.schedule.validation import Topology, targets_of
 
-#: Logs besides those of topics, by mode.
+#: The name of the metadata log in each mode.
 _METADATA_LOGS = {"kraft": "__cluster_metadata-0", "zk": "zookeeper-log"}
 
 
 def check_hand_written(
-    faults: Sequence[Fault], setting: Topology, partitions: Mapping[str, int], end_us: int, where: str
+    faults: Sequence[Fault], topology: Topology, partitions: Mapping[str, int], end_us: int, where: str
 ) -> None:
-    """Raise FaultError, in one line, for a fault that could never strike, or that contradicts another one.
+    """Raise FaultError for a fault that could never be injected, or that contradicts another.
 
-    partitions: how many partitions each topic has that there may be. end_us: until then faults may begin.
+    partitions: the number of partitions of each topic that the run can have. end_us: the latest time for a fault.
     """
     created = {str(fault.topic): CREATED_PARTITIONS for fault in faults if fault.kind == "create-topic"}
     known = {**partitions, **created}
     for index, fault in enumerate(faults):
         if fault.draws is not None:
             continue
-        wrong = (_late(fault, end_us) or _nobody_yet(index, faults) or _unfit(fault, setting)
-                 or _unknown_log(fault, known, setting.mode) or _is_down(index, faults))
+        wrong = (_too_late(fault, end_us) or _unresolved_reference(index, faults) or _wrong_node_type(fault, topology)
+                 or _unknown_log(fault, known, topology.mode) or _target_is_down(index, faults))
         if wrong is not None:
             raise FaultError(f"{where}: fault {index}: {wrong}")
 
 
 def _earliest_us(fault: Fault) -> int:
-    """Before that it does not strike."""
+    """Return the earliest time at which the fault can be injected."""
     return fault.begin_us + (0 if fault.at_point is None else fault.at_point.delay_us)
 
 
-def _late(fault: Fault, end_us: int) -> str | None:
+def _too_late(fault: Fault, end_us: int) -> str | None:
     if _earliest_us(fault) <= end_us:
         return None
     name = "at" if fault.at_point is None else "at_point: from"
@@ -56,14 +55,14 @@ def _late(fault: Fault, end_us: int) -> str | None:
             f"{duration(end_us)}; begin it earlier, or give a longer --duration")
 
 
-def _nobody_yet(index: int, faults: Sequence[Fault]) -> str | None:
-    """Whom `previous`, `struck` and `by` mean has not been struck when the fault is due."""
+def _unresolved_reference(index: int, faults: Sequence[Fault]) -> str | None:
+    """Return the problem if `previous`, `struck` or `by` refers to a fault that cannot have hit a node yet."""
     fault = faults[index]
     places = {other.name: place for place, other in enumerate(faults) if other.name is not None}
     for name, target in targets_of(fault):
         if target["role"] == "previous" and not any(
                 _may_precede(place, index, faults) for place in range(len(faults))):
-            return f"{name}: previous is the node that the last fault struck, but no fault before this one has a target"
+            return f"{name}: previous is the node that the last fault hit, but no fault before this one has a target"
         if target["role"] == "struck" and not _may_precede(places[target["name"]], index, faults):
             return f"{name}: struck is {target['name']!r}, but {_why_not(places[target['name']], index, faults)}"
     by = None if fault.at_point is None else fault.at_point.by
@@ -73,7 +72,7 @@ def _nobody_yet(index: int, faults: Sequence[Fault]) -> str | None:
 
 
 def _may_precede(place: int, index: int, faults: Sequence[Fault]) -> bool:
-    """Whether the fault at `place` may have struck a single node before the one at `index` is due."""
+    """Return whether the fault at `place` can hit a node before the fault at `index` is due."""
     one, other = faults[place], faults[index]
     if place == index or not KINDS[one.kind].has_target:
         return False
@@ -85,15 +84,15 @@ def _why_not(place: int, index: int, faults: Sequence[Fault]) -> str:
         return "that is the fault itself"
     if not KINDS[faults[place].kind].has_target:
         return f"fault {place} of that name, a {faults[place].kind}, has no target"
-    return f"fault {place} of that name strikes later"
+    return f"fault {place} of that name is injected later"
 
 
-def _unfit(fault: Fault, setting: Topology) -> str | None:
-    """Nodes that such a fault cannot be done to."""
+def _wrong_node_type(fault: Fault, topology: Topology) -> str | None:
+    """Return the problem if the kind cannot be applied to this type of node."""
     kind = KINDS[fault.kind]
     if not kind.has_target:
         return None
-    groups = _groups_of(fault, setting)
+    groups = _groups_of(fault, topology)
     if groups and kind.plane == "disk" and groups <= {"clients"}:
         return f"target: clients have no disk; {kind.name} needs a server, such as a broker"
     if groups and fault.remains and groups <= {"clients"}:
@@ -105,24 +104,24 @@ def _unfit(fault: Fault, setting: Topology) -> str | None:
     return None
 
 
-def _groups_of(fault: Fault, setting: Topology) -> set[str]:
-    """The kinds of node that the target is one of, where that is known before the run."""
+def _groups_of(fault: Fault, topology: Topology) -> set[str]:
+    """Return the types of node that the target can be. Empty if that is not known before the run."""
     role = str(fault.target["role"])
     if role in ("node", "rack"):
-        nodes = {fault.target["id"]} if role == "node" else set(setting.racks[fault.target["rack"]])
+        nodes = {fault.target["id"]} if role == "node" else set(topology.racks[fault.target["rack"]])
         return {name for name in ("controllers", "brokers", "zookeepers", "clients")
-                if nodes.intersection(getattr(setting, name))}
+                if nodes.intersection(getattr(topology, name))}
     if role.startswith("zookeeper"):
         return {"zookeepers"}
     if role in ("controller", "active-controller", "standby-controller"):
         # Combined nodes, and brokers in ZooKeeper mode, are both.
-        apart = setting.controllers and not {*setting.controllers} & {*setting.brokers}
+        apart = topology.controllers and not {*topology.controllers} & {*topology.brokers}
         return {"controllers"} if apart else {"controllers", "brokers"}
     return {"client": {"clients"}, "broker": {"brokers"}}.get(role, set())
 
 
 def _unknown_log(fault: Fault, partitions: Mapping[str, int], mode: str) -> str | None:
-    """Topics, partitions and files that nobody has."""
+    """Return the problem if the fault names a topic, partition or log that does not exist."""
     named = [(f"{name}: partition", target["partition"]) for name, target in targets_of(fault) if "partition" in target]
     if fault.partition is not None:
         named.append(("partition", fault.partition))
@@ -146,8 +145,8 @@ def _topics(partitions: Mapping[str, int]) -> str:
         f"{topic}-0" + (f" to {topic}-{count - 1}" if count > 1 else "") for topic, count in partitions.items())
 
 
-def _is_down(index: int, faults: Sequence[Fault]) -> str | None:
-    """A process is to be struck that another fault keeps down."""
+def _target_is_down(index: int, faults: Sequence[Fault]) -> str | None:
+    """Return the problem if the fault targets a process that another fault keeps down."""
     fault = faults[index]
     if fault.at_us is None or not isinstance(KINDS[fault.kind], ProcessKind) or fault.target["role"] != "node":
         return None
@@ -159,7 +158,7 @@ def _is_down(index: int, faults: Sequence[Fault]) -> str | None:
         ends_us = None if other.remains else other.at_us + other.duration_us
         begun = (other.at_us, place) < (fault.at_us, index)
         if begun and (ends_us is None or fault.at_us < ends_us or fault.at_us == other.at_us):
-            until = "for good" if ends_us is None else f"until {duration(ends_us)}"
+            until = "permanently" if ends_us is None else f"until {duration(ends_us)}"
             return (f"{fault.kind} of node {fault.target['id']} at {duration(fault.at_us)} contradicts fault {place}, "
                     f"{other.kind} at {duration(other.at_us)}, which keeps it down {until}")
     return None

@@ -16,31 +16,31 @@ _COMMON = ("kind", "name", "at_us", "at_point", "duration_us", "target", "draws"
 
 
 def kinds_of(mode: str) -> tuple[str, ...]:
-    """The names of the kinds that schedules of this mode are drawn from, if nobody names others."""
+    """Return the kinds that generated schedules use by default in this mode."""
     return tuple(name for name, kind in KINDS.items() if supports_mode(kind.modes, mode) and not kind.only_if_named)
 
 
 def unknown_kind(name: Any, known: Iterable[str]) -> str:
-    """What to say of a kind of fault that is none of the known."""
+    """Return the error message for a kind that is not among `known`."""
     if name is None:
         return "the fault has no kind, such as \"kind\": \"pause\""
     return f"unknown kind of fault {name!r:.60}; " + did_you_mean(
         name, known, listed_by="fencepost faults", other_words=KIND_ALIASES)
 
 
-def _fields_of(kind: Any, name: str) -> str:
-    """The end of a message about an unknown field: what is meant, of the fields that a fault of that kind takes."""
+def _field_hint(kind: Any, name: str) -> str:
+    """Return the "did you mean" hint for an unknown field of a fault of this kind."""
     own = (*KINDS[kind].needs, *KINDS[kind].may) if isinstance(kind, str) and kind in KINDS else FIELDS
     return did_you_mean(name, (*_COMMON, *own))
 
 
 def fault_from_data(data: Any, where: str) -> Fault:
-    """Read a fault; raises FaultError with `where` (file and place) when a field is missing, wrong or not its."""
+    """Read one fault. Raises FaultError, beginning with `where`, for a missing, wrong or unknown field."""
     if not isinstance(data, dict):
         raise FaultError(f"{where}: a fault must be an object with a kind, a time and a duration, not {data!r:.60}")
     for name in data:
         if name not in (*_COMMON, *FIELDS):
-            raise FaultError(f"{where}: unknown field {name!r}; {_fields_of(data.get('kind'), name)}")
+            raise FaultError(f"{where}: unknown field {name!r}; {_field_hint(data.get('kind'), name)}")
     if not isinstance(data.get("kind"), str) or data["kind"] not in KINDS:
         raise FaultError(f"{where}: {unknown_kind(data.get('kind'), KINDS)}")
     if ("at_us" in data) == ("at_point" in data):
@@ -65,7 +65,7 @@ def fault_from_data(data: Any, where: str) -> Fault:
 
 
 def schedule_from_data(data: Sequence[Any], where: str) -> list[Fault]:
-    """Read a schedule; raises FaultError, also where faults contradict each other or refer to one that is not there."""
+    """Read a schedule. Raises FaultError, also for a duplicate name or a reference to a missing fault."""
     faults = [fault_from_data(fault, f"{where}: fault {index}") for index, fault in enumerate(data)]
     names: dict[str, int] = {}
     for index, fault in enumerate(faults):
@@ -81,7 +81,7 @@ def schedule_from_data(data: Sequence[Any], where: str) -> list[Fault]:
 
 
 def references(fault: Fault) -> list[tuple[str, str]]:
-    """The names of other faults that a fault refers to, each with the field that does."""
+    """Return (field, name) for each other fault that this fault refers to."""
     found = [("by", fault.at_point.by)] if fault.at_point is not None and fault.at_point.by is not None else []
     for target in (fault.target, fault.other or {}):
         found += [(name, target[name]) for name in ("name", "but") if name in target]
@@ -89,8 +89,11 @@ def references(fault: Fault) -> list[tuple[str, str]]:
 
 
 def without_dangling(faults: Iterable[Fault]) -> list[Fault]:
-    """The faults of a schedule from which some were taken, so that it can be read again: who would strike nobody is
-    gone, too, nobody is spared or waited for who is not there, and of two with one name the later has lost it."""
+    """Return a readable schedule from faults whose references may be broken, such as after shrinking.
+
+    Faults that target the node of a missing fault are dropped. A `but` or `by` that names a missing fault is removed.
+    If two faults have the same name, the later one loses it.
+    """
     kept = list(faults)
     for place, fault in enumerate(kept):
         if fault.name is not None and any(earlier.name == fault.name for earlier in kept[:place]):
@@ -99,21 +102,21 @@ def without_dangling(faults: Iterable[Fault]) -> list[Fault]:
     while before != kept:
         before = kept
         names = tuple(fault.name for fault in kept)
-        kept = [_settled(fault, names) for fault in kept
+        kept = [_without_missing_names(fault, names) for fault in kept
                 if all(target.get("name") in (None, *names) for target in (fault.target, fault.other or {}))]
     return kept
 
 
-def _settled(fault: Fault, names: tuple[str | None, ...]) -> Fault:
-    """The fault without `but` and `by` that refer to nobody."""
-    def spares(target: Mapping[str, Any]) -> dict[str, Any]:
+def _without_missing_names(fault: Fault, names: tuple[str | None, ...]) -> Fault:
+    """Return the fault without any `but` and `by` that are not among `names`."""
+    def without_missing_but(target: Mapping[str, Any]) -> dict[str, Any]:
         return {name: value for name, value in target.items() if name != "but" or value in names}
 
     trigger = fault.at_point
     if trigger is not None and trigger.by not in (None, *names):
         trigger = replace(trigger, by=None)
-    other = None if fault.other is None else spares(fault.other)
-    return replace(fault, target=spares(fault.target), other=other, at_point=trigger)
+    other = None if fault.other is None else without_missing_but(fault.other)
+    return replace(fault, target=without_missing_but(fault.target), other=other, at_point=trigger)
 
 
 def _target(data: dict[str, Any], where: str) -> dict[str, Any]:

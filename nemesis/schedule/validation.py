@@ -1,7 +1,6 @@
-"""Whether the faults of a schedule can be of a cluster of some mode and size: what they name must be there.
+"""Check that the nodes, racks, roles and failpoints that a schedule names exist in the cluster.
 
-This holds for every schedule, drawn, shrunk or written. What is further asked of those written by hand is in
-`hand_written`.
+This applies to every schedule. `lint` has further checks for hand-written ones.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -20,10 +19,10 @@ from fencepost.nemesis.kinds.voters import MOST_CONTROLLERS
 
 @dataclass(frozen=True, slots=True)
 class Topology:
-    """What a schedule is to be run on.
+    """The cluster that a schedule will run on, with the node ids that it has at the start.
 
-    mode: kraft, zk or migration. The node ids are those at the start; ZooKeeper mode has no controllers, KRaft no
-    ZooKeeper servers. racks: rack -> the ids of its nodes. log_directories: how many each broker has.
+    mode: kraft, zk or migration. ZooKeeper mode has no controllers, and KRaft mode has no ZooKeeper servers.
+    racks: the node ids in each rack. log_directories: the number on each broker.
     """
 
     mode: str
@@ -35,7 +34,7 @@ class Topology:
     log_directories: int = 1
 
     def nodes_with(self, faults: Sequence[Fault]) -> dict[str, tuple[int, ...]]:
-        """The ids of each kind of node that there may be once these faults have added brokers and controllers."""
+        """Return the ids of each type of node, including the brokers and controllers that these faults add."""
         groups = {
             "brokers": _grown(self.brokers, sum(fault.kind == "add-broker" for fault in faults), MOST_BROKERS),
             "controllers": _grown(
@@ -45,39 +44,40 @@ class Topology:
 
 
 def _grown(nodes: tuple[int, ...], added: int, most: int) -> tuple[int, ...]:
-    """The ids once so many were added, of which there are at most so many."""
+    """Return the ids after `added` nodes have joined, up to `most` nodes in all."""
     more = max(0, min(added, most - len(nodes)))
     return (*nodes, *(max(nodes) + place for place in range(1, more + 1))) if nodes else ()
 
 
 def targets_of(fault: Fault) -> Iterator[tuple[str, Mapping[str, Any]]]:
-    """The targets that a fault looks at, each with its field's name."""
+    """Yield (field name, target) for each target that the fault uses."""
     if KINDS[fault.kind].has_target:
         yield "target", fault.target
     if fault.other is not None and "other" in KINDS[fault.kind].needs:
         yield "other", fault.other
 
 
-def check_schedule(faults: Sequence[Fault], setting: Topology, where: str) -> None:
-    """Raise FaultError, in one line, for a fault that no cluster of this setting could have."""
-    nodes = setting.nodes_with(faults)
+def check_schedule(faults: Sequence[Fault], topology: Topology, where: str) -> None:
+    """Raise FaultError for the first fault that is impossible in this cluster."""
+    nodes = topology.nodes_with(faults)
     for index, fault in enumerate(faults):
-        wrong = _of_mode(fault, setting.mode) or _nodes(fault, nodes) or _racks(fault, setting) or _place(fault)
-        if wrong is None and (fault.directory or 0) >= setting.log_directories:
+        wrong = (_wrong_mode(fault, topology.mode) or _unknown_node(fault, nodes) or _unknown_rack(fault, topology)
+                 or _impossible_target(fault))
+        if wrong is None and (fault.directory or 0) >= topology.log_directories:
             wrong = (f"directory: there is no log directory {fault.directory}; they count from 0, and log.dirs has "
-                     f"{setting.log_directories}")
+                     f"{topology.log_directories}")
         if wrong is not None:
             raise FaultError(f"{where}: fault {index}: {wrong}")
 
 
-def _of_mode(fault: Fault, mode: str) -> str | None:
-    """What there is in the other mode only, or nowhere."""
+def _wrong_mode(fault: Fault, mode: str) -> str | None:
+    """Return the problem if the kind, the failpoint or a role does not exist in this mode."""
     kind = KINDS[fault.kind]
     if kind.modes and not supports_mode(kind.modes, mode):
         return f"{kind.name} is a fault of {_modes(kind.modes)} mode; use it with --mode {kind.modes[0]}"
     if fault.at_point is not None and fault.at_point.point not in points_of(mode):
         point, listed_by = fault.at_point.point, f"fencepost faults points --mode {mode}"
-        what = f"is never passed in {_modes((mode,))} mode" if point in POINTS else "is not known"
+        what = f"is never reached in {_modes((mode,))} mode" if point in POINTS else "is not known"
         return f"at_point: point {point!r:.60} {what}; {did_you_mean(point, points_of(mode), listed_by=listed_by)}"
     if mode == "kraft":
         for name, target in targets_of(fault):
@@ -88,8 +88,8 @@ def _of_mode(fault: Fault, mode: str) -> str | None:
     return None
 
 
-def _nodes(fault: Fault, nodes: Mapping[str, tuple[int, ...]]) -> str | None:
-    """Node ids that nobody has."""
+def _unknown_node(fault: Fault, nodes: Mapping[str, tuple[int, ...]]) -> str | None:
+    """Return the problem if the fault names a node that does not exist."""
     for name, target in targets_of(fault):
         if target["role"] == "node" and not any(target["id"] in ids for ids in nodes.values()):
             there = ", ".join(f"{group} {_range(ids)}" for group, ids in nodes.items())
@@ -100,22 +100,22 @@ def _nodes(fault: Fault, nodes: Mapping[str, tuple[int, ...]]) -> str | None:
     return None
 
 
-def _racks(fault: Fault, setting: Topology) -> str | None:
-    """Racks that no node is in."""
+def _unknown_rack(fault: Fault, topology: Topology) -> str | None:
+    """Return the problem if the fault names a rack that does not exist."""
     for name, target in targets_of(fault):
-        if target["role"] == "rack" and not setting.racks:
+        if target["role"] == "rack" and not topology.racks:
             return (f"{name}: the cluster has no racks; set broker.rack in the file of each broker "
                     "(--server-properties), or use another target: `fencepost faults targets` lists them")
-        if target["role"] == "rack" and target["rack"] not in setting.racks:
-            return f"{name}: there is no rack {target['rack']!r:.60}; {did_you_mean(target['rack'], setting.racks)}"
+        if target["role"] == "rack" and target["rack"] not in topology.racks:
+            return f"{name}: there is no rack {target['rack']!r:.60}; {did_you_mean(target['rack'], topology.racks)}"
     return None
 
 
-def _place(fault: Fault) -> str | None:
-    """Who is nowhere: the node at a point without a point, the other end of a link that has one."""
+def _impossible_target(fault: Fault) -> str | None:
+    """Return the problem if the fault uses `here` without a failpoint, or a link from a node to itself."""
     for name, target in targets_of(fault):
         if target["role"] == "here" and fault.at_point is None:
-            return f"{name}: here is the node that passes the fault's point; use it with at_point"
+            return f"{name}: here is the node that reaches the fault's point; use it with at_point"
     one_node = fault.target.get("role") in ("node", "rack", "here", "previous", "struck")
     if fault.kind == "link" and fault.other == fault.target and one_node:
         return "other is the target itself; a link needs two different ends"

@@ -1,9 +1,8 @@
-"""Faults beyond what the protocol promises to survive, for `--faults beyond`.
+"""Faults that the protocol does not promise to survive (`--faults beyond`).
 
-What the quorum has committed lasts as long as a majority keeps its disks, and what a partition's leader has
-acknowledged as long as one in-sync replica keeps its log. Here just that is taken away, at one moment, by kinds of
-faults that all other schedules skip where it could happen. What must hold even so is said by
-`fencepost.checkers.policy`.
+Committed metadata survives only while a majority of the quorum keeps its disks. An acknowledged record survives only
+while one in-sync replica keeps its log. These sequences destroy exactly that; other generated schedules skip such
+faults. The checkers then apply only the rules that must still hold.
 """
 
 from collections.abc import Sequence
@@ -14,60 +13,60 @@ from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.sequences.kraft import FaultSequence, Target, follower_of, leader_of
 
-#: The name by which schedules of these faults are asked for.
+#: The name of these faults in `--faults`.
 BEYOND = "beyond"
-#: More than the default topics have; who is struck when nobody is left is skipped.
+#: More followers than the default topics have. The surplus faults find no running node and are skipped.
 _MOST_FOLLOWERS = 3
 _DAY_US = 86_400_000_000
 
 
 def _at_once(
-    draws: RandomSource, rhythm: FaultTiming, kind: str, targets: Sequence[Target], at_us: int
+    rng: RandomSource, timing: FaultTiming, kind: str, targets: Sequence[Target], at_us: int
 ) -> list[Fault]:
-    """They are struck at the same moment, and come back one after the other."""
-    session_us = rhythm.session_timeout_us
-    return [Fault(kind, draws.between(session_us // 10, session_us * 2), at_us, None, target) for target in targets]
+    """Return faults that hit all targets at the same moment and end at different times."""
+    session_us = timing.session_timeout_us
+    return [Fault(kind, rng.between(session_us // 10, session_us * 2), at_us, None, target) for target in targets]
 
 
-def lost_quorum(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """Two servers of the quorum, or all three, lose their disks: the room burns down."""
-    server: Target = {"role": rhythm.quorum.removesuffix("s")}
-    return _at_once(draws, rhythm, "wiped-disk", [server] * draws.choice((2, 3)), at_us)
+def lost_quorum(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """Two or three servers of the quorum lose their disks."""
+    server: Target = {"role": timing.quorum.removesuffix("s")}
+    return _at_once(rng, timing, "wiped-disk", [server] * rng.choice((2, 3)), at_us)
 
 
-def dark_quorum(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """All servers of the quorum lose power, and what they had not synced."""
-    return _at_once(draws, rhythm, "power-loss", [{"role": rhythm.quorum.removesuffix("s")}] * 3, at_us)
+def quorum_power_loss(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """All servers of the quorum lose power."""
+    return _at_once(rng, timing, "power-loss", [{"role": timing.quorum.removesuffix("s")}] * 3, at_us)
 
 
-def lost_replicas(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """All replicas of a partition lose power, or their disks: a rack that all of them stand in."""
-    everybody = [leader_of(partition), *[follower_of(partition)] * _MOST_FOLLOWERS]
-    return _at_once(draws, rhythm, draws.choice(("power-loss", "power-loss", "wiped-disk")), everybody, at_us)
+def lost_replicas(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """All replicas of a partition lose power or their disks."""
+    replicas = [leader_of(partition), *[follower_of(partition)] * _MOST_FOLLOWERS]
+    return _at_once(rng, timing, rng.choice(("power-loss", "power-loss", "wiped-disk")), replicas, at_us)
 
 
-def damaged_log(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A log loses everything from some record on, the last copy of it or not: a partition's, or the quorum's own."""
-    target = draws.choice((leader_of(partition), {"role": rhythm.quorum.removesuffix("s")}))
-    return _at_once(draws, rhythm, "corrupted-record", [target] * draws.choice((1, 2)), at_us)
+def damaged_log(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """A partition's log or the quorum's log is corrupted, even if it is the last copy."""
+    target = rng.choice((leader_of(partition), {"role": timing.quorum.removesuffix("s")}))
+    return _at_once(rng, timing, "corrupted-record", [target] * rng.choice((1, 2)), at_us)
 
 
-def wrong_date(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """The wall clocks of some hosts jump by days, forward or back."""
-    days_us = draws.choice((1, -1)) * draws.between(1, 400) * _DAY_US
-    targets = [{"role": draws.choice((rhythm.quorum.removesuffix("s"), "broker"))} for _ in range(draws.between(1, 3))]
+def wrong_date(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """Some wall clocks jump by days."""
+    days_us = rng.choice((1, -1)) * rng.between(1, 400) * _DAY_US
+    targets = [{"role": rng.choice((timing.quorum.removesuffix("s"), "broker"))} for _ in range(rng.between(1, 3))]
     return [Fault("clock-jump", 0, at_us, None, target, offset_us=days_us) for target in targets]
 
 
 BEYOND_KINDS = ("wiped-disk", "power-loss", "corrupted-record", "clock-jump")
 BEYOND_SEQUENCES: tuple[FaultSequence, ...] = (
-    lost_quorum, dark_quorum, lost_replicas, lost_replicas, damaged_log, wrong_date)
+    lost_quorum, quorum_power_loss, lost_replicas, lost_replicas, damaged_log, wrong_date)
 
 
-def generate_beyond(draws: RandomSource, rhythm: FaultTiming) -> list[Fault]:
-    """One or two of these stories in each seed."""
+def generate_beyond(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
+    """Return the faults of one or two of these sequences."""
     faults: list[Fault] = []
-    for _ in range(draws.between(1, 2)):
-        at_us = draws.between(rhythm.begin_us, rhythm.end_us - 1)
-        faults += draws.choice(BEYOND_SEQUENCES)(draws, rhythm, draws.choice(rhythm.partitions), at_us)
+    for _ in range(rng.between(1, 2)):
+        at_us = rng.between(timing.begin_us, timing.end_us - 1)
+        faults += rng.choice(BEYOND_SEQUENCES)(rng, timing, rng.choice(timing.partitions), at_us)
     return [replace(fault, beyond=True) for fault in faults]

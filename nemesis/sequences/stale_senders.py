@@ -1,137 +1,138 @@
-"""Stories of senders that are no longer who they were when their request is read, or do not know that time went on.
+"""Sequences in which a request arrives after its sender has restarted or its epoch has ended.
 
-What a request says of its sender (a broker epoch, a leader epoch, a generation, a producer's epoch) is compared with
-what holds when it is read. Cuts of the network hardly ever delay a request by more than its sender's next life takes.
-Here a socket is not read (`hold`) until that has begun, or the answer gets lost that would have told of a new epoch.
-One seed of four has one to three such stories. They come from a stream of their own, so that all other seeds, and all
-other faults, are as they would be without.
+The receiver compares the request's broker epoch, leader epoch, generation or producer epoch with the current one. A
+network partition rarely delays a request until the sender's next incarnation has begun. So these sequences `hold` the
+request until then, or lose the response that carries the new epoch.
 """
 
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.sequences.kraft import ACTIVE, HERE, FaultSequence, follower_of, leader_of, struck
+from fencepost.nemesis.sequences.kraft import ACTIVE, HERE, FaultSequence, follower_of, hit_by, leader_of
 
 
-def _keepers(rhythm: FaultTiming) -> str:
-    """Whom brokers ask: with ZooKeeper the controller is one of them."""
-    return "brokers" if rhythm.quorum == "zookeepers" else rhythm.quorum
+def _controller_nodes(timing: FaultTiming) -> str:
+    """Return the type of node that runs the controller. In ZooKeeper mode it is a broker."""
+    return "brokers" if timing.quorum == "zookeepers" else timing.quorum
 
 
-def dead_broker(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A broker's heartbeats are not read; it dies, and they are when its successor has registered."""
-    session_us = rhythm.session_timeout_us
+def dead_broker(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """A broker's heartbeats are held, and it is killed. They arrive after its next incarnation has registered."""
+    session_us = timing.session_timeout_us
     name = f"stuck broker {at_us}"
     return [
-        Fault("hold", session_us * 2 + draws.between(0, session_us * 2), at_us, None, follower_of(partition),
-              others=_keepers(rhythm), direction="out", name=name),
-        Fault("kill", draws.between(500, session_us // 2), at_us + draws.between(session_us // 4, session_us // 2),
-              None, struck(name)),
+        Fault("hold", session_us * 2 + rng.between(0, session_us * 2), at_us, None, follower_of(partition),
+              others=_controller_nodes(timing), direction="out", name=name),
+        Fault("kill", rng.between(500, session_us // 2), at_us + rng.between(session_us // 4, session_us // 2),
+              None, hit_by(name)),
     ]
 
 
-def dead_leader(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A follower is away for a moment, so that the leader asks for other ISRs. As it asks, it dies."""
-    session_us = rhythm.session_timeout_us
-    asked = Trigger("broker.isr-proposed", draws.between(1, 3), at_us)
+def dead_leader(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """A follower is briefly down, so the leader proposes a new ISR. The proposal is held, and the leader is killed."""
+    session_us = timing.session_timeout_us
+    asked = Trigger("broker.isr-proposed", rng.between(1, 3), at_us)
     return [
-        Fault("kill", draws.between(500, session_us), at_us, None, follower_of(partition)),
-        Fault("hold", session_us * 2 + draws.between(0, session_us * 2), None, asked, HERE, others=_keepers(rhythm),
-              direction="out"),
-        Fault("kill", draws.between(500, session_us // 2), None, asked, HERE),
+        Fault("kill", rng.between(500, session_us), at_us, None, follower_of(partition)),
+        Fault("hold", session_us * 2 + rng.between(0, session_us * 2), None, asked, HERE,
+              others=_controller_nodes(timing), direction="out"),
+        Fault("kill", rng.between(500, session_us // 2), None, asked, HERE),
     ]
 
 
-def slow_client(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """What a client has sent is not read before it has given that up, and joined its group again."""
-    session_us = rhythm.client_session_us
+def slow_client(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """A client's requests are held until it has timed out and rejoined its group."""
+    session_us = timing.client_session_us
     return [Fault(
-        "hold", session_us + draws.between(session_us // 4, session_us * 2), at_us, None, {"role": "client"},
+        "hold", session_us + rng.between(session_us // 4, session_us * 2), at_us, None, {"role": "client"},
         others="brokers", direction="out")]
 
 
-def left_behind_member(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A group begins a generation, and no member hears of it: their connections to the coordinator break just then."""
-    begun = Trigger("coordinator.rebalanced", draws.between(1, 2), at_us)
+def left_behind_member(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """A group starts a new generation, but the members' connections break before they learn of it."""
+    begun = Trigger("coordinator.rebalanced", rng.between(1, 2), at_us)
     return [Fault("reset", 0, None, begun, HERE, others="clients")]
 
 
-def dead_follower(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """What a follower fetches is not read; it loses power, and is read when its successor has less than it had."""
-    session_us = rhythm.session_timeout_us
+def dead_follower(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """A follower's fetches are held, and it loses power. They arrive when it has restarted with a shorter log."""
+    session_us = timing.session_timeout_us
     name = f"stuck follower {at_us}"
     return [
-        Fault("hold", session_us * 2 + draws.between(0, session_us * 2), at_us, None, follower_of(partition),
+        Fault("hold", session_us * 2 + rng.between(0, session_us * 2), at_us, None, follower_of(partition),
               others="brokers", direction="out", name=name),
-        Fault("power-loss", draws.between(500, session_us // 4), at_us + draws.between(0, session_us // 4), None,
-              struck(name)),
+        Fault("power-loss", rng.between(500, session_us // 4), at_us + rng.between(0, session_us // 4), None,
+              hit_by(name)),
     ]
 
 
-def replaced_process(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A broker restarts, and dies again before anybody reads what it asks. Its next process is taken, and is out of
-    touch when the last one's request is read."""
-    session_us = rhythm.session_timeout_us
+def replaced_process(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """A broker restarts, and is killed again while its registration is held.
+
+    Its next incarnation registers, and is paused when the held registration arrives.
+    """
+    session_us = timing.session_timeout_us
     name = f"replaced {at_us}"
-    restart_us = draws.between(500, session_us // 8)
-    unread_us = at_us + draws.between(session_us // 4, session_us * 3 // 4)
-    again_us = unread_us + draws.between(session_us // 8, session_us // 2)
-    silent_us = again_us + restart_us + draws.between(session_us // 4, session_us)
+    restart_us = rng.between(500, session_us // 8)
+    unread_us = at_us + rng.between(session_us // 4, session_us * 3 // 4)
+    again_us = unread_us + rng.between(session_us // 8, session_us // 2)
+    silent_us = again_us + restart_us + rng.between(session_us // 4, session_us)
     return [
         Fault("kill", restart_us, at_us, None, follower_of(partition), name=name),
-        Fault("hold", session_us * 2 + draws.between(0, session_us), unread_us, None, ACTIVE, others="brokers",
+        Fault("hold", session_us * 2 + rng.between(0, session_us), unread_us, None, ACTIVE, others="brokers",
               direction="in"),
-        Fault("kill", restart_us, again_us, None, struck(name)),
-        Fault("pause", session_us + draws.between(session_us // 4, session_us), silent_us, None, struck(name)),
+        Fault("kill", restart_us, again_us, None, hit_by(name)),
+        Fault("pause", session_us + rng.between(session_us // 4, session_us), silent_us, None, hit_by(name)),
     ]
 
 
-def unheard_answer(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """What was asked for is done, and the connection breaks before the answer is there: who asked does not know that,
-    and asks again."""
-    if rhythm.quorum == "zookeepers":
-        done = Trigger("zookeeper.committed", draws.between(1, 8), at_us + rhythm.replica_lag_us)
-        broken = Fault("reset", 0, None, done, ACTIVE, others=rhythm.quorum)
+def lost_response(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """A request is applied, but the connection breaks before the response arrives. The sender retries."""
+    if timing.quorum == "zookeepers":
+        done = Trigger("zookeeper.committed", rng.between(1, 8), at_us + timing.replica_lag_us)
+        broken = Fault("reset", 0, None, done, ACTIVE, others=timing.quorum)
     else:
-        done = Trigger("controller.alter-partition", draws.between(1, 2), at_us + rhythm.replica_lag_us)
+        done = Trigger("controller.alter-partition", rng.between(1, 2), at_us + timing.replica_lag_us)
         broken = Fault("reset", 0, None, done, HERE, others="brokers")
-    away_us = rhythm.replica_lag_us + draws.between(rhythm.replica_lag_us // 2, rhythm.replica_lag_us)
-    return [Fault("link", away_us, at_us, None, follower_of(partition), leader_of(partition)), broken]
+    down_us = timing.replica_lag_us + rng.between(timing.replica_lag_us // 2, timing.replica_lag_us)
+    return [Fault("link", down_us, at_us, None, follower_of(partition), leader_of(partition)), broken]
 
 
-def late_news(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A follower fell out of the ISR and catches up, but has lost the controllers meanwhile. The leader hears late that
-    it was fenced."""
-    session_us = rhythm.session_timeout_us
-    behind_us = rhythm.replica_lag_us * 3 // 2 + draws.between(0, rhythm.replica_lag_us // 2)
-    latency_us = draws.between(session_us // 5, session_us // 2)
-    silent_us = at_us + behind_us - session_us - draws.between(0, latency_us)
+def late_fencing(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """A follower outside the ISR catches up but has lost the controllers. The leader learns late that it is fenced."""
+    session_us = timing.session_timeout_us
+    behind_us = timing.replica_lag_us * 3 // 2 + rng.between(0, timing.replica_lag_us // 2)
+    latency_us = rng.between(session_us // 5, session_us // 2)
+    silent_us = at_us + behind_us - session_us - rng.between(0, latency_us)
     name = f"fenced {at_us}"
     return [
         Fault("link", behind_us, at_us, None, follower_of(partition), leader_of(partition), name=name),
-        Fault("cut-roles", session_us * 2, silent_us, None, struck(name), others=rhythm.quorum),
-        Fault("slow", session_us * 2, silent_us, None, leader_of(partition), others=rhythm.quorum, direction="in",
+        Fault("cut-roles", session_us * 2, silent_us, None, hit_by(name), others=timing.quorum),
+        Fault("slow", session_us * 2, silent_us, None, leader_of(partition), others=timing.quorum, direction="in",
               latency_us=latency_us),
     ]
 
 
-def overtaken_proposal(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A follower restarts twice. The second time nobody reads that it is to be taken back. It is away when its leader
-    asks again, and back, but out of its reach, when the first request is read."""
-    session_us, name = rhythm.session_timeout_us, f"proposed {at_us}"
+def overtaken_proposal(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """A follower restarts twice. The second time, the proposal to add it to the ISR is held.
+
+    The follower is paused when the leader retries. It is back, but cut off from the leader, when the first copy
+    arrives.
+    """
+    session_us, name = timing.session_timeout_us, f"proposed {at_us}"
     again_us = at_us + session_us * 3 // 2
-    away_us = max(rhythm.request_timeout_us, session_us) + draws.between(session_us // 4, session_us // 2)
+    down_us = max(timing.request_timeout_us, session_us) + rng.between(session_us // 4, session_us // 2)
     asked = Trigger("broker.isr-proposed", 1, again_us)
     return [
         Fault("shutdown", session_us // 2, at_us, None, follower_of(partition), name=name),
-        Fault("shutdown", session_us // 2, again_us, None, struck(name)),
-        Fault("hold", away_us + session_us, None, asked, HERE, others=_keepers(rhythm), direction="out"),
-        Fault("pause", away_us, None, asked, struck(name)),
-        Fault("link", away_us + session_us * 2, None, asked, struck(name), HERE),
+        Fault("shutdown", session_us // 2, again_us, None, hit_by(name)),
+        Fault("hold", down_us + session_us, None, asked, HERE, others=_controller_nodes(timing), direction="out"),
+        Fault("pause", down_us, None, asked, hit_by(name)),
+        Fault("link", down_us + session_us * 2, None, asked, hit_by(name), HERE),
     ]
 
 
 STALE_SENDERS: tuple[FaultSequence, ...] = (
-    dead_broker, dead_leader, dead_follower, slow_client, left_behind_member, replaced_process, unheard_answer,
-    late_news,
+    dead_broker, dead_leader, dead_follower, slow_client, left_behind_member, replaced_process, lost_response,
+    late_fencing,
 )

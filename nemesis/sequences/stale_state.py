@@ -1,9 +1,9 @@
-"""Stories of nodes that act by what was so a moment ago: a broker by the log that a follower had, a controller by what
-only it has written, a coordinator by an office that another one holds by now.
+"""Sequences in which a node acts on state that has just become stale.
 
-Such a moment is short, and nothing is left of it once all have heard the news. So each story makes the way of the news
-slow, or closes it, and lets go on what acts by the old state. One seed of three has up to three of these stories, from
-a stream of their own, like those of `stale_senders`; some are told here more often than where they belong.
+Examples are a leader's view of a follower's log, a controller's uncommitted writes, and a coordinator that has been
+replaced. Such a moment is short and leaves no trace once the update has arrived. So each sequence delays or blocks the
+update, and lets the node continue. The lists also repeat some sequences of `interrupted_changes`, to make them more
+frequent.
 """
 
 from fencepost.nemesis.core.fault_timing import FaultTiming
@@ -12,82 +12,86 @@ from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.administration import OPERATORS_TOPICS
 from fencepost.nemesis.sequences.interrupted_changes import (
     cut_coordinator,
-    repeated_order,
-    sleeping_controller,
-    unread_orders,
+    paused_controller,
+    repeated_deletion,
+    unread_requests,
 )
-from fencepost.nemesis.sequences.kraft import ACTIVE, HERE, FaultSequence, follower_of, struck
+from fencepost.nemesis.sequences.kraft import ACTIVE, HERE, FaultSequence, follower_of, hit_by
 
-#: The topic of the workload whose settings these operators change.
+#: The workload topic whose configuration these sequences change.
 _TOPIC = "orders"
 
 
-def emptied_follower(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A follower loses power, and the end of its logs, and has just caught up again when it does so once more. The
-    controller lets it in before it reaches the leaders, whose answers take long to come."""
-    session_us = rhythm.session_timeout_us
+def emptied_follower(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """A follower loses power and the end of its logs, catches up, and loses power again.
+
+    The controller unfences it before it reaches the leaders, whose responses are slow.
+    """
+    session_us = timing.session_timeout_us
     name = f"emptied {at_us}"
-    restart_us = draws.between(500, session_us // 8)
-    apart_us = restart_us + draws.between(session_us // 6, session_us // 2)
-    joined = Trigger("broker.isr-committed", draws.between(1, 4), at_us + restart_us)
+    restart_us = rng.between(500, session_us // 8)
+    apart_us = restart_us + rng.between(session_us // 6, session_us // 2)
+    joined = Trigger("broker.isr-committed", rng.between(1, 4), at_us + restart_us)
     return [
         Fault("power-loss", restart_us, at_us, None, follower_of(partition), name=name),
-        Fault("power-loss", restart_us, None, joined, struck(name)),
-        Fault("cut-roles", apart_us, None, joined, struck(name), others="brokers"),
-        Fault("slow", apart_us + session_us, None, joined, struck(name), others="brokers", direction="in",
-              latency_us=draws.between(session_us // 20, session_us // 3)),
+        Fault("power-loss", restart_us, None, joined, hit_by(name)),
+        Fault("cut-roles", apart_us, None, joined, hit_by(name), others="brokers"),
+        Fault("slow", apart_us + session_us, None, joined, hit_by(name), others="brokers", direction="in",
+              latency_us=rng.between(session_us // 20, session_us // 3)),
     ]
 
 
-def doubted_change(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """The active controller has just lost its quorum, and takes a change that nobody else will know. The connection
-    breaks before it answers, and the change is asked for again: as far as it knows, that is done."""
-    asked_us = at_us + draws.between(0, rhythm.fetch_timeout_us // 4)
+def uncommitted_change(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """The active controller has just lost its quorum, and accepts a change that will never be committed.
+
+    The connection breaks before it responds. When the request is retried, the controller sees the change as done.
+    """
+    asked_us = at_us + rng.between(0, timing.fetch_timeout_us // 4)
     written = Trigger("controller.appended", 1, asked_us)
     return [
-        Fault("cut-roles", rhythm.fetch_timeout_us * 3 + draws.between(0, rhythm.session_timeout_us), at_us, None,
-              ACTIVE, others=rhythm.quorum),
-        # Nobody else asks for this value.
-        Fault("alter-config", rhythm.session_timeout_us * 3, asked_us, None, {}, topic=_TOPIC,
+        Fault("cut-roles", timing.fetch_timeout_us * 3 + rng.between(0, timing.session_timeout_us), at_us, None,
+              ACTIVE, others=timing.quorum),
+        # No other request uses this value.
+        Fault("alter-config", timing.session_timeout_us * 3, asked_us, None, {}, topic=_TOPIC,
               setting=f"retention.ms={at_us}"),
         Fault("reset", 0, None, written, HERE, others="brokers"),
     ]
 
 
-def busy_controller(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """The active controller cannot keep up: what it is told waits in its queue until it is old."""
-    session_us = rhythm.session_timeout_us
-    return [Fault("slow-controller", session_us * 2 + draws.between(0, session_us * 2), at_us, None, ACTIVE,
-                  delay_us=draws.between(session_us // 100, session_us // 5))]
+def busy_controller(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """The active controller cannot keep up, so requests become stale in its queue."""
+    session_us = timing.session_timeout_us
+    return [Fault("slow-controller", session_us * 2 + rng.between(0, session_us * 2), at_us, None, ACTIVE,
+                  delay_us=rng.between(session_us // 100, session_us // 5))]
 
 
-def last_order(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """An order that was repeated long ago is read at the very end, when nobody sends news any more that would mend what
-    comes of it."""
-    lasts_us = rhythm.request_timeout_us + rhythm.session_timeout_us * 3 // 2
-    ends_us = rhythm.end_us - draws.between(1, rhythm.session_timeout_us // 2)
-    return repeated_order(draws, rhythm, partition, max(rhythm.begin_us, ends_us - lasts_us))
+def last_deletion(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """Run `repeated_deletion` at the very end, when no later update can repair its effect."""
+    lasts_us = timing.request_timeout_us + timing.session_timeout_us * 3 // 2
+    ends_us = timing.end_us - rng.between(1, timing.session_timeout_us // 2)
+    return repeated_deletion(rng, timing, partition, max(timing.begin_us, ends_us - lasts_us))
 
 
-def long_absence(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A broker loses all others up to the heal: whoever still waits for it is not helped by its return."""
-    return [Fault("cut-roles", rhythm.end_us, at_us, None, follower_of(partition), others="brokers")]
+def long_absence(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """A broker is cut off from the other brokers until the heal, so nothing that waits for it is saved by its return.
+    """
+    return [Fault("cut-roles", timing.end_us, at_us, None, follower_of(partition), others="brokers")]
 
 
-def missed_change(draws: RandomSource, rhythm: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A broker is down while a topic is deleted and created anew, and finds the old one's logs on its disk."""
-    topic, step_us = draws.choice(OPERATORS_TOPICS), rhythm.session_timeout_us // 2
+def missed_change(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """A broker is down while a topic is deleted and created again. It then finds the old topic's logs on its disk."""
+    topic, step_us = rng.choice(OPERATORS_TOPICS), timing.session_timeout_us // 2
     return [
         Fault("create-topic", 0, at_us, None, {}, topic=topic),
-        Fault("kill", draws.between(step_us * 3, step_us * 5), at_us + step_us, None, {"role": "broker"}),
+        Fault("kill", rng.between(step_us * 3, step_us * 5), at_us + step_us, None, {"role": "broker"}),
         Fault("delete-topic", 0, at_us + step_us * 2, None, {}, topic=topic),
         Fault("create-topic", 0, at_us + step_us * 3, None, {}, topic=topic),
     ]
 
 
 STALE_STATE: tuple[FaultSequence, ...] = (
-    emptied_follower, doubted_change, busy_controller, sleeping_controller, cut_coordinator, repeated_order,
-    last_order,
+    emptied_follower, uncommitted_change, busy_controller, paused_controller, cut_coordinator, repeated_deletion,
+    last_deletion,
 )
-#: With ZooKeeper controllers answer from the ensemble, and their queues are slow in other stories.
-ZK_STALE_STATE: tuple[FaultSequence, ...] = (cut_coordinator, last_order, unread_orders)
+#: In ZooKeeper mode the controller has no uncommitted state, and other sequences already slow its queue.
+ZK_STALE_STATE: tuple[FaultSequence, ...] = (cut_coordinator, last_deletion, unread_requests)

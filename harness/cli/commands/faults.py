@@ -1,4 +1,4 @@
-"""`fencepost faults`: the names that a schedule is written with."""
+"""`fencepost faults`: list the names that a schedule can use."""
 
 import inspect
 import json
@@ -13,13 +13,13 @@ from fencepost.nemesis.core.modes import supports_mode
 WHAT = ("kinds", "targets", "points", "examples")
 
 
-@click.command(short_help="List the kinds of fault, and what else schedules have.")
+@click.command(short_help="List the kinds of fault, targets, points and examples.")
 @click.argument("what", type=Choice(WHAT), default="kinds")
-@click.option("--mode", type=Choice(["kraft", "zk", "migration"]), help="Only what there is in this mode.")
+@click.option("--mode", type=Choice(["kraft", "zk", "migration"]), help="List only what this mode supports.")
 @click.option("--json", "as_json", is_flag=True, help="Print a JSON array instead of text.")
 def faults(what: str, mode: str | None, as_json: bool) -> int:
-    """List the kinds of fault; or the targets that they strike, the points of the protocol that they can wait for, or
-    the example schedules.
+    """List the names that a schedule can use: kinds of fault, targets, points (failpoints in the protocol at which a
+    fault can be injected) or example schedules.
 
     \b
     fencepost faults
@@ -55,7 +55,7 @@ def _kinds() -> list[dict[str, Any]]:
 
 
 def _event(kind: object) -> str:
-    """The real event that a kind stands for; the reference says what happens."""
+    """Return the real event that a kind stands for, from its docstring."""
     return " ".join(inspect.cleandoc(type(kind).__doc__ or "").split()).partition("Stands for: ")[2].rstrip(".")
 
 
@@ -63,19 +63,10 @@ def _targets() -> list[dict[str, Any]]:
     from fencepost.nemesis.core.targets import ROLE_NEEDS, ROLES
 
     examples = {"partition": "PARTITION", "id": "ID", "name": "FAULT", "rack": "NAME"}
-    meanings = _role_meanings()
     return [
         {"name": f"{role} {examples[ROLE_NEEDS[role]]}" if role in ROLE_NEEDS else role, "heading": "targets",
-         "modes": ["zk"] if role.startswith("zookeeper") else ["kraft", "zk"], "meaning": meanings[role]}
-        for role in ROLES]
-
-
-def _role_meanings() -> dict[str, str]:
-    """Role -> who it is, from the table that the module's docstring has."""
-    from fencepost.nemesis.core import targets
-
-    rows = [line.split("|")[1:3] for line in (targets.__doc__ or "").splitlines() if line.startswith("| ")]
-    return {name.strip(): who.strip() for name, who in rows}
+         "modes": ["zk"] if role.startswith("zookeeper") else ["kraft", "zk"], "meaning": meaning}
+        for role, meaning in ROLES.items()]
 
 
 def _points() -> list[dict[str, Any]]:

@@ -56,9 +56,9 @@ def test_what_is_drawn_may_be_waited_for_and_what_the_other_mode_alone_has_may_n
 
 @pytest.mark.parametrize(("mode", "quorum"), [("kraft", "controllers"), ("zk", "zookeepers")])
 def test_storylines_wait_for_points_of_their_mode(mode: str, quorum: str) -> None:
-    rhythm = FaultTiming(2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0",), quorum)
+    timing = FaultTiming(2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0",), quorum)
     told = {
         fault.at_point.point for seed in SEEDS for story in (ZK_SEQUENCES if mode == "zk" else KRAFT_SEQUENCES)
-        for fault in story(Stream(seed, "story"), rhythm, "orders-0", rhythm.begin_us) if fault.at_point is not None}
+        for fault in story(Stream(seed, "story"), timing, "orders-0", timing.begin_us) if fault.at_point is not None}
     assert told
     assert told <= {name for name in points_of(mode) if mode in POINTS[name].modes}

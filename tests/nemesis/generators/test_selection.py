@@ -16,7 +16,7 @@ from fencepost.nemesis.generators.core_faults import core_kinds, generate_core_f
 from fencepost.nemesis.generators.selection import generate_schedule, selected_kinds
 from fencepost.nemesis.generators.single_sequence import SINGLE_SEQUENCES
 from fencepost.nemesis.schedule.reading import fault_from_data, kinds_of, schedule_from_data
-from fencepost.nemesis.sequences.handovers import troubled_birth
+from fencepost.nemesis.sequences.handovers import failed_first_elections
 from fencepost.nemesis.sequences.interrupted_changes import INTERRUPTED_CHANGES
 from fencepost.nemesis.sequences.kraft import generate_sequences
 from fencepost.nemesis.sequences.stale_senders import STALE_SENDERS
@@ -58,7 +58,7 @@ def test_all_leaves_many_seeds_alone_and_adds_to_the_others(mode: str) -> None:
     for seed, one, other in zip(SEEDS, core, wide, strict=True):
         stories = [
             *generate_zombies(Stream(seed, "zombies"), RHYTHMS[mode].normalized()),
-            *generate_sequences(Stream(seed, "birth"), RHYTHMS[mode].normalized(), (troubled_birth,), 1, 16),
+            *generate_sequences(Stream(seed, "birth"), RHYTHMS[mode].normalized(), (failed_first_elections,), 1, 16),
             *generate_sequences(Stream(seed, "stale senders"), RHYTHMS[mode].normalized(), STALE_SENDERS, 3),
             *generate_sequences(Stream(seed, "interrupted changes"), RHYTHMS[mode].normalized(),
                                 INTERRUPTED_CHANGES, 2),
@@ -150,7 +150,7 @@ def test_a_run_of_chosen_kinds_stores_its_schedule_and_replays(fencepost: Comman
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_a_hundred_seeds_in_a_row_tell_every_single_story(mode: str) -> None:
-    rhythm = RHYTHMS[mode]
-    schedules = [generate_schedule(lambda name: Stream(1, name), rhythm, "all", seed) for seed in range(500, 600)]
-    assert len({repr(faults) for faults in schedules}) == 1 + len(SINGLE_SEQUENCES[rhythm.quorum])
+    timing = RHYTHMS[mode]
+    schedules = [generate_schedule(lambda name: Stream(1, name), timing, "all", seed) for seed in range(500, 600)]
+    assert len({repr(faults) for faults in schedules}) == 1 + len(SINGLE_SEQUENCES[timing.quorum])
     assert all(schedule_from_data([fault.to_data() for fault in faults], "drawn") == faults for faults in schedules)

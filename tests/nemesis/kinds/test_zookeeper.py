@@ -109,8 +109,8 @@ def test_schedules_know_every_kind_and_read_back() -> None:
 @pytest.mark.parametrize("quorum", ["zookeepers", "controllers"])
 @pytest.mark.parametrize("scales", [(200_000, 9_000_000, 3_000_000), (200_000, 100_000, 10_000), (1, 1, 1)])
 def test_schedules_are_drawn_whatever_the_time_outs_are(quorum: str, scales: tuple[int, int, int]) -> None:
-    rhythm = FaultTiming(2_000_000, 28_000_000, *scales, 3_000_000, ("orders-0",), quorum)
-    kinds = {fault.kind for seed in range(200) for fault in generate_core_faults(Stream(seed, "schedule"), rhythm)}
+    timing = FaultTiming(2_000_000, 28_000_000, *scales, 3_000_000, ("orders-0",), quorum)
+    kinds = {fault.kind for seed in range(200) for fault in generate_core_faults(Stream(seed, "schedule"), timing)}
     assert kinds >= set(CORE_KINDS)
 
 

@@ -159,11 +159,11 @@ def test_combined_nodes_are_brokers_and_controllers() -> None:
 def test_no_drawn_changed_or_thinned_out_schedule_is_refused(mode: str) -> None:
     drawn = [_drawn(mode, seed) for seed in SEEDS]
     config = config_of(drawn[0])
-    rhythm = fault_timing_of(drawn[0], config, phases(mode, drawn[0].duration_us, config))
+    timing = fault_timing_of(drawn[0], config, phases(mode, drawn[0].duration_us, config))
     for seed, (spec, other) in enumerate(zip(drawn, drawn[1:] + drawn[:1], strict=True)):
         check_spec(spec, "drawn")
         faults, others = ([fault_from_data(fault, "drawn") for fault in one.faults or ()] for one in (spec, other))
-        near = mutated(faults, others, rhythm, Stream(seed, "guide"), "all")
+        near = mutated(faults, others, timing, Stream(seed, "guide"), "all")
         kept = [without_dangling(faults[first::step]) for first in (0, 1) for step in (1, 2, 3)]
         for changed in (near, *kept):
             check_spec(RunSpec(seed, mode, faults=[fault.to_data() for fault in changed]), "changed")

@@ -16,21 +16,21 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.sequences.interrupted_changes import (
     INTERRUPTED_CHANGES,
     deaf_follower,
-    repeated_order,
-    sleeping_controller,
-    unheard_change,
+    paused_controller,
+    repeated_deletion,
+    unanswered_change,
 )
 from fencepost.nemesis.sequences.kraft import FaultSequence, generate_sequences
 from fencepost.nemesis.sequences.stale_senders import (
     STALE_SENDERS,
     dead_broker,
     dead_leader,
-    late_news,
+    late_fencing,
     left_behind_member,
+    lost_response,
     replaced_process,
-    unheard_answer,
 )
-from fencepost.nemesis.sequences.stale_state import busy_controller, doubted_change, emptied_follower, last_order
+from fencepost.nemesis.sequences.stale_state import busy_controller, emptied_follower, last_deletion, uncommitted_change
 
 SECOND_US = 1_000_000
 
@@ -40,11 +40,11 @@ def told(
 ) -> RunResult:
     """A run of the story alone, again and again."""
     spec = RunSpec(seed=seed, duration_us=12 * SECOND_US, mode=mode, bugs=bugs)
-    rhythm = fault_timing_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec))).normalized()
+    timing = fault_timing_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec))).normalized()
     draws = Stream(seed, "story")
     faults = [
-        fault.to_data() for at_us in range(rhythm.begin_us, rhythm.end_us, 3 * SECOND_US)
-        for fault in story(draws, rhythm, "orders-0", at_us)]
+        fault.to_data() for at_us in range(timing.begin_us, timing.end_us, 3 * SECOND_US)
+        for fault in story(draws, timing, "orders-0", at_us)]
     return run(replace(spec, faults=faults), until_failure=until_failure)
 
 
@@ -68,17 +68,17 @@ def test_a_cluster_without_the_guard_is_found_out(
 
 @pytest.mark.parametrize(("story", "seed", "mode", "bug"), [
     (replaced_process, 1, "kraft", "LATE-REGISTRATION"),
-    (unheard_answer, 1, "zk", "ZK-LOST-ALTER-PARTITION"),
-    (late_news, 1, "kraft", "KIP-841"),
-    (unheard_change, 4, "zk", "ZK-LOST-NEW-PARTITION"),
-    (sleeping_controller, 3, "kraft", "KAFKA-14154"),
-    (repeated_order, 2, "kraft", "LATE-FORWARDED-REQUEST"),
+    (lost_response, 1, "zk", "ZK-LOST-ALTER-PARTITION"),
+    (late_fencing, 1, "kraft", "KIP-841"),
+    (unanswered_change, 4, "zk", "ZK-LOST-NEW-PARTITION"),
+    (paused_controller, 3, "kraft", "KAFKA-14154"),
+    (repeated_deletion, 2, "kraft", "LATE-FORWARDED-REQUEST"),
     (deaf_follower, 10, "kraft", "KAFKA-7164"),
-    (repeated_order, 2, "zk", "LATE-CONTROL-REQUEST"),
-    (doubted_change, 1, "kraft", "KAFKA-14457"),
+    (repeated_deletion, 2, "zk", "LATE-CONTROL-REQUEST"),
+    (uncommitted_change, 1, "kraft", "KAFKA-14457"),
     (busy_controller, 1, "kraft", "KAFKA-15019"),
     (emptied_follower, 4, "kraft", "KAFKA-15221"),
-    (last_order, 1, "zk", "LATE-CONTROL-REQUEST"),
+    (last_deletion, 1, "zk", "LATE-CONTROL-REQUEST"),
 ])
 def test_a_known_bug_is_found_by_its_kind_of_story(story: FaultSequence, seed: int, mode: str, bug: str) -> None:
     assert told(story, seed, mode=mode).verdict == "valid"
@@ -93,7 +93,7 @@ def test_a_known_bug_is_found_by_its_kind_of_story(story: FaultSequence, seed: i
 ])
 def test_one_seed_of_four_has_such_stories(stories: tuple[FaultSequence, ...], kinds: set[str]) -> None:
     spec = RunSpec(seed=0)
-    rhythm = fault_timing_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec))).normalized()
-    drawn = [generate_sequences(Stream(seed, "stories"), rhythm, stories, 3) for seed in range(400)]
+    timing = fault_timing_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec))).normalized()
+    drawn = [generate_sequences(Stream(seed, "stories"), timing, stories, 3) for seed in range(400)]
     assert 80 < sum(map(bool, drawn)) < 120
     assert {fault.kind for faults in drawn for fault in faults} == kinds

@@ -30,7 +30,7 @@ def test_a_missing_fence_is_found_by_a_few_openings_alone(bug, rule):
 
 @pytest.mark.parametrize(("rhythm", "has_zombies"), [
     (RHYTHM, True), (replace(RHYTHM, quorum="controllers"), False), (replace(RHYTHM, is_migration=True), False)])
-def test_only_runs_on_zookeeper_open_with_them(rhythm, has_zombies):
+def test_only_runs_on_zookeeper_open_with_them(timing, has_zombies):
     names = [fault.name or "" for seed in range(12)
-             for fault in generate_schedule(lambda name, seed=seed: Stream(seed, name), rhythm, seed=seed)]
+             for fault in generate_schedule(lambda name, seed=seed: Stream(seed, name), timing, seed=seed)]
     assert any(name.startswith("deposed at work") for name in names) == has_zombies

@@ -1,0 +1,50 @@
+"""The operations of clients: the events of type `invoke`, `ok`, `fail` and `info`."""
+
+#: The key and the fields of each operation of a Kafka client. Braces list the fields of `value`.
+OPERATIONS: dict[str, str] = {
+    "produce": (
+        "Key partition. {records, acks, idempotent}, and `retries` if retried without idempotence. `ok` adds "
+        "{base_offset} (leader_epoch); for several batches also {offsets, leader_epochs}, one per record."),
+    "poll": "{group, instance (real clients)}. `ok` {records: partition→[[offset,id]]}.",
+    "commit-offsets": (
+        "Key group. {offsets: partition→offset, member, generation}. `ok` adds {record_offset, partition} "
+        "(coordinator_epoch); failed topics move to {refused: topic→error}. In ZooKeeper: no generation, `ok` adds "
+        "{zxids}."),
+    "fetch-offsets": (
+        "Key group. {partitions, require_stable}. `ok` {offsets}, -1 for none (coordinator_epoch). In ZooKeeper also "
+        "the server's {zxids}; with dual commit {stores: {kafka, zookeeper}}."),
+    "subscribe": "Key group. {topics}. `ok` {assignment, member} (generation).",
+    "create-topic": "Key topic. {partitions, replication_factor, configs}. `ok` {topic_id}.",
+    "delete-topic": "Key topic. `ok` {topic_id}.",
+    "alter-config": "Key topic. {name, value}. `ok` {repeated} if an earlier attempt may still take effect.",
+    "alter-client": (
+        "Key user:name or client:name (no name: the default). {name: quota or SCRAM mechanism, value: quota, salt or "
+        "null}."),
+    "describe-config": "Key topic. `ok` {entries, node, offset}.",
+    "create-acl": "Key type:name. {principal, operation, permission}.",
+    "delete-acl": "Like create-acl.",
+    "describe-topics": "`ok` {topics: name→id, node, offset}.",
+    "elect-leader": "Key partition. {election_type}. `ok` {topic_id}.",
+    "unregister-broker": "Key node id.",
+    "add-controller": "Key node id. {directory}.",
+    "remove-controller": "Like add-controller.",
+    "reassign": "Key partition. {replicas}.",
+    "final-read": "Key partition, read completely. `ok` {records: [[offset,id]], log_start_offset, topic_id}.",
+    "final-offsets": "Like fetch-offsets, after the heal.",
+}
+
+#: The operations of ZooKeeper's own clients, in histories of the mode `zookeeper`. The key is the znode. The epochs of
+#: an `ok` have the client's `session` if it is certain. If ZooKeeper returns them, they also have the znode's
+#: `version`, the `zxid` of its last change and its `owner` (a session, or 0).
+ENSEMBLE_OPERATIONS: dict[str, str] = {
+    "write": "Writes `value` unconditionally.",
+    "cas": "Writes `value` (expected_version).",
+    "read": "Reads from the connected server.",
+    "sync-read": "`sync`, then read.",
+    "acquire": "Creates a lock's ephemeral znode.",
+    "renew": "Updates it (expected_version).",
+    "release": "Deletes it.",
+    "owner": "Reads its `owner`, if it exists.",
+    "connect": "Opens a session. No key.",
+    "close": "The session expired. No key.",
+}
