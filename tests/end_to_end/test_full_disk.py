@@ -21,7 +21,7 @@ from fencepost.histories import store
 from fencepost.histories.errors import StoreError
 from fencepost.model.bugs.catalogue import find_bug
 
-WHY = "the run cannot be stored: No space left on device; give another directory by --store"
+WHY = "the run cannot be stored: No space left on device; give another directory with --store"
 
 
 @pytest.fixture

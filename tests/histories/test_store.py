@@ -190,7 +190,7 @@ def test_a_run_that_cannot_take_its_place_leaves_the_old_one(tmp_path, monkeypat
 
 def test_a_store_that_is_a_file_is_refused(tmp_path):
     (tmp_path / "store").write_text("")
-    with pytest.raises(StoreError, match=r"the run cannot be stored: .*; give another directory by --store"):
+    with pytest.raises(StoreError, match=r"the run cannot be stored: .*; give another directory with --store"):
         RunWriter(tmp_path / "store", "kraft-7", {})
 
 
@@ -212,5 +212,5 @@ def test_directories_that_are_no_run_are_refused(tmp_path, path, words):
 
 def test_a_file_is_no_run_directory_and_one_is_told_what_shows_it(tmp_path):
     (tmp_path / "history.edn").touch()
-    with pytest.raises(InputError, match="a file, not a run directory; `fencepost check --model NAME` judges"):
+    with pytest.raises(InputError, match="a file, not a run directory; `fencepost check --model NAME` checks"):
         run_file(tmp_path / "history.edn", HISTORY)

@@ -152,7 +152,7 @@ def test_every_kind_with_a_target_hits_a_rack() -> None:
     ({"assignments": {"order": [[1, 2, 3]]}}, "did you mean orders"),
     ({"assignments": {"orders": [1, 2, 3]}}, "a list of brokers for each partition"),
     ({"assignments": {"orders": [[1, 2, 9]]}}, "the brokers are 1, 2"),
-    ({"assignments": {"orders": [[1, 2, 2]]}}, "3 different brokers, by default.replication.factor"),
+    ({"assignments": {"orders": [[1, 2, 2]]}}, "3 different brokers, because of default.replication.factor"),
 ])
 def test_invalid_racks_and_assignments_are_refused(changes: dict[str, Any], message: str) -> None:
     with pytest.raises(InputError, match=message):

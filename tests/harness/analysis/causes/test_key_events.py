@@ -34,7 +34,7 @@ def test_a_fault_ends_with_the_heal():
 
 @pytest.mark.parametrize(("kind", "value", "words"), [
     ("expire-session", {}, "the ZooKeeper session of broker 2 was ended at 1.000 s"),
-    ("delete-controller", {}, "somebody deleted /controller, the office of broker 2, at 1.000 s"),
+    ("delete-controller", {}, "an operator deleted /controller, which broker 2 held, at 1.000 s"),
     ("slow-controller", {"delay_us": 70_000},
      "the controller of broker 2 took 70 ms longer for each event from 1.000 s to 2.000 s"),
 ])
@@ -55,9 +55,9 @@ def test_faults_of_zookeeper_mode_in_words(kind, value, words):
     ("slow", [1], [[1, 101]], "everything from broker 1 to controller 101 took 2.5 ms longer"),
     ("one-way", [1], [[2, 1], [3, 1]], "nothing reached broker 1"),
     ("one-way", [1], [[1, 2], [1, 3]], "nothing that broker 1 sent arrived"),
-    ("bridge", [1], [[2, 3], [3, 2]], "the Kafka nodes were split into halves that only broker 1 talked to"),
+    ("bridge", [1], [[2, 3], [3, 2]], "the Kafka nodes were split into halves, and only broker 1 reached both,"),
     ("halves", [1, 2, 3], [[1, 2], [2, 1]], "the Kafka nodes were split into halves"),
-    ("majorities-ring", [1, 2, 3], [[1, 2]], "every server saw a majority, and no two the same"),
+    ("majorities-ring", [1, 2, 3], [[1, 2]], "each server reached a different majority"),
     ("meteor", [1], [], "meteor hit broker 1"),
 ])
 def test_partitions_in_words(kind, nodes, links, words):
@@ -108,8 +108,8 @@ def disk_line(f, value, **fields):
     ("full-disk", {}, "the disk of broker 2 was full from 5.000 s to 6.000 s"),
     ("io-error", {}, "every write to the disk of broker 2 failed from 5.000 s to 6.000 s"),
     ("log-directory-gone", {}, "the log directory of broker 2 was gone from 5.000 s to 6.000 s"),
-    ("torn-tail", {}, "broker 2 lost power in the middle of a write and was away from 5.000 s to 6.000 s"),
-    ("wiped-disk", {}, "broker 2 was replaced, by a host with an empty disk, and was away from 5.000 s to 6.000 s"),
+    ("torn-tail", {}, "broker 2 lost power in the middle of a write and was down from 5.000 s to 6.000 s"),
+    ("wiped-disk", {}, "broker 2 lost its disk and was down from 5.000 s to 6.000 s"),
     ("corrupted-record", {"log": "orders-0/x"},
      "a bit was flipped in a record of orders-0/x on the disk of broker 2 from 5.000 s to 6.000 s"),
 ])
