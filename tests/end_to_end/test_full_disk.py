@@ -1,4 +1,4 @@
-"""A disk that is full at the end costs the file, not the report: verdict, violations and exit code are told."""
+"""If the disk is full, the run is not stored, but its verdict, violations and exit code are still reported."""
 
 import errno
 import json
@@ -45,7 +45,7 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 
 @pytest.mark.usefixtures("full_disk")
-def test_a_run_is_told_with_its_exit_code(fencepost: Command) -> None:
+def test_a_run_is_reported_with_its_exit_code(fencepost: Command) -> None:
     Path("faults.json").write_text(json.dumps(POWER_LOSS))
     arguments = ["run", "--seed", "0", "--brokers", "1", "--controllers", "1", "--clients", "1", "--duration", "1s",
                  "--no-excuses", "--schedule", "faults.json"]
@@ -60,7 +60,7 @@ def test_a_run_is_told_with_its_exit_code(fencepost: Command) -> None:
     assert list(Path("store").iterdir()) == []
 
 
-def test_a_shrunk_run_is_told(stored_run: Path, full_disk: None, fencepost: Command) -> None:
+def test_a_shrunk_run_is_reported(stored_run: Path, full_disk: None, fencepost: Command) -> None:
     arguments = ("shrink", stored_run, "--budget", "1s", "--jobs", 1, "--store", "store")
     code, out, err = fencepost(*arguments)
     assert (code, err) == (0, f"fencepost: store: {WHY}\n")
@@ -70,7 +70,7 @@ def test_a_shrunk_run_is_told(stored_run: Path, full_disk: None, fencepost: Comm
     assert (data["run_directory"], data["unstored"]) == (None, f"store: {WHY}")
 
 
-def test_a_comparison_whose_plot_cannot_be_written_is_told(
+def test_a_comparison_is_reported_if_its_plot_cannot_be_written(
     fencepost: Command, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     def refuse(*_: object) -> None:
@@ -85,7 +85,7 @@ def test_a_comparison_whose_plot_cannot_be_written_is_told(
 
 
 @pytest.mark.usefixtures("full_disk")
-def test_a_failing_test_tells_what_broke(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_a_failing_test_reports_its_violation(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(context, "store", tmp_path / "kept")
     trial = ClusterRun(runs.run(SMALL_SPEC), "test_kafka.py::test_power")
     with pytest.raises(ClusterFailure) as caught:

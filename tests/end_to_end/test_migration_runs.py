@@ -1,4 +1,4 @@
-"""Whole migrations: from ZooKeeper to KRaft under load, judged by the rules of both modes."""
+"""Whole migrations from ZooKeeper to KRaft under load, checked by the rules of both modes."""
 
 import json
 from typing import Any
@@ -43,7 +43,7 @@ def test_every_broker_ends_in_kraft_mode(clean: RunResult) -> None:
 
 
 def test_clients_are_served_in_each_part_of_it(clean: RunResult) -> None:
-    """The producers' successes before the claim, in dual writes, and after the last broker has come over."""
+    """Writes succeed before the claim, during dual writes, and after the last broker has migrated."""
     claimed = next(event.time_us for event in clean.events if event.f == "migration-claimed")
     last = max(event.time_us for event in clean.events if event.f == "migration-step")
     produced = [event.time_us for event in clean.events if event.f == "produce" and event.type == "ok"]
@@ -57,7 +57,7 @@ def test_a_written_out_spec_gives_the_same_history() -> None:
 
 
 @pytest.mark.parametrize("seed", [1, 2, 3])
-def test_who_lost_power_while_nobody_controlled_the_cluster_is_not_in_sync(seed: int) -> None:
+def test_a_broker_that_lost_power_without_a_controller_leaves_the_isr(seed: int) -> None:
     """The quorum has claimed /controller, and is cut off from ZooKeeper before it has read the metadata."""
     point = {"point": "migration.claimed", "count": 1, "from_us": 1_800_000}
     faults = [
@@ -78,7 +78,7 @@ SECOND = {"target": {"role": "node", "id": 2}}
     ({"kind": "forget-broker", "at_us": 0, "duration_us": 5_000_000, **SECOND}, "hybrid"),
     ({"kind": "forget-broker", **AT_DUAL_WRITE, "duration_us": 6_000_000, **SECOND}, "kraft"),
 ])
-def test_the_operator_makes_up_for_what_was_left_out(fault: dict[str, Any], late: str) -> None:
+def test_the_operator_migrates_a_forgotten_broker_later(fault: dict[str, Any], late: str) -> None:
     """Also for a broker that was still on ZooKeeper when the migration was ended."""
     result = run(RunSpec(seed=1, mode="migration", duration_us=12_000_000, faults=[fault]))
     assert result.verdict == "valid", [v.message for result in result.results for v in result.violations]
@@ -98,7 +98,7 @@ HALF_WAY = {"kind": "delay-migration", "at_us": 3_600_000, "duration_us": 3_000_
 
 @pytest.mark.parametrize(("faults", "joined"), [
     ([roll_back(700_000)], []), ([roll_back(1_300_000)], [1, 2]), ([roll_back(1_300_000), HALF_WAY], [1, 2])])
-def test_the_way_back_ends_on_zookeeper(faults: list[dict[str, Any]], joined: list[int]) -> None:
+def test_a_rollback_ends_on_zookeeper(faults: list[dict[str, Any]], joined: list[int]) -> None:
     """The brokers that have joined leave again, and the controllers do not come back, not even at the heal."""
     result = run(RunSpec(seed=1, mode="migration", duration_us=8_000_000, faults=faults))
     assert result.verdict == "valid", [v.message for result in result.results for v in result.violations]
@@ -122,11 +122,11 @@ def from_dual_write(kind: str, delay_us: int) -> dict[str, Any]:
 @pytest.mark.parametrize(("faults", "on_the_way"), [
     ([from_dual_write("roll-back", 1_600_000)], ["await-dual-writes", *["hybrid"] * 3, "remove-quorum", "delete-znodes",
                                                  *["zookeeper"] * 3]),
-    # In the wrong order, with a break while two brokers are left out.
+    # In the wrong order, with a pause while two brokers are outside the migration.
     ([from_dual_write("hasty-roll-back", 100_000), {"kind": "delay-migration", "at_us": 11_000_000,
                                                     "duration_us": 14_000_000}],
      ["await-dual-writes", *["zookeeper"] * 3, "remove-quorum", "delete-znodes"])])
-def test_the_way_back_from_dual_writes_ends_on_zookeeper(faults: list[dict[str, Any]], on_the_way: list[str]) -> None:
+def test_a_rollback_from_dual_writes_ends_on_zookeeper(faults: list[dict[str, Any]], on_the_way: list[str]) -> None:
     """Under load, and by all rules of both modes."""
     duration_us = 12_000_000 if len(faults) == 1 else 26_000_000
     result = run(RunSpec(seed=1, mode="migration", duration_us=duration_us, faults=faults))
@@ -141,7 +141,7 @@ def test_the_way_back_from_dual_writes_ends_on_zookeeper(faults: list[dict[str, 
     assert {result.checker: result.verdict for result in result.results}["liveness-in-zookeeper"] == "valid"
 
 
-def test_there_is_no_way_back_once_the_migration_ends() -> None:
+def test_a_finalised_migration_cannot_be_rolled_back() -> None:
     faults = [from_dual_write("roll-back", 4_000_000)]
     result = run(RunSpec(seed=1, mode="migration", duration_us=12_000_000, faults=faults))
     (fault,) = [event for event in result.events if event.f == "roll-back"]
@@ -165,7 +165,7 @@ def test_a_run_ends_soon_after_the_migration_and_the_faults(clean: RunResult) ->
 @pytest.mark.parametrize(("fault", "steps"), [
     ({"kind": "rush-broker", "at_us": 0, **SECOND}, ["kraft", "hybrid", "kraft", "finalise-controller"]),
     ({"kind": "finalise-early", **AT_DUAL_WRITE}, ["hybrid", "finalise-controller", "kraft", "finalise-controller"])])
-def test_a_step_before_its_time_is_made_up_for(fault: dict[str, Any], steps: list[str]) -> None:
+def test_the_operator_corrects_a_premature_step(fault: dict[str, Any], steps: list[str]) -> None:
     faults = [{**fault, "duration_us": 6_000_000}]
     result = run(RunSpec(seed=1, mode="migration", duration_us=12_000_000, faults=faults))
     assert (result.verdict, result.coverage.migrations) == ("valid", {"finalised": 1})
@@ -174,7 +174,7 @@ def test_a_step_before_its_time_is_made_up_for(fault: dict[str, Any], steps: lis
     assert taken == ["start-controller", *steps]
 
 
-def test_quotas_and_credentials_that_stay_behind_are_missed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_quotas_and_credentials_that_are_not_migrated_are_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     without_users = tuple(path for path in zookeeper_metadata.PARENTS if path != "/config/users")
     monkeypatch.setattr(zookeeper_metadata, "PARENTS", without_users)
     result = run(RunSpec(seed=1, mode="migration", duration_us=8_000_000, faults=[]))
@@ -184,7 +184,7 @@ def test_quotas_and_credentials_that_stay_behind_are_missed(monkeypatch: pytest.
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-def test_only_quotas_and_credentials_that_can_be_are_taken(mode: str) -> None:
+def test_invalid_quotas_and_credentials_are_refused(mode: str) -> None:
     asked = [("user:alice", "SCRAM-SHA-256", "salt"), ("client:", "producer_byte_rate", "5"),
              ("client:app", "SCRAM-SHA-256", "salt"), ("user:alice", "producer_byte_rate", "many")]
     workload = [{"at_us": 1_000_000, "client": 0, "f": "alter-client", "key": key, "name": name, "value": value}
@@ -194,13 +194,13 @@ def test_only_quotas_and_credentials_that_can_be_are_taken(mode: str) -> None:
     assert (result.verdict, errors) == ("valid", [None, None, "INVALID_REQUEST", "INVALID_REQUEST"])
 
 
-def test_the_way_back_is_the_short_one_while_the_last_broker_is_rushed() -> None:
+def test_the_rollback_is_the_short_one_while_the_last_broker_is_rushed() -> None:
     rush = {"kind": "rush-broker", "at_us": 0, "duration_us": 9_000_000, "target": {"role": "node", "id": 3}}
     result = run(RunSpec(seed=1, mode="migration", duration_us=10_000_000, faults=[rush, roll_back(4_000_000)]))
     assert (result.verdict, result.coverage.migrations) == ("valid", {"rolled back (roll-back)": 1})
 
 
-def test_no_drawn_fault_wipes_the_leader_of_the_quorum() -> None:
+def test_no_generated_fault_wipes_the_leader_of_the_quorum() -> None:
     wipe = {"kind": "wiped-disk", **AT_DUAL_WRITE, "duration_us": 100_000, "target": {"role": "here"}}
     result = run(RunSpec(seed=1, mode="migration", duration_us=8_000_000, faults=[wipe]))
     assert "leads the quorum" in next(event.error or "" for event in result.events if event.f == "wiped-disk")

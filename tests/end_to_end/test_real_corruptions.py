@@ -234,7 +234,7 @@ def test_the_generated_histories_are_valid(history: Any) -> None:
     assert {_verdict(*history(random.Random(seed))) for seed in SEEDS} == {"valid"}
 
 
-def test_an_ensemble_is_not_blamed_for_a_client_that_was_given_up() -> None:
+def test_an_ensemble_is_not_blamed_for_an_abandoned_client() -> None:
     header, events = _zookeeper(random.Random(0))
     header["clients"].append(3)
     assert _verdict(header, events) == "invalid"

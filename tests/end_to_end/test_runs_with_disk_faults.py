@@ -1,4 +1,4 @@
-"""Whole runs in which disks fail and operators are at work: valid, and the same again."""
+"""Whole runs with disk faults and administrative operations are valid and replay exactly."""
 
 from typing import Any
 
@@ -10,7 +10,7 @@ from fencepost.histories.event import FAULT
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.reading import kinds_of
 
-#: What a kind needs besides a target.
+#: The fields that each kind needs besides a target.
 NEEDS: dict[str, dict[str, Any]] = {
     "slow-fsync": {"delay_us": 40_000}, "corrupted-record": {"file": "orders-0"},
     "reassign-partition": {"partition": "orders-0"}, "elect-leader": {"partition": "orders-1", "election": "preferred"},

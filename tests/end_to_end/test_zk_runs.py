@@ -36,7 +36,7 @@ def test_another_process_gives_the_same_history() -> None:
     assert done.stdout.strip() == result.digest
 
 
-def test_the_rules_of_both_modes_judge_and_the_quorums_own_do_not() -> None:
+def test_the_shared_rules_apply_and_the_raft_rules_do_not() -> None:
     verdicts = {result.checker: result.verdict for result in run(RunSpec(seed=1, mode="zk")).results}
     assert {name for name, verdict in verdicts.items() if verdict == "not-applicable"} == {
         "raft-elections", "raft-log", "raft-snapshots", "raft-stale-leader", "raft-stability"}
@@ -61,7 +61,7 @@ def test_without_faults_every_shape_is_valid(shape: Shape) -> None:
     assert result.verdict == "valid", [v.message for result in result.results for v in result.violations]
 
 
-def test_a_run_can_be_driven_to_a_moment_and_looked_at() -> None:
+def test_a_run_can_be_stopped_at_a_moment_and_inspected() -> None:
     execution = Execution(RunSpec(seed=1, mode="zk"))
     execution.run_until(1_400_000)
     nodes: dict[str, Any] = execution.cluster.describe()["nodes"]
@@ -70,7 +70,7 @@ def test_a_run_can_be_driven_to_a_moment_and_looked_at() -> None:
     assert json.loads(json.dumps(nodes)) == nodes
 
 
-def test_a_zombie_controller_is_fenced_and_the_story_is_told() -> None:
+def test_a_zombie_controller_is_fenced_and_that_is_reported() -> None:
     """The active controller is paused past its session, another wins, and it comes back."""
     pause = {"kind": "pause", "at_us": 8_000_000, "duration_us": 6_000_000, "target": {"role": "active-controller"}}
     result = run(RunSpec(seed=1, mode="zk", duration_us=20_000_000, faults=[pause]))
@@ -80,7 +80,7 @@ def test_a_zombie_controller_is_fenced_and_the_story_is_told() -> None:
     assert {found.verdict for found in run_checkers(result.header, result.events)} <= {"valid", "not-applicable"}
 
 
-def test_who_deletes_the_controllers_znode_forces_an_election() -> None:
+def test_deleting_the_controller_znode_forces_an_election() -> None:
     deletion = {"kind": "delete-controller", "at_us": 3_000_000, "duration_us": 0}
     result = run(RunSpec(seed=1, mode="zk", duration_us=5_000_000, faults=[deletion]))
     (fault,) = [event for event in result.events if event.f == "delete-controller"]

@@ -1,4 +1,4 @@
-"""The store and the history's format: what is written comes back, and what is broken is refused in one line."""
+"""Runs and histories can be written and read back, and broken ones are refused in one line."""
 
 import json
 import os
@@ -37,7 +37,7 @@ def stored(tmp_path):
 # --- histories --------------------------------------------------------------------------------------------------------
 
 
-def test_a_history_comes_back(stored):
+def test_a_history_round_trips(stored):
     history = read_history(stored)
     assert history.events == some_events()
     assert history.header == {"format": 1, **HEADER}
@@ -99,13 +99,13 @@ def test_broken_histories_are_refused_in_one_line(stored, change, words):
     assert "\n" not in str(caught.value)
 
 
-def test_what_is_no_text_is_refused(stored):
+def test_a_binary_file_is_refused(stored):
     stored.write_bytes(b"\xff\xfe\x00")
     with pytest.raises(HistoryError, match="not UTF-8 text"):
         read_history(stored)
 
 
-def test_what_is_not_there_is_refused(tmp_path):
+def test_a_missing_file_is_refused(tmp_path):
     with pytest.raises(HistoryError, match="cannot be read: No such file"):
         read_history(tmp_path / "none")
 
@@ -172,7 +172,7 @@ def test_several_writers_at_once_lose_no_run(tmp_path):
         "kraft-7", *(f"kraft-7-{number}" for number in range(2, 9))]
 
 
-def test_a_run_that_cannot_take_its_place_leaves_the_old_one(tmp_path, monkeypatch):
+def test_a_failed_replacement_keeps_the_old_run(tmp_path, monkeypatch):
     old = write_run(tmp_path)
     rename = Path.rename
 
@@ -210,7 +210,7 @@ def test_directories_that_are_no_run_are_refused(tmp_path, path, words):
         history_file(tmp_path / path)
 
 
-def test_a_file_is_no_run_directory_and_one_is_told_what_shows_it(tmp_path):
+def test_a_file_is_refused_as_a_run_directory_with_a_hint(tmp_path):
     (tmp_path / "history.edn").touch()
     with pytest.raises(InputError, match="a file, not a run directory; `fencepost check --model NAME` checks"):
         run_file(tmp_path / "history.edn", HISTORY)

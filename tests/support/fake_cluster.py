@@ -1,4 +1,4 @@
-"""A cluster that only remembers what the nemesis did to it."""
+"""A fake cluster that only records the actions of the nemesis."""
 
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -135,7 +135,7 @@ class FakeCluster:
 
 
 def _add(amounts: dict[Any, int], key: Any, amount: int) -> None:
-    """What comes to nothing is gone."""
+    """Add to the amount, and delete the key if the sum is zero."""
     amounts[key] = amounts.get(key, 0) + amount
     if not amounts[key]:
         del amounts[key]

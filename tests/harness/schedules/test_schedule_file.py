@@ -1,4 +1,4 @@
-"""Schedules as people write them."""
+"""Reading hand-written schedule files."""
 
 import json
 from pathlib import Path
@@ -12,7 +12,7 @@ from fencepost.histories.errors import InputError
 from fencepost.nemesis.schedule.reading import schedule_from_data
 
 
-def test_durations_and_targets_in_words_are_those_of_the_spec() -> None:
+def test_short_forms_are_converted_to_the_stored_form() -> None:
     written = [
         {"kind": "kill", "name": "first", "at": "1.5s", "duration": "20ms", "target": "follower orders-0"},
         {"kind": "latency-spikes", "others": "brokers", "latency": "5ms", "period": "1s", "duration": "2s",
@@ -36,7 +36,7 @@ def test_durations_and_targets_in_words_are_those_of_the_spec() -> None:
     assert len(schedule_from_data(read_schedule(written, "faults.json"), "faults.json")) == len(written)
 
 
-def test_the_specs_own_form_stays_as_it_is() -> None:
+def test_the_stored_form_is_unchanged() -> None:
     data = [{"kind": "halves", "at_us": 1, "duration_us": 2}]
     assert read_schedule(data, "faults.json") == read_schedule({"faults": data, "about": "x"}, "faults.json") == data
     assert read_schedule("nothing", "faults.json") == "nothing"
@@ -50,7 +50,7 @@ def test_the_specs_own_form_stays_as_it_is() -> None:
     ({"at_point": {"from": "soon"}}, "fault 0: at_point: from: 'soon' is not a duration"),
     ({"target": "broker 2"}, "nothing can follow broker"),
 ])
-def test_what_cannot_be_read_is_said_in_one_line(fault: dict[str, Any], message: str) -> None:
+def test_an_unreadable_schedule_is_refused_in_one_line(fault: dict[str, Any], message: str) -> None:
     with pytest.raises(InputError, match=message) as caught:
         read_schedule([fault], "faults.json")
     assert "\n" not in str(caught.value)
@@ -62,7 +62,7 @@ def test_the_examples_can_be_read(path: Path) -> None:
     assert schedule_from_data(read_schedule(json.loads(path.read_text()), path.name), path.name)
 
 
-def test_what_the_how_to_writes_can_be_read() -> None:
+def test_the_schedules_of_the_how_to_can_be_read() -> None:
     page = (ROOT / "docs" / "how-to" / "write-a-schedule.md").read_text()
     blocks = [block.split("```")[0] for block in page.split("```json\n")[1:]]
     assert blocks

@@ -1,4 +1,4 @@
-"""Each seed of a campaign has a cluster of its own, unless somebody says what cluster it is."""
+"""Each seed of a campaign has its own cluster, unless the user describes the cluster."""
 
 import json
 from dataclasses import replace
@@ -22,27 +22,27 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_clusters_differ_in_size_and_settings(mode: str) -> None:
-    drawn = [with_generated_cluster(RunSpec(seed, mode=mode, draws_cluster=True)) for seed in SEEDS]
-    assert {spec.shape.brokers for spec in drawn} == {3, 4, 5, 6}
-    assert {spec.shape.combined for spec in drawn} == ({False, True} if mode == "kraft" else {False})
-    assert len({name for spec in drawn for name in spec.properties}) == {"kraft": 10, "zk": 11}[mode]
-    assert sum(not spec.properties for spec in drawn) > len(SEEDS) // 20
-    for spec in drawn:
+    generated = [with_generated_cluster(RunSpec(seed, mode=mode, draws_cluster=True)) for seed in SEEDS]
+    assert {spec.shape.brokers for spec in generated} == {3, 4, 5, 6}
+    assert {spec.shape.combined for spec in generated} == ({False, True} if mode == "kraft" else {False})
+    assert len({name for spec in generated for name in spec.properties}) == {"kraft": 10, "zk": 11}[mode]
+    assert sum(not spec.properties for spec in generated) > len(SEEDS) // 20
+    for spec in generated:
         assert spec.sources == dict.fromkeys(spec.properties, GENERATED)
         assert config_of(spec).kafka.default_replication_factor <= spec.shape.brokers
 
 
-def test_what_a_bug_needs_is_not_drawn() -> None:
-    def drawn(*bugs: str) -> bool:
-        """Whether any seed draws the setting that KIP-966 needs."""
+def test_a_setting_that_a_bug_needs_is_not_varied() -> None:
+    def generated(*bugs: str) -> bool:
+        """Return whether any seed varies the setting that KIP-966 needs."""
         return any("eligible.leader.replicas.enable" in with_generated_cluster(
             RunSpec(seed, bugs=bugs, draws_cluster=True)).properties for seed in SEEDS)
 
-    assert drawn()
-    assert not drawn("KIP-966")
+    assert generated()
+    assert not generated("KIP-966")
 
 
-def test_the_stored_spec_says_what_was_drawn_and_gives_the_same_run() -> None:
+def test_the_stored_spec_has_the_generated_settings_and_gives_the_same_run() -> None:
     seed = next(seed for seed in SEEDS if with_generated_cluster(RunSpec(seed, draws_cluster=True)).properties)
     first = Execution(RunSpec(seed, duration_us=2_000_000, draws_cluster=True))
     again = Execution(spec_from_data(json.loads(json.dumps(first.spec.to_data())), "spec.json"))
@@ -51,30 +51,31 @@ def test_the_stored_spec_says_what_was_drawn_and_gives_the_same_run() -> None:
     assert first.spec.properties
 
 
-def test_nothing_is_drawn_for_who_asks_for_nothing_of_it() -> None:
+def test_the_cluster_is_not_varied_unless_that_is_requested() -> None:
     spec = RunSpec(3, mode="migration")
     assert with_generated_cluster(spec) == spec
     assert with_generated_cluster(replace(spec, draws_cluster=True)).properties
 
 
-@pytest.mark.parametrize(("options", "drawn"), [
+@pytest.mark.parametrize(("options", "generated"), [
     ((), True), (("--faults", "kill"), True), (("--bug", "KAFKA-1211"), True), (("--brokers", "3"), False),
     (("--combined",), False), (("--topic-config", "min.insync.replicas=1"), False), (("--profile", "campaign"), False),
 ])
-def test_who_says_something_of_the_cluster_says_all(
-    fencepost: Command, tmp_path: Path, options: tuple[str, ...], drawn: bool
+def test_any_cluster_option_turns_the_variation_off(
+    fencepost: Command, tmp_path: Path, options: tuple[str, ...], generated: bool
 ) -> None:
     _, out, _ = fencepost("run", "--seed", 3, "--duration", "1s", "--store", tmp_path, "--json", *options)
-    told = json.loads(out)["judged"]["drawn"]
-    assert bool(told) == drawn
+    varied = json.loads(out)["judged"]["drawn"]
+    assert bool(varied) == generated
 
 
 @pytest.mark.soak
-def test_a_failure_of_a_campaign_says_its_release_and_what_was_drawn(fencepost: Command, tmp_path: Path) -> None:
-    def has_drawn(seed: int) -> bool:
+def test_a_failure_of_a_campaign_names_its_release_and_generated_settings(fencepost: Command, tmp_path: Path) -> None:
+    def has_generated(seed: int) -> bool:
         return "eligible.leader.replicas.enable" in with_generated_cluster(RunSpec(seed, draws_cluster=True)).properties
 
-    for release, seed in (("4.1", next(filter(has_drawn, SEEDS))), ("4.0", next(filterfalse(has_drawn, SEEDS)))):
+    for release, seed in (("4.1", next(filter(has_generated, SEEDS))),
+                          ("4.0", next(filterfalse(has_generated, SEEDS)))):
         fencepost("campaign", "--bug", "KAFKA-13959", "--first", seed, "--seeds", 1, "--duration", "1s", "--no-shrink",
                   "--jobs", 1, "--store", tmp_path)
         page = (tmp_path / f"kraft-KAFKA-13959-{seed}" / "report.html").read_text()

@@ -1,4 +1,4 @@
-"""Requests that cannot be carried out: they are sent and refused, and a cluster that does not look is found out."""
+"""Invalid requests are sent and refused, and a cluster that does not validate them is detected."""
 
 from typing import Any
 
@@ -21,7 +21,7 @@ SETTING = "min.insync.replicas"
 
 
 def answered(f: str, key: str, value: dict[str, Any], answer: str = "ok") -> list[str]:
-    """What is found when the request is answered so."""
+    """Return the findings for a request with this answer."""
     recorder = Recorder()
     recorder.client(1, "invoke", f, 0, key, value)
     recorder.client(2, answer, f, 0, key, {})
@@ -36,7 +36,7 @@ def answered(f: str, key: str, value: dict[str, Any], answer: str = "ok") -> lis
     ("alter-config", "t", {"name": SETTING, "value": "two"}), ("reassign", "t-0", {"replicas": []}),
     ("reassign", "t-0", {"replicas": [1, 1]}), ("reassign", "t-0", {"replicas": [1, 4]}),
 ])
-def test_what_cannot_be_must_not_be_answered_ok(f: str, key: str, value: dict[str, Any]) -> None:
+def test_an_accepted_invalid_request_is_a_violation(f: str, key: str, value: dict[str, Any]) -> None:
     assert answered(f, key, value) == ["InvalidRequestRefused"]
     assert answered(f, key, value, "fail") == []
 
@@ -49,7 +49,7 @@ def test_what_cannot_be_must_not_be_answered_ok(f: str, key: str, value: dict[st
     ("alter-config", "t", {"name": "retention.ms", "value": "0"}), ("reassign", "t-0", {"replicas": [3, 1]}),
     ("reassign", "t-0", {"replicas": None}),
 ])
-def test_what_can_be_may_be_answered_ok(f: str, key: str, value: dict[str, Any]) -> None:
+def test_an_accepted_valid_request_is_no_violation(f: str, key: str, value: dict[str, Any]) -> None:
     assert answered(f, key, value) == []
 
 
@@ -62,11 +62,12 @@ def test_a_broker_that_was_added_can_be_a_replica() -> None:
 
 
 def requests() -> list[dict[str, Any]]:
-    """Those of many seeds, one after the other."""
-    drawn = [generate_invalid_requests(Stream(each, "workload"), ("orders",), BROKERS, 6, 0, 9) for each in range(100)]
-    assert 10 < sum(map(bool, drawn)) < 40
+    """Return the invalid requests of many seeds."""
+    generated = [generate_invalid_requests(Stream(each, "workload"), ("orders",), BROKERS, 6, 0, 9)
+                 for each in range(100)]
+    assert 10 < sum(map(bool, generated)) < 40
     return [{**each, "at_us": 1_000_000 + place * 20_000, "client": place % 6}
-            for place, each in enumerate(each for some in drawn for each in some)]
+            for place, each in enumerate(each for some in generated for each in some)]
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
@@ -75,13 +76,13 @@ def test_a_cluster_refuses_them_all(mode: str) -> None:
 
 
 def broken(mode: str = "kraft") -> set[str]:
-    """The rules that a short run without faults breaks in which they are sent."""
+    """Return the rules that are violated in a short run with these requests and no faults."""
     spec = RunSpec(seed=1, mode=mode, duration_us=4_000_000, faults=[], workload=[
         *topic_creations(("orders",), 500_000, 3, {}), *requests()])
     return {violation.rule for one in run(spec).results for violation in one.violations}
 
 
-def test_a_cluster_that_does_not_look_is_found_out(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_cluster_without_validation_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(configuration_control, "is_valid_config", lambda *_: True)
     assert "InvalidRequestRefused" in broken()
     monkeypatch.undo()

@@ -1,4 +1,4 @@
-"""A cluster that has recovered is asked for its services at once; one that has not is given all of its time."""
+"""A recovered cluster has its services tested at once. Any other cluster gets the whole recovery period."""
 
 from collections.abc import Callable
 from copy import deepcopy
@@ -22,7 +22,7 @@ def state(request: pytest.FixtureRequest) -> dict[str, Any]:
     return state
 
 
-def test_a_sound_cluster_has_recovered(state: dict[str, Any]) -> None:
+def test_a_healthy_cluster_has_recovered(state: dict[str, Any]) -> None:
     assert has_recovered(state)
 
 
@@ -56,13 +56,13 @@ WRONG: dict[str, Callable[[dict[str, Any]], object]] = {
 
 
 @pytest.mark.parametrize("wrong", WRONG)
-def test_whatever_is_missing_means_that_it_has_not(state: dict[str, Any], wrong: str) -> None:
+def test_any_defect_means_that_it_has_not_recovered(state: dict[str, Any], wrong: str) -> None:
     other = deepcopy(state)
     WRONG[wrong](other)
     assert not has_recovered(other)
 
 
-def test_a_node_that_a_fault_still_holds_need_not_be_there(state: dict[str, Any]) -> None:
+def test_a_permanently_removed_node_is_ignored(state: dict[str, Any]) -> None:
     other = deepcopy(state)
     other["nodes"]["1"]["running"] = False
     assert not has_recovered(other, [1]), "it is still in the ISRs"
@@ -80,7 +80,7 @@ def test_a_node_that_a_fault_still_holds_need_not_be_there(state: dict[str, Any]
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-def test_only_who_has_not_recovered_is_given_all_the_time(mode: str) -> None:
+def test_only_an_unrecovered_cluster_gets_the_whole_period(mode: str) -> None:
     lost = {**KILL, "remains": True, "duration_us": 0}
     length_us = {}
     for name, properties, fault in (("sound", {}, KILL), ("lacks", {"min.insync.replicas": "3"}, lost)):
@@ -103,8 +103,8 @@ def test_services_follow_each_other_at_once() -> None:
         _operation(200, "service"), _operation(210, "service"), _operation(250), _operation(2 * SECOND, "service")]]
 
 
-def test_what_comes_late_is_left_out_once_the_load_is_over() -> None:
-    """But for what must be done, such as taking back a denial."""
+def test_overdue_operations_are_dropped_when_the_load_ends() -> None:
+    """Required operations stay, such as the deletion of a denial."""
     remaining = [_operation(100), _operation(110, retry=True), _operation(250, "load"), _operation(300),
                _operation(400, "service")]
     assert without_load(remaining, 200) == [remaining[1], *remaining[3:]]

@@ -1,4 +1,4 @@
-"""The run's spec: what is written comes back, and everything else is refused in one line."""
+"""A spec can be written and read back, and an invalid one is refused in one line."""
 
 import json
 
@@ -21,7 +21,7 @@ def full_spec() -> RunSpec:
 @pytest.mark.parametrize("spec", [
     RunSpec(seed=3), full_spec(), RunSpec(seed=4, mode="zk", shape=Shape(brokers=1, clients=2, zookeepers=5)),
     RunSpec(seed=5, mode="zk", consumer_config={"offsets.storage": "zookeeper", "rebalance.max.retries": "9"})])
-def test_a_spec_comes_back(spec):
+def test_a_spec_round_trips(spec):
     assert spec_from_data(json.loads(json.dumps(spec.to_data())), "spec.json") == spec
 
 
@@ -83,6 +83,6 @@ def test_bad_specs_are_refused_in_one_line(change, words):
 
 
 @pytest.mark.parametrize("data", [None, [], "spec", 3])
-def test_what_is_no_object_is_no_spec(data):
+def test_a_spec_must_be_an_object(data):
     with pytest.raises(InputError, match=r"spec\.json: a spec must be a JSON object"):
         spec_from_data(data, "spec.json")

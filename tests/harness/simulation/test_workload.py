@@ -1,4 +1,4 @@
-"""The workload: a pure function of the seed, plain data, what every run needs, and what is rare made common."""
+"""The workload is plain data, depends only on the seed, has what every run needs, and includes rare situations."""
 
 import json
 from collections import Counter
@@ -25,11 +25,11 @@ def workload(seed: int, shape: Shape | None = None, varies: bool = False) -> lis
         varies)
 
 
-def drawn(seeds: int = 20) -> list[dict[str, Any]]:
+def generated(seeds: int = 20) -> list[dict[str, Any]]:
     return [operation for seed in range(seeds) for operation in workload(seed)]
 
 
-def test_the_same_seed_draws_the_same_and_it_is_plain_data() -> None:
+def test_the_same_seed_gives_the_same_plain_data() -> None:
     assert workload(1) == workload(1) != workload(2)
     assert json.loads(json.dumps(workload(1))) == workload(1)
 
@@ -39,12 +39,12 @@ def test_operations_are_known_ones_in_the_order_of_their_times() -> None:
         operations = workload(3, shape)
         check_workload(operations, shape.clients, "workload")
         assert [o["at_us"] for o in operations] == sorted(o["at_us"] for o in operations)
-    # Only the nemesis' operators unregister brokers and change the quorum's voters; only migrations have quotas.
-    assert {o["f"] for o in drawn()} == set(OPERATIONS) - {
+    # Only faults unregister brokers and change the voters. Only migrations have quotas.
+    assert {o["f"] for o in generated()} == set(OPERATIONS) - {
         "unregister-broker", "add-controller", "remove-controller", "alter-client"}
 
 
-def test_topics_and_what_opens_them_are_created_first_with_what_the_user_set() -> None:
+def test_topics_and_acls_are_created_first_with_the_users_settings() -> None:
     prepared = workload(1)[:5]
     assert [o["key"] for o in prepared] == [*TOPICS, "topic:clicks", "group:reporting"]
     assert all(o["configs"] == {"min.insync.replicas": "2"} for o in prepared[:3])
@@ -61,14 +61,14 @@ def test_every_partition_and_group_is_read_at_the_end() -> None:
     assert workload(1)[-len(final):] == final
 
 
-def test_every_partition_is_written_late_in_the_quiet_phase_by_a_producer_that_retries() -> None:
+def test_every_partition_is_written_late_in_the_recovery_period_with_retries() -> None:
     late_us = (TIMES.heal_us + TIMES.final_us) // 2
     written = {(o["topic"], o["partition"]) for o in workload(1)
                if o["f"] == "produce" and o["at_us"] > late_us and o["acks"] == -1 and o["idempotent"]}
     assert written == {(topic, index) for topic in TOPICS for index in range(PARTITIONS)}
 
 
-def test_one_or_two_partitions_rest_from_before_the_heal_until_late_in_the_quiet_phase() -> None:
+def test_one_or_two_partitions_are_idle_until_late_in_the_recovery_period() -> None:
     late_us = TIMES.heal_us + (TIMES.final_us - TIMES.heal_us) * 3 // 4
     for seed in range(10):
         written = [(o["topic"], o["partition"], o["at_us"]) for o in workload(seed) if o["f"] == "produce"]
@@ -76,7 +76,7 @@ def test_one_or_two_partitions_rest_from_before_the_heal_until_late_in_the_quiet
         assert 4 <= len(after) <= 5, seed
 
 
-def test_every_service_is_asked_for_late_in_the_quiet_phase() -> None:
+def test_every_service_is_tested_late_in_the_recovery_period() -> None:
     late_us = (TIMES.heal_us + TIMES.final_us) // 2
     late = [o for o in workload(1) if o["at_us"] > late_us]
     assert {o["group"] for o in late if o["f"] == "subscribe" and o["restart"] == "leave"} == {"billing", "reporting"}
@@ -84,7 +84,7 @@ def test_every_service_is_asked_for_late_in_the_quiet_phase() -> None:
 
 
 def test_the_load_is_about_twenty_operations_a_second_until_the_heal_and_half_of_it_then() -> None:
-    times = [o["at_us"] for o in drawn(10)]
+    times = [o["at_us"] for o in generated(10)]
     before = sum(2_000_000 <= at_us < 30_000_000 for at_us in times) / 10 / 28
     after = sum(31_000_000 <= at_us < 41_000_000 for at_us in times) / 10 / 10
     assert 18 <= before <= 22
@@ -92,7 +92,7 @@ def test_the_load_is_about_twenty_operations_a_second_until_the_heal_and_half_of
 
 
 def test_most_of_it_is_producing_with_all_acks_then_polling_and_committing() -> None:
-    operations = drawn(10)
+    operations = generated(10)
     counts = Counter(o["f"] for o in operations)
     assert counts["produce"] > counts["poll"] > counts["commit-offsets"] > counts["reassign"] > 0
     acks = Counter(o["acks"] for o in operations if o["f"] == "produce")
@@ -106,7 +106,7 @@ def test_where_loads_vary_idempotent_producers_of_some_seeds_have_several_batche
     assert 4 <= sum(map(bool, several)) <= 16
     assert all(o["idempotent"] and o["at_us"] < TIMES.heal_us for operations in several for o in operations)
     assert {o["batches"] for operations in several for o in operations} == {2, 3, 4, 5}
-    assert not any("batches" in o for o in drawn())
+    assert not any("batches" in o for o in generated())
 
 
 def test_a_small_cluster_has_a_workload_too() -> None:
@@ -115,10 +115,11 @@ def test_a_small_cluster_has_a_workload_too() -> None:
     assert all(len(o["replicas"]) == 1 for o in small if o["f"] == "reassign")
 
 
-def test_nothing_moves_replicas_or_takes_rights_away_after_the_heal() -> None:
-    late = {o["f"] for o in drawn() if o["at_us"] >= TIMES.heal_us + 1_000_000 and LATE_TOPIC not in str(o.get("key"))}
+def test_there_are_no_reassignments_or_denials_after_the_heal() -> None:
+    late = {o["f"] for o in generated()
+            if o["at_us"] >= TIMES.heal_us + 1_000_000 and LATE_TOPIC not in str(o.get("key"))}
     assert not late & {"reassign", "elect-leader", "create-acl", "delete-topic", "create-topic", "alter-config"}
-    assert all(o["topic"] in TOPICS for o in drawn() if o["f"] == "produce" and o["at_us"] >= TIMES.heal_us)
+    assert all(o["topic"] in TOPICS for o in generated() if o["f"] == "produce" and o["at_us"] >= TIMES.heal_us)
 
 
 # --- episodes ---------------------------------------------------------------------------------------------------------
@@ -146,13 +147,13 @@ def test_no_client_is_kept_busy_past_the_heal_where_sessions_are_long() -> None:
 
 
 def test_static_instances_are_taken_over_while_their_owners_commit() -> None:
-    pollers = Counter((o["instance"], o["client"]) for o in drawn() if o["f"] == "poll" and o["instance"])
+    pollers = Counter((o["instance"], o["client"]) for o in generated() if o["f"] == "poll" and o["instance"])
     strangers = sum(count for (instance, client), count in pollers.items() if instance != f"instance-{client}")
     assert 20 < strangers < sum(pollers.values()) / 4
 
 
-def test_consumers_restart_in_order_and_by_a_crash() -> None:
-    restarts = Counter(o.get("restart") for o in drawn() if o["f"] == "poll")
+def test_consumers_restart_cleanly_and_by_a_crash() -> None:
+    restarts = Counter(o.get("restart") for o in generated() if o["f"] == "poll")
     assert min(restarts["leave"], restarts["crash"]) > 20
 
 
@@ -167,10 +168,10 @@ def test_extra_topics_come_back_under_their_names_and_the_main_ones_stay() -> No
             elif operation["f"] == "create-topic" and operation["key"] in deleted:
                 again += operation["at_us"] - deleted[operation["key"]] <= 200_000
     assert again > 20
-    assert any(o["f"] == "produce" and o["topic"] in EXTRA_TOPICS for o in drawn())
+    assert any(o["f"] == "produce" and o["topic"] in EXTRA_TOPICS for o in generated())
 
 
-def test_denials_single_clients_out_and_are_taken_back_by_the_heal() -> None:
+def test_denials_name_single_clients_and_are_deleted_by_the_heal() -> None:
     for seed in range(20):
         standing: Counter[tuple[str, str, str]] = Counter()
         for operation in workload(seed):
@@ -181,7 +182,7 @@ def test_denials_single_clients_out_and_are_taken_back_by_the_heal() -> None:
         assert not +standing
 
 
-def test_where_nobody_may_do_anything_without_an_acl_the_administrator_opens_everything_first() -> None:
+def test_the_administrator_allows_everything_first_if_access_is_denied_by_default() -> None:
     config = KafkaConfig(authorizer_class_name=STANDARD_AUTHORIZER)
     operations = generate_workload(Stream(1, "workload"), Shape(), config, ClientConfig(), TIMES, {})
     opened = [o["key"] for o in operations if o["f"] == "create-acl" and o["permission"] == "ALLOW"]

@@ -1,4 +1,4 @@
-"""The table of the model's named points: it has every point that the code passes, in the modes that run that code."""
+"""The table of failpoints has exactly the points in the model's code, with the right modes."""
 
 import re
 from pathlib import Path
@@ -13,10 +13,10 @@ from fencepost.nemesis.sequences.kraft import KRAFT_SEQUENCES
 from fencepost.nemesis.sequences.zookeeper import ZK_SEQUENCES
 
 _NAME = re.compile(r'"((?:raft|controller|broker|coordinator|zookeeper|consumer|migration)\.[a-z]+(?:-[a-z]+)*)"')
-#: The packages that one mode alone runs.
+#: The packages that only one mode uses.
 _MODE_OF = {"raft": "kraft", "controller": "kraft", "zookeeper": "zk", "zk_controller": "zk", "zk_client": "zk",
             "migration": "migration"}
-#: Properties of that form.
+#: Kafka properties whose names look like failpoints.
 _NO_POINTS = ("broker.id", "broker.rack", "zookeeper.connect")
 SEEDS = range(60)
 
@@ -37,7 +37,7 @@ def test_the_table_has_every_point_of_the_model_in_its_modes_and_no_other() -> N
     assert {name: set(point.modes) for name, point in POINTS.items()} == passed()
 
 
-def test_no_call_names_its_point_in_a_way_that_the_table_is_not_compared_with() -> None:
+def test_every_call_names_its_point_in_a_form_that_this_test_finds() -> None:
     (top,) = map(Path, model.__path__)
     calls = [call for path in sorted(top.rglob("*.py"))
              for call in re.findall(r"\.at_point\((.*)\)\n", path.read_text(encoding="utf-8"))]
@@ -47,7 +47,7 @@ def test_no_call_names_its_point_in_a_way_that_the_table_is_not_compared_with() 
 
 
 @pytest.mark.parametrize(("mode", "other"), [("kraft", "zookeeper.proposed"), ("zk", "raft.appended")])
-def test_what_is_drawn_may_be_waited_for_and_what_the_other_mode_alone_has_may_not(mode: str, other: str) -> None:
+def test_generated_points_are_allowed_and_those_of_another_mode_are_not(mode: str, other: str) -> None:
     names = points_of(mode)
     assert {*PARTITION_POINTS, *(ZK_QUORUM_POINTS if mode == "zk" else QUORUM_POINTS)} <= set(names)
     assert other in POINTS
@@ -55,10 +55,10 @@ def test_what_is_drawn_may_be_waited_for_and_what_the_other_mode_alone_has_may_n
 
 
 @pytest.mark.parametrize(("mode", "quorum"), [("kraft", "controllers"), ("zk", "zookeepers")])
-def test_storylines_wait_for_points_of_their_mode(mode: str, quorum: str) -> None:
+def test_sequences_wait_for_points_of_their_mode(mode: str, quorum: str) -> None:
     timing = FaultTiming(2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0",), quorum)
-    told = {
-        fault.at_point.point for seed in SEEDS for story in (ZK_SEQUENCES if mode == "zk" else KRAFT_SEQUENCES)
-        for fault in story(Stream(seed, "story"), timing, "orders-0", timing.begin_us) if fault.at_point is not None}
-    assert told
-    assert told <= {name for name in points_of(mode) if mode in POINTS[name].modes}
+    repeated_run = {
+        fault.at_point.point for seed in SEEDS for sequence in (ZK_SEQUENCES if mode == "zk" else KRAFT_SEQUENCES)
+        for fault in sequence(Stream(seed, "story"), timing, "orders-0", timing.begin_us) if fault.at_point is not None}
+    assert repeated_run
+    assert repeated_run <= {name for name in points_of(mode) if mode in POINTS[name].modes}

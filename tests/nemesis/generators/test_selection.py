@@ -1,4 +1,4 @@
-"""Which kinds of fault schedules are drawn from: the core stays as it is, others have what they are asked for."""
+"""The value of `--faults` selects the kinds of a schedule, and the core schedule stays stable."""
 
 import json
 from dataclasses import replace
@@ -24,7 +24,7 @@ from fencepost.nemesis.sequences.stale_state import STALE_STATE, ZK_STALE_STATE
 from fencepost.nemesis.sequences.zombies import generate_zombies
 
 SEEDS = range(300)
-RHYTHMS = {
+TIMINGS = {
     mode: FaultTiming(2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0",
         "__consumer_offsets-0"),
                  quorum)
@@ -32,8 +32,8 @@ RHYTHMS = {
 
 
 @cache
-def drawn(mode: str, selection: str, seeds: int = len(SEEDS)) -> list[list[Fault]]:
-    return [generate_schedule(lambda name, seed=seed: Stream(seed, name), RHYTHMS[mode], selection)
+def generated(mode: str, selection: str, seeds: int = len(SEEDS)) -> list[list[Fault]]:
+    return [generate_schedule(lambda name, seed=seed: Stream(seed, name), TIMINGS[mode], selection)
             for seed in SEEDS[:seeds]]
 
 
@@ -43,56 +43,56 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-def test_the_core_is_what_it_always_was(mode: str) -> None:
-    for seed, faults in zip(SEEDS, drawn(mode, "core"), strict=True):
-        alone = generate_core_faults(Stream(seed, "schedule"), RHYTHMS[mode])
+def test_the_core_schedule_is_unchanged(mode: str) -> None:
+    for seed, faults in zip(SEEDS, generated(mode, "core"), strict=True):
+        alone = generate_core_faults(Stream(seed, "schedule"), TIMINGS[mode])
         assert [fault.to_data() for fault in faults] == [
             {**fault.to_data(), "draws": place} for place, fault in enumerate(alone)]
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-def test_all_leaves_many_seeds_alone_and_adds_to_the_others(mode: str) -> None:
-    core, wide = drawn(mode, "core"), drawn(mode, "all")
+def test_all_keeps_the_core_schedule_of_many_seeds_and_adds_to_the_others(mode: str) -> None:
+    core, wide = generated(mode, "core"), generated(mode, "all")
     alike = sum(one == other for one, other in zip(core, wide, strict=True))
     assert len(SEEDS) // (20 if mode == "zk" else 10) < alike < len(SEEDS) * 3 // 10
     for seed, one, other in zip(SEEDS, core, wide, strict=True):
-        stories = [
-            *generate_zombies(Stream(seed, "zombies"), RHYTHMS[mode].normalized()),
-            *generate_sequences(Stream(seed, "birth"), RHYTHMS[mode].normalized(), (failed_first_elections,), 1, 16),
-            *generate_sequences(Stream(seed, "stale senders"), RHYTHMS[mode].normalized(), STALE_SENDERS, 3),
-            *generate_sequences(Stream(seed, "interrupted changes"), RHYTHMS[mode].normalized(),
+        sequences = [
+            *generate_zombies(Stream(seed, "zombies"), TIMINGS[mode].normalized()),
+            *generate_sequences(Stream(seed, "birth"), TIMINGS[mode].normalized(), (failed_first_elections,), 1, 16),
+            *generate_sequences(Stream(seed, "stale senders"), TIMINGS[mode].normalized(), STALE_SENDERS, 3),
+            *generate_sequences(Stream(seed, "interrupted changes"), TIMINGS[mode].normalized(),
                                 INTERRUPTED_CHANGES, 2),
-            *generate_sequences(Stream(seed, "old knowledge"), RHYTHMS[mode].normalized(),
+            *generate_sequences(Stream(seed, "old knowledge"), TIMINGS[mode].normalized(),
                           ZK_STALE_STATE if mode == "zk" else STALE_STATE, 3, 3)]
-        added = [fault for fault in other if fault not in one and replace(fault, draws=None) not in stories]
+        added = [fault for fault in other if fault not in one and replace(fault, draws=None) not in sequences]
         assert [fault for fault in other if fault in one] == one
         assert not {fault.kind for fault in added if not fault.remains} & set(core_kinds(mode))
         assert sorted(fault.draws or 0 for fault in other) == list(range(len(other)))
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-def test_in_some_seeds_a_server_or_one_of_each_role_stays_away(mode: str) -> None:
-    remaining = [[fault for fault in faults if fault.remains] for faults in drawn(mode, "all")]
+def test_some_seeds_remove_a_server_or_one_of_each_role_permanently(mode: str) -> None:
+    remaining = [[fault for fault in faults if fault.remains] for faults in generated(mode, "all")]
     assert len(SEEDS) // 10 < sum(map(bool, remaining)) < len(SEEDS) * 3 // 10
     roles = {tuple(fault.target["role"] for fault in sorted(faults, key=lambda fault: fault.target["role"]))
              for faults in remaining if faults}
     quorum = "zookeeper" if mode == "zk" else "controller"
     assert roles == {("broker",), (quorum,), ("broker", quorum)}
     assert {fault.kind for faults in remaining for fault in faults} == {"isolate", "kill", "pause", "power-loss"}
-    assert not any(fault.remains for faults in drawn(mode, "core") for fault in faults)
+    assert not any(fault.remains for faults in generated(mode, "core") for fault in faults)
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_all_reaches_every_kind_and_leaves_each_off_in_many_seeds(mode: str) -> None:
     for kind in set(kinds_of(mode)) - set(core_kinds(mode)):
-        using = sum(any(fault.kind == kind for fault in faults) for faults in drawn(mode, "all"))
+        using = sum(any(fault.kind == kind for fault in faults) for faults in generated(mode, "all"))
         assert 0 < using < len(SEEDS) * 3 // 4, f"{kind} is in {using} of {len(SEEDS)} schedules"
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 @pytest.mark.parametrize("selection", ["all", "core, kill", "flap,clock-jump", "kill", "link, slow ,one-way"])
-def test_what_is_drawn_can_be_written_and_read(mode: str, selection: str) -> None:
-    for faults in drawn(mode, selection):
+def test_generated_schedules_round_trip(mode: str, selection: str) -> None:
+    for faults in generated(mode, selection):
         data = json.loads(json.dumps([fault.to_data() for fault in faults]))
         assert schedule_from_data(data, "here") == faults
         assert {fault.kind for fault in faults} <= set(selected_kinds(selection, mode))
@@ -102,21 +102,22 @@ def test_what_is_drawn_can_be_written_and_read(mode: str, selection: str) -> Non
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_every_kind_can_be_asked_for_alone(mode: str) -> None:
     for kind in kinds_of(mode):
-        faults = [fault for faults in drawn(mode, kind, 20) for fault in faults]
+        faults = [fault for faults in generated(mode, kind, 20) for fault in faults]
         assert {fault.kind for fault in faults} == {kind}
         assert all(fault_from_data(fault.to_data(), "here") == fault for fault in faults)
 
 
-def test_kinds_can_be_drawn_on_top_of_all() -> None:
-    for plain, more in zip(drawn("kraft", "all"), drawn("kraft", "all,add-controller,remove-controller"), strict=True):
+def test_kinds_can_be_added_to_all() -> None:
+    for plain, more in zip(
+            generated("kraft", "all"), generated("kraft", "all,add-controller,remove-controller"), strict=True):
         named = [fault for fault in more if fault.kind in ("add-controller", "remove-controller")]
         assert named
         assert [fault for fault in more if fault not in named] == plain
 
 
-def test_a_failure_inside_of_a_step_is_drawn_only_where_it_is_named() -> None:
-    assert "controller-exception" not in {fault.kind for faults in drawn("kraft", "all") for fault in faults}
-    assert {fault.kind for faults in drawn("kraft", "controller-exception", 20) for fault in faults} == {
+def test_opt_in_kinds_are_generated_only_if_named() -> None:
+    assert "controller-exception" not in {fault.kind for faults in generated("kraft", "all") for fault in faults}
+    assert {fault.kind for faults in generated("kraft", "controller-exception", 20) for fault in faults} == {
         "controller-exception"}
 
 
@@ -149,8 +150,8 @@ def test_a_run_of_chosen_kinds_stores_its_schedule_and_replays(fencepost: Comman
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-def test_a_hundred_seeds_in_a_row_tell_every_single_story(mode: str) -> None:
-    timing = RHYTHMS[mode]
+def test_a_hundred_consecutive_seeds_have_every_single_sequence(mode: str) -> None:
+    timing = TIMINGS[mode]
     schedules = [generate_schedule(lambda name: Stream(1, name), timing, "all", seed) for seed in range(500, 600)]
     assert len({repr(faults) for faults in schedules}) == 1 + len(SINGLE_SEQUENCES[timing.quorum])
     assert all(schedule_from_data([fault.to_data() for fault in faults], "drawn") == faults for faults in schedules)

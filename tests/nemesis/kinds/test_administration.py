@@ -1,4 +1,4 @@
-"""Operators who administrate while faults strike: by a client of their own, so that histories have their operations."""
+"""Administrative faults. The operator uses a client of its own, so the history has the operations."""
 
 from typing import Any
 
@@ -16,8 +16,8 @@ from fencepost.nemesis.schedule.validation import Topology, check_schedule
 Live = LiveCluster | LiveZkCluster
 
 
-def strike(live: Live, *faults: dict[str, Any]) -> Injector:
-    """Faults that strike now, for two seconds."""
+def inject(live: Live, *faults: dict[str, Any]) -> Injector:
+    """Inject the faults now, for two seconds."""
     parsed = [
         fault_from_data({"at_us": live.cluster.now_us, "duration_us": 2 * SECOND, **fault}, "test")
         for fault in faults]
@@ -28,7 +28,7 @@ def strike(live: Live, *faults: dict[str, Any]) -> Injector:
 
 
 def operations(live: Live) -> list[tuple[str, str, str | None]]:
-    """What the operators asked for, and how it was answered."""
+    """Return the operator's requests with their answers."""
     return [
         (event.type, event.f, event.key) for event in live.recorder.events
         if event.process is not None and event.process >= OPERATORS_PROCESS]
@@ -46,8 +46,8 @@ def live(request: pytest.FixtureRequest) -> Live:
     return cluster
 
 
-def test_a_partition_gets_the_replicas_that_are_drawn(live: Live) -> None:
-    strike(live, {"kind": "reassign-partition", "partition": "orders-0"})
+def test_a_partition_gets_random_replicas(live: Live) -> None:
+    inject(live, {"kind": "reassign-partition", "partition": "orders-0"})
     live.run(2 * SECOND)
     (asked, answered) = operations(live)
     assert (asked, answered) == (("invoke", "reassign", "orders-0"), ("ok", "reassign", "orders-0"))
@@ -56,7 +56,7 @@ def test_a_partition_gets_the_replicas_that_are_drawn(live: Live) -> None:
 
 
 def test_a_partition_gets_the_replicas_that_are_named(live: Live) -> None:
-    strike(live, {"kind": "reassign-partition", "partition": "orders-0", "replicas": [2, 1]})
+    inject(live, {"kind": "reassign-partition", "partition": "orders-0", "replicas": [2, 1]})
     live.run(2 * SECOND)
     assert live.cluster.replicas_of("orders-0") == [2, 1]
 
@@ -68,7 +68,7 @@ def test_replicas_are_different_brokers(replicas: Any) -> None:
         fault_from_data(fault, "f.json")
 
 
-def test_replicas_are_brokers_that_there_are() -> None:
+def test_replicas_must_be_existing_brokers() -> None:
     fault = fault_from_data(
         {"kind": "reassign-partition", "at_us": 0, "duration_us": 0, "partition": "orders-0", "replicas": [1, 7]}, "f")
     with pytest.raises(FaultError, match=r"^f: fault 0: replicas: there is no broker 7; there are brokers 1 to 3$"):
@@ -82,8 +82,8 @@ def test_the_offsets_topic_is_not_deleted() -> None:
         fault_from_data({**fault, "topic": "__consumer_offsets"}, "f.json")
 
 
-def test_a_partition_that_nobody_knows_is_skipped(live: Live) -> None:
-    strike(live, {"kind": "reassign-partition", "partition": "clicks-0"})
+def test_an_unknown_partition_is_skipped(live: Live) -> None:
+    inject(live, {"kind": "reassign-partition", "partition": "clicks-0"})
     assert skipped(live) == ["no running broker knows clicks-0"]
     assert operations(live) == []
 
@@ -101,7 +101,7 @@ def test_a_leader_is_elected_as_asked_for(live: Live, election: str) -> None:
         live.run(4 * SECOND)
         assert live.cluster.leaders_of("orders-0") == []
     # Operators ask any broker, and a dead one does not answer.
-    strike(live, *[{"kind": "elect-leader", "partition": "orders-0", "election": election}] * 6)
+    inject(live, *[{"kind": "elect-leader", "partition": "orders-0", "election": election}] * 6)
     live.run(8 * SECOND)
     assert {f for _, f, _ in operations(live)} == {"elect-leader"}
     if election == "unclean":
@@ -109,10 +109,10 @@ def test_a_leader_is_elected_as_asked_for(live: Live, election: str) -> None:
 
 
 def test_topics_come_and_go(live: Live) -> None:
-    strike(live, {"kind": "create-topic", "topic": "passing-a"})
+    inject(live, {"kind": "create-topic", "topic": "passing-a"})
     live.run(2 * SECOND)
     assert live.cluster.leaders_of("passing-a-1")
-    strike(live, {"kind": "delete-topic", "topic": "passing-a"})
+    inject(live, {"kind": "delete-topic", "topic": "passing-a"})
     live.run(3 * SECOND)
     assert not live.cluster.leaders_of("passing-a-1")
     assert [type_ for type_, _, _ in operations(live)] == ["invoke", "ok", "invoke", "ok"]
@@ -123,7 +123,7 @@ def test_a_setting_is_changed_for_a_while(live: Live) -> None:
         broker = next(iter(live.cluster.running_brokers().values()))
         return broker.image.config("topic", "orders", "min.insync.replicas")
 
-    strike(live, {"kind": "alter-config", "topic": "orders", "setting": "min.insync.replicas=3"})
+    inject(live, {"kind": "alter-config", "topic": "orders", "setting": "min.insync.replicas=3"})
     live.run(SECOND)
     assert value() == "3"
     live.run(2 * SECOND)
@@ -131,7 +131,7 @@ def test_a_setting_is_changed_for_a_while(live: Live) -> None:
 
 
 def test_healing_deletes_the_setting_too(live: Live) -> None:
-    injector = strike(live, {"kind": "alter-config", "topic": "orders", "setting": "min.insync.replicas=3"})
+    injector = inject(live, {"kind": "alter-config", "topic": "orders", "setting": "min.insync.replicas=3"})
     injector.heal(SECOND)
     live.run(2 * SECOND)
     assert operations(live)[-1] == ("ok", "alter-config", "orders")
@@ -139,7 +139,7 @@ def test_healing_deletes_the_setting_too(live: Live) -> None:
 
 def test_a_broker_is_removed_and_added_again(live: Live) -> None:
     (leader,) = live.cluster.leaders_of("orders-0")
-    strike(live, {"kind": "remove-broker", "target": {"role": "node", "id": leader}, "duration_us": 5 * SECOND})
+    inject(live, {"kind": "remove-broker", "target": {"role": "node", "id": leader}, "duration_us": 5 * SECOND})
     live.run(4 * SECOND)
     assert not live.cluster.is_running(leader)
     in_kraft = isinstance(live, LiveCluster)
@@ -154,14 +154,14 @@ def test_a_broker_is_removed_and_added_again(live: Live) -> None:
 
 
 @pytest.mark.parametrize("kind", ["remove-broker", "unregister-broker"])
-def test_a_broker_that_is_back_is_not_unregistered_by_operators_who_had_to_wait(kind: str) -> None:
-    """They wait for an answer about a topic, for no controller is there; when one is, the fault is over."""
+def test_a_delayed_operator_does_not_unregister_a_broker_that_has_returned(kind: str) -> None:
+    """The operator waits for an answer about a topic because there is no controller. The fault ends first."""
     live = LiveCluster()
     live.create_topic()
     broker = live.leader()
     for controller in live.cluster.controllers:
         live.cluster.kill(controller)
-    injector = strike(live, {"kind": "create-topic", "topic": "passing-a"},
+    injector = inject(live, {"kind": "create-topic", "topic": "passing-a"},
                       {"kind": kind, "target": {"role": "node", "id": broker}, "duration_us": 8 * SECOND})
     live.run(2 * SECOND)
     live.cluster.kill(broker)
@@ -173,11 +173,11 @@ def test_a_broker_that_is_back_is_not_unregistered_by_operators_who_had_to_wait(
     assert broker in next(iter(live.cluster.running_brokers().values())).image.brokers
 
 
-def test_a_broker_that_is_unregistered_while_it_runs_finds_back_in_a_new_process() -> None:
+def test_a_broker_that_is_unregistered_while_it_runs_rejoins_after_a_restart() -> None:
     live = LiveCluster()
     live.create_topic()
     leader = live.leader()
-    strike(live, {"kind": "unregister-broker", "target": {"role": "node", "id": leader}})
+    inject(live, {"kind": "unregister-broker", "target": {"role": "node", "id": leader}})
     live.run(1500 * MS)
     assert live.cluster.is_running(leader)
     assert live.leader() != leader
@@ -186,21 +186,21 @@ def test_a_broker_that_is_unregistered_while_it_runs_finds_back_in_a_new_process
     assert leader in live.replica(live.leader()).isr
 
 
-def test_who_is_no_broker_is_not_removed(live: Live) -> None:
+def test_only_a_broker_can_be_removed(live: Live) -> None:
     client = live.cluster.client_ids[0]
-    strike(live, {"kind": "remove-broker", "target": {"role": "client"}})
+    inject(live, {"kind": "remove-broker", "target": {"role": "client"}})
     assert skipped(live) == [f"node {client} is no broker"]
 
 
-def test_in_zookeeper_mode_nobody_is_unregistered() -> None:
+def test_zookeeper_mode_cannot_unregister_a_broker() -> None:
     live = LiveZkCluster()
-    strike(live, {"kind": "unregister-broker", "target": {"role": "broker"}})
+    inject(live, {"kind": "unregister-broker", "target": {"role": "broker"}})
     assert skipped(live) == ["brokers are unregistered in KRaft mode only"]
 
 
 @pytest.mark.parametrize("kind", ["add-controller", "remove-controller", "move-controller"])
 def test_the_voters_of_a_static_quorum_are_fixed(live: Live, kind: str) -> None:
-    strike(live, {"kind": kind})
+    inject(live, {"kind": kind})
     assert skipped(live) == ["the quorum's voters are fixed: kraft.version is 0"]
     assert kind not in (*kinds_of("kraft"), *kinds_of("zk"))
 
@@ -212,20 +212,20 @@ def changeable() -> LiveCluster:
 
 
 def test_a_controller_is_added_and_removed_again(changeable: LiveCluster) -> None:
-    strike(changeable, {"kind": "add-controller"})
+    inject(changeable, {"kind": "add-controller"})
     changeable.run(SECOND)
     assert list(changeable.cluster.voters()) == [101, 102, 103, 104]
     changeable.run(2 * SECOND)
     assert list(changeable.cluster.voters()) == [101, 102, 103]
     assert changeable.cluster.is_running(104)
-    strike(changeable, {"kind": "add-controller"})
+    inject(changeable, {"kind": "add-controller"})
     changeable.run(SECOND)
     assert list(changeable.cluster.voters()) == [101, 102, 103, 104]
 
 
 @pytest.mark.parametrize("role", ["active-controller", "standby-controller"])
 def test_a_controller_is_removed_and_added_again(changeable: LiveCluster, role: str) -> None:
-    strike(changeable, {"kind": "remove-controller", "target": {"role": role}})
+    inject(changeable, {"kind": "remove-controller", "target": {"role": role}})
     changeable.run(SECOND)
     assert len(changeable.cluster.voters()) == 2
     assert changeable.create_topic("orders") is None
@@ -233,28 +233,28 @@ def test_a_controller_is_removed_and_added_again(changeable: LiveCluster, role: 
     assert sorted(changeable.cluster.voters()) == [101, 102, 103]
 
 
-def test_who_is_no_voter_is_not_removed(changeable: LiveCluster) -> None:
-    strike(changeable, {"kind": "remove-controller", "target": {"role": "node", "id": 1}})
+def test_only_a_voter_can_be_removed_from_the_quorum(changeable: LiveCluster) -> None:
+    inject(changeable, {"kind": "remove-controller", "target": {"role": "node", "id": 1}})
     assert skipped(changeable) == ["node 1 is no voter"]
 
 
 def test_operators_replace_a_voter_that_has_lost_its_disk(changeable: LiveCluster) -> None:
-    strike(changeable, {"kind": "wiped-disk", "target": {"role": "standby-controller"}})
+    inject(changeable, {"kind": "wiped-disk", "target": {"role": "standby-controller"}})
     changeable.run(3 * SECOND)
     directories = changeable.cluster.voters().values()
     assert sorted(directory.partition("-")[2] for directory in directories) == ["1", "1", "2"]
 
 
-def test_no_disk_is_wiped_without_which_there_is_no_majority(changeable: LiveCluster) -> None:
+def test_a_disk_that_the_majority_needs_is_not_wiped(changeable: LiveCluster) -> None:
     """The first voter that lost its disk has not been replaced yet."""
-    strike(changeable, *({"kind": "wiped-disk", "target": {"role": "standby-controller"}, "asked": asked}
+    inject(changeable, *({"kind": "wiped-disk", "target": {"role": "standby-controller"}, "asked": asked}
                          for asked in (True, False, False, False)))
     assert any("no majority would be left" in str(why) or "last copy" in str(why) for why in skipped(changeable))
 
 
 def test_one_voter_moves_at_a_time(changeable: LiveCluster) -> None:
     move = {"kind": "move-controller", "target": {"role": "standby-controller"}}
-    strike(changeable, move, move)
+    inject(changeable, move, move)
     assert set(skipped(changeable)) <= {"another voter has moved, and the others do not know it yet"}
     changeable.run(2 * SECOND)
     assert all(map(changeable.cluster.is_found, changeable.cluster.voters()))
@@ -275,7 +275,7 @@ def test_a_wrong_fault_is_refused(fields: dict[str, Any], message: str) -> None:
 
 
 def test_a_broker_is_added_and_given_a_replica(live: Live) -> None:
-    strike(live, {"kind": "add-broker", "partition": "orders-0"})
+    inject(live, {"kind": "add-broker", "partition": "orders-0"})
     assert live.cluster.brokers == (1, 2, 3, 4)
     former = live.cluster.replicas_of("orders-0")
     live.run(6 * SECOND)
@@ -288,6 +288,6 @@ def test_a_broker_is_added_and_given_a_replica(live: Live) -> None:
 
 def test_a_cluster_grows_to_six_brokers() -> None:
     live = LiveCluster()
-    strike(live, *[{"kind": "add-broker", "partition": "orders-0"}] * 4)
+    inject(live, *[{"kind": "add-broker", "partition": "orders-0"}] * 4)
     assert live.cluster.brokers == (1, 2, 3, 4, 5, 6)
     assert skipped(live) == ["there are 6 brokers already"]

@@ -1,5 +1,7 @@
-"""What faults at those who control do to a simulated cluster: what it shows of them, that it recovers, and that the run
-replays. What others show, and in ZooKeeper mode: `test_nemesis_effects_process` and `test_nemesis_effects_network`."""
+"""Faults on controllers: their visible effects, the recovery, and the replay.
+
+`test_process_effects` and `test_network_effects` cover other nodes and ZooKeeper mode.
+"""
 
 from functools import cache
 from typing import Any
@@ -32,7 +34,7 @@ FAULTS: dict[str, dict[str, Any]] = {
 
 
 @cache
-def struck_by(kind: str | None) -> RunResult:
+def run_with(kind: str | None) -> RunResult:
     """A short run with one fault, or with none."""
     faults: list[dict[str, Any]] = []
     if kind is not None:
@@ -40,14 +42,14 @@ def struck_by(kind: str | None) -> RunResult:
     return run(RunSpec(seed=3, shape=Shape(3, 3, 2), duration_us=DURATION_US, faults=faults))
 
 
-def struck_events(result: RunResult, f: str) -> int:
+def count_during_fault(result: RunResult, f: str) -> int:
     """How often something was observed while the fault lasted."""
     return sum(event.f == f and BEGIN_US <= event.time_us <= BEGIN_US + LENGTH_US for event in result.events)
 
 
 @pytest.mark.parametrize("kind", FAULTS)
-def test_the_cluster_bears_it_and_recovers(kind: str) -> None:
-    result = struck_by(kind)
+def test_the_cluster_survives_and_recovers(kind: str) -> None:
+    result = run_with(kind)
     broken = [violation.message for one in result.results for violation in one.violations]
     assert (result.verdict, broken) == ("valid", [])
     assert result.coverage.faults == {kind: 1}
@@ -55,18 +57,18 @@ def test_the_cluster_bears_it_and_recovers(kind: str) -> None:
 
 @pytest.mark.parametrize("kind", FAULTS)
 def test_the_run_replays(kind: str) -> None:
-    """To the end of the fault and a little further, when what it did has been undone."""
-    result = struck_by(kind)
+    """Up to shortly after the fault has been undone."""
+    result = run_with(kind)
     again = Execution(result.spec)
     again.run_until(BEGIN_US + LENGTH_US + 500_000)
     assert again.recorder.events == result.events[:len(again.recorder.events)]
     assert again.recorder.events[-1].time_us > BEGIN_US + LENGTH_US
-    assert result.digest != struck_by(None).digest
+    assert result.digest != run_with(None).digest
 
 
 @pytest.mark.parametrize("kind", FAULTS)
-def test_it_is_told_in_words(kind: str) -> None:
-    result = struck_by(kind)
+def test_the_fault_has_a_description(kind: str) -> None:
+    result = run_with(kind)
     lines = because(result.header, result.events, BEGIN_US + 1, None, None, ())
     assert any("controller" in line and f"{BEGIN_US / 1_000_000:.3f} s" in line for line in lines)
     assert not any(f"{kind} struck" in line for line in lines)
@@ -79,14 +81,14 @@ def test_it_is_told_in_words(kind: str) -> None:
     ("clock-drift", "raft-state"), ("clock-jump", "raft-state"),
 ])
 def test_the_cluster_shows_it(kind: str, observed: str) -> None:
-    assert struck_events(struck_by(None), observed) == 0
-    assert struck_events(struck_by(kind), observed) > 0
+    assert count_during_fault(run_with(None), observed) == 0
+    assert count_during_fault(run_with(kind), observed) > 0
 
 
-def test_whatever_repeats_strikes_more_than_once() -> None:
-    assert struck_events(struck_by("stutter"), "node-paused") > 3
-    assert struck_events(struck_by("restart-loop"), "node-stopped") == 4
-    assert struck_events(struck_by("rolling-restart"), "node-stopped") == 3
+def test_a_periodic_fault_hits_more_than_once() -> None:
+    assert count_during_fault(run_with("stutter"), "node-paused") > 3
+    assert count_during_fault(run_with("restart-loop"), "node-stopped") == 4
+    assert count_during_fault(run_with("rolling-restart"), "node-stopped") == 3
 
 
 def test_a_fault_of_the_schedule_is_read_as_it_is_written() -> None:

@@ -1,4 +1,4 @@
-"""Disk faults strike a cluster, are written down and taken back; and what a schedule may say of them."""
+"""Disk faults are injected, recorded and undone, and invalid ones are refused."""
 
 from typing import Any
 
@@ -13,8 +13,8 @@ from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data
 
 
-def strike(live: LiveCluster, *faults: dict[str, Any]) -> Injector:
-    """Faults that strike now, for a second."""
+def inject(live: LiveCluster, *faults: dict[str, Any]) -> Injector:
+    """Inject the faults now, for one second."""
     parsed = [
         fault_from_data({"at_us": live.cluster.now_us, "duration_us": SECOND, **fault}, "test") for fault in faults]
     injector = Injector(live.cluster, parsed, lambda index: Stream(1, f"fault {index}"))
@@ -47,7 +47,7 @@ def recorded(live: LiveCluster) -> list[tuple[str, list[int], str | None]]:
 
 def test_slow_fsyncs_are_slow_for_a_while(live: LiveCluster) -> None:
     node = live.cluster.node(standby(live))
-    strike(live, {"kind": "slow-fsync", "delay_us": 7_000, "target": at(node.node_id)},
+    inject(live, {"kind": "slow-fsync", "delay_us": 7_000, "target": at(node.node_id)},
            {"kind": "slow-fsync", "delay_us": 1_000, "target": at(node.node_id), "duration_us": SECOND // 2})
     assert node.disk.slowdown_us == 8_000
     live.run(SECOND // 2)
@@ -58,7 +58,7 @@ def test_slow_fsyncs_are_slow_for_a_while(live: LiveCluster) -> None:
 
 
 def test_a_stalled_quorum_commits_when_the_stalls_are_over(live: LiveCluster) -> None:
-    strike(live, *({"kind": "stalled-disk", "target": at(node)} for node in live.cluster.controllers))
+    inject(live, *({"kind": "stalled-disk", "target": at(node)} for node in live.cluster.controllers))
     live.run(10 * MS)
     before = len(live.events("raft-high-watermark"))
     live.run(980 * MS)
@@ -68,9 +68,9 @@ def test_a_stalled_quorum_commits_when_the_stalls_are_over(live: LiveCluster) ->
 
 
 @pytest.mark.parametrize("kind", ["full-disk", "io-error", "log-directory-gone"])
-def test_who_cannot_write_is_down_until_the_disk_is_mended(live: LiveCluster, kind: str) -> None:
+def test_a_node_that_cannot_write_is_down_until_the_disk_is_repaired(live: LiveCluster, kind: str) -> None:
     leader = live.leader()
-    strike(live, {"kind": kind, "target": at(leader)})
+    inject(live, {"kind": kind, "target": at(leader)})
     assert live.cluster.is_running(leader) == (kind != "log-directory-gone"), "it ends at its next write"
     live.run(900 * MS)
     assert not live.cluster.is_running(leader)
@@ -81,9 +81,9 @@ def test_who_cannot_write_is_down_until_the_disk_is_mended(live: LiveCluster, ki
     assert [event.node for event in live.events("disk-failed")] == [leader]
 
 
-def test_a_disk_is_mended_when_the_last_fault_is_over(live: LiveCluster) -> None:
+def test_a_disk_is_repaired_when_the_last_fault_ends(live: LiveCluster) -> None:
     target = at(live.leader())
-    strike(live, {"kind": "full-disk", "target": target, "duration_us": 50 * MS},
+    inject(live, {"kind": "full-disk", "target": target, "duration_us": 50 * MS},
            {"kind": "io-error", "target": target, "duration_us": 100 * MS})
     live.run(60 * MS)
     assert live.cluster.node(target["id"]).disk.failure == "broken"
@@ -93,7 +93,7 @@ def test_a_disk_is_mended_when_the_last_fault_is_over(live: LiveCluster) -> None
 
 def test_a_process_is_started_once_both_faults_of_its_disk_are_over(live: LiveCluster) -> None:
     leader = live.leader()
-    injector = strike(live, {"kind": "io-error", "target": at(leader), "duration_us": 10 * SECOND},
+    injector = inject(live, {"kind": "io-error", "target": at(leader), "duration_us": 10 * SECOND},
                       {"kind": "full-disk", "target": at(leader), "duration_us": 10 * SECOND})
     live.run(900 * MS)
     assert not live.cluster.is_running(leader)
@@ -103,9 +103,9 @@ def test_a_process_is_started_once_both_faults_of_its_disk_are_over(live: LiveCl
     assert [event.node for event in live.events("disk-failed")] == [leader]
 
 
-def test_healing_mends_every_disk(live: LiveCluster) -> None:
+def test_the_heal_repairs_every_disk(live: LiveCluster) -> None:
     leader, voter = live.leader(), standby(live)
-    injector = strike(
+    injector = inject(
         live, {"kind": "log-directory-gone", "target": at(leader)}, {"kind": "stalled-disk", "target": at(voter)},
         {"kind": "wiped-disk", "target": at(1 + leader % 3)})
     assert not live.cluster.is_running(leader)
@@ -119,7 +119,7 @@ def test_healing_mends_every_disk(live: LiveCluster) -> None:
 def test_a_torn_tail_costs_the_last_write_only(live: LiveCluster) -> None:
     leader = live.leader()
     live.produce("d", "e", acks=1)
-    strike(live, {"kind": "torn-tail", "target": at(leader)})
+    inject(live, {"kind": "torn-tail", "target": at(leader)})
     (loss,) = [event.value for event in live.events("disk-lost") if str(event.key).startswith("orders-0/")]
     assert loss == {"from_offset": 3, "end_offset": 5, "torn": True}
     live.run(4 * SECOND)
@@ -128,7 +128,7 @@ def test_a_torn_tail_costs_the_last_write_only(live: LiveCluster) -> None:
 
 def test_a_corrupted_record_is_found_and_fetched_again(live: LiveCluster) -> None:
     leader = live.leader()
-    strike(live, {"kind": "corrupted-record", "file": "orders-0", "target": at(leader)})
+    inject(live, {"kind": "corrupted-record", "file": "orders-0", "target": at(leader)})
     (fault,) = [event for event in live.recorder.events if event.type == "fault"]
     assert fault.value["log"].startswith("orders-0/")
     assert live.cluster.node(leader).disk.log(fault.value["log"]).damaged_from is not None
@@ -140,9 +140,9 @@ def test_a_corrupted_record_is_found_and_fetched_again(live: LiveCluster) -> Non
         assert live.values(broker) == ["a", "b", "c"]
 
 
-def test_a_corrupted_record_is_spared_if_nobody_else_holds_it_any_more(live: LiveCluster) -> None:
+def test_a_corrupted_record_is_repaired_if_it_has_become_the_last_copy(live: LiveCluster) -> None:
     leader = live.leader()
-    strike(live, {"kind": "corrupted-record", "file": "orders-0", "target": at(leader)})
+    inject(live, {"kind": "corrupted-record", "file": "orders-0", "target": at(leader)})
     for broker in {1, 2, 3} - {leader}:
         live.cluster.kill(broker)
     live.run(2 * SECOND)
@@ -153,20 +153,20 @@ def test_a_corrupted_record_is_spared_if_nobody_else_holds_it_any_more(live: Liv
 
 def test_a_wiped_disk_is_empty_and_filled_again(live: LiveCluster) -> None:
     follower, voter = 1 + live.leader() % 3, standby(live)
-    strike(live, {"kind": "wiped-disk", "target": at(follower)}, {"kind": "wiped-disk", "target": at(voter)})
+    inject(live, {"kind": "wiped-disk", "target": at(follower)}, {"kind": "wiped-disk", "target": at(voter)})
     assert live.cluster.node(follower).disk.files == live.cluster.node(voter).disk.files == {}
     live.run(5 * SECOND)
     assert live.values(follower) == ["a", "b", "c"]
     assert live.cluster.last_copy_on(voter, None) is None
 
 
-def test_what_could_lose_committed_data_is_skipped(live: LiveCluster) -> None:
+def test_a_fault_that_could_lose_committed_data_is_skipped(live: LiveCluster) -> None:
     leader = live.leader()
     (quorum_leader,) = live.cluster.roles()["raft-leader"]
     for broker in (1, 2, 3):
         if broker != leader:
             live.cluster.kill(broker)
-    strike(live, {"kind": "wiped-disk", "target": at(leader)}, {"kind": "wiped-disk", "target": at(quorum_leader)},
+    inject(live, {"kind": "wiped-disk", "target": at(leader)}, {"kind": "wiped-disk", "target": at(quorum_leader)},
            {"kind": "corrupted-record", "file": "orders-0", "target": at(leader)},
            {"kind": "corrupted-record", "file": LOG_FILE, "target": at(quorum_leader)},
            {"kind": "corrupted-record", "file": "orders-7", "target": at(leader)},
@@ -192,7 +192,7 @@ def test_a_wrong_disk_fault_is_refused(fields: dict[str, Any], message: str) -> 
         fault_from_data({"at_us": 1, "duration_us": 1, "target": {"role": "broker"}, **fields}, "schedule.json")
 
 
-def test_a_process_whose_disk_is_mended_as_it_ends_is_started_again(live: LiveCluster) -> None:
+def test_a_process_whose_disk_is_repaired_as_it_stops_is_started_again(live: LiveCluster) -> None:
     node = live.cluster.node(live.leader())
     node.disk.failure = FULL
     assert node.disk.write_fails(LOG_FILE)

@@ -1,4 +1,4 @@
-"""The kinds of fault that go on striking, disturb traffic or move clocks, on a cluster that only remembers."""
+"""Periodic faults, traffic faults and clock faults, on a fake cluster."""
 
 from typing import Any
 
@@ -15,7 +15,7 @@ from fencepost.nemesis.schedule.reading import fault_from_data
 BROKER = {"role": "node", "id": 2}
 CONTROLLERS = (101, 102, 103)
 LINKS = [link for controller in CONTROLLERS for link in ((controller, 2), (2, controller))]
-#: One of each kind that lasts, with what the cluster shows of it while it does.
+#: One fault of each kind that has a duration, with the attribute of the fake cluster that it changes.
 LASTING: list[tuple[dict[str, Any], str]] = [
     ({"kind": "flap", "others": "controllers", "period_us": 2_000, "target": BROKER}, "cuts"),
     ({"kind": "latency-spikes", "others": "controllers", "latency_us": 900, "period_us": 2_000, "target": BROKER},
@@ -43,7 +43,7 @@ def inject(*faults: dict[str, Any]) -> tuple[FakeCluster, Injector]:
 
 
 def states(cluster: FakeCluster, what: str, until_us: int, step_us: int = 100) -> list[Any]:
-    """What the cluster showed, each time that it changed."""
+    """Return each successive value of the attribute."""
     seen: list[Any] = []
     while cluster.now_us < until_us:
         cluster.scheduler.run_until(cluster.now_us + step_us)
@@ -54,14 +54,14 @@ def states(cluster: FakeCluster, what: str, until_us: int, step_us: int = 100) -
 
 
 def is_whole(cluster: FakeCluster) -> bool:
-    """Whether nothing is left of any fault."""
+    """Return whether all effects of faults are undone."""
     cluster.slow = {link: extra_us for link, extra_us in cluster.slow.items() if extra_us}
     return not any((cluster.cuts, cluster.slow, cluster.loss, cluster.held, cluster.slowness, cluster.clocks,
                     cluster.down, cluster.paused))
 
 
 @pytest.mark.parametrize(("fault", "what"), LASTING, ids=lambda value: value["kind"] if isinstance(value, dict) else "")
-def test_what_lasts_strikes_and_is_undone_at_its_end(fault: dict[str, Any], what: str) -> None:
+def test_a_fault_with_a_duration_is_injected_and_undone_at_its_end(fault: dict[str, Any], what: str) -> None:
     cluster, _ = inject(fault)
     assert any(states(cluster, what, 90_000))
     cluster.scheduler.run_until(101_001)
@@ -79,7 +79,7 @@ def test_what_lasts_strikes_and_is_undone_at_its_end(fault: dict[str, Any], what
 
 @pytest.mark.parametrize(("fault", "what"), LASTING, ids=lambda value: value["kind"] if isinstance(value, dict) else "")
 @pytest.mark.parametrize("heal_us", [1_500, 2_500, 30_000, 77_777])
-def test_what_lasts_is_undone_at_the_heal(fault: dict[str, Any], what: str, heal_us: int) -> None:
+def test_a_fault_with_a_duration_is_undone_at_the_heal(fault: dict[str, Any], what: str, heal_us: int) -> None:
     cluster, injector = inject(fault)
     cluster.scheduler.run_until(heal_us)
     injector.heal(1)
@@ -104,7 +104,7 @@ def test_every_kind_beyond_the_core_is_tried_here() -> None:
     assert beyond <= tried
 
 
-def test_a_flapping_link_is_cut_and_mended_each_period() -> None:
+def test_a_flapping_link_is_cut_and_restored_each_period() -> None:
     cluster, _ = inject(LASTING[0][0])
     seen = states(cluster, "cuts", 20_900)
     assert [bool(cuts) for cuts in seen] == [index % 2 == 1 for index in range(len(seen))]
@@ -112,7 +112,7 @@ def test_a_flapping_link_is_cut_and_mended_each_period() -> None:
     assert all(sorted(cuts) == sorted(LINKS) for cuts in seen if cuts)
 
 
-def test_spikes_are_of_drawn_heights_and_the_links_are_quick_between() -> None:
+def test_spikes_have_random_heights_and_the_links_are_fast_between_them() -> None:
     cluster, _ = inject(LASTING[1][0])
     heights = [set(slow.values()) for slow in states(cluster, "slow", 41_000)]
     spikes = {height for each in heights for height in each if height}
@@ -151,7 +151,7 @@ def test_a_stuttering_process_pauses_briefly_each_period() -> None:
     assert paused.count(False) >= 20
 
 
-def test_a_restart_loop_kills_again_whoever_comes_up() -> None:
+def test_a_restart_loop_kills_the_process_again_after_each_start() -> None:
     cluster, _ = inject(LASTING[5][0])
     cluster.scheduler.run_until(SECOND)
     assert [what for _, what, _ in cluster.log] == ["kill", "start"] * 50
@@ -167,7 +167,7 @@ def test_a_restart_loop_leaves_a_node_down_that_another_fault_keeps_down() -> No
     assert cluster.down == []
 
 
-def test_a_rolling_restart_asks_one_after_the_other() -> None:
+def test_a_rolling_restart_shuts_down_one_node_after_another() -> None:
     cluster, _ = inject(LASTING[6][0])
     cluster.scheduler.run_until(SECOND)
     asked = [(time_us, node) for time_us, what, node in cluster.log if what == "shutdown"]
@@ -177,7 +177,7 @@ def test_a_rolling_restart_asks_one_after_the_other() -> None:
         (time_us + 10_000, node) for time_us, node in asked]
 
 
-def test_a_rolling_restart_of_a_role_that_nobody_has_is_skipped() -> None:
+def test_a_rolling_restart_of_an_empty_role_is_skipped() -> None:
     cluster, _ = inject({"kind": "rolling-restart", "others": "zookeepers", "period_us": 20_000})
     cluster.scheduler.run_until(SECOND)
     assert [event.error for event in cluster.recorder.events] == ["there is no such node"]
@@ -206,7 +206,7 @@ def test_a_clock_drifts_by_its_rate(rate_ppm: int, off_us: int) -> None:
     ({"kind": "rolling-restart", "others": "kings", "period_us": 1_000}, "others must be controllers, brokers"),
     ({"kind": "hold", "others": "brokers", "period_us": 1_000, "target": BROKER}, "hold has no field period_us"),
 ])
-def test_what_makes_no_sense_is_refused_in_one_line(fields: dict[str, Any], message: str) -> None:
+def test_invalid_fields_are_refused_in_one_line(fields: dict[str, Any], message: str) -> None:
     with pytest.raises(FaultError, match=message) as caught:
         fault_from_data({"at_us": 1, "duration_us": 1, **fields}, "faults.json: fault 0")
     assert "\n" not in str(caught.value)

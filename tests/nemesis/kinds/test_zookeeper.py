@@ -1,4 +1,4 @@
-"""The nemesis in ZooKeeper mode: its own faults, roles and storylines."""
+"""The faults, roles and sequences of ZooKeeper mode."""
 
 from typing import Any
 
@@ -13,7 +13,7 @@ from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data
 from fencepost.nemesis.sequences.zookeeper import ZK_SEQUENCES
 
-RHYTHM = FaultTiming(
+TIMING = FaultTiming(
     2_000_000, 28_000_000, 200_000, 1_800_000, 3_000_000, 3_000_000, ("orders-0", "__consumer_offsets-0"), "zookeepers")
 
 
@@ -53,7 +53,7 @@ def test_an_operator_deletes_the_controllers_znode_once() -> None:
     assert (event.f, event.node, event.value["nodes"]) == ("delete-controller", 1, [1])
 
 
-def test_where_nobody_can_delete_it_the_deletion_is_skipped() -> None:
+def test_an_impossible_deletion_is_skipped() -> None:
     cluster, _ = inject({"kind": "delete-controller"}, FakeCluster)
     cluster.scheduler.run_until(10_000)
     assert [event.error for event in cluster.recorder.events] == [
@@ -64,7 +64,7 @@ def test_where_nobody_can_delete_it_the_deletion_is_skipped() -> None:
 @pytest.mark.parametrize(("cluster", "target"), [
     (FakeCluster, {"role": "broker"}), (FakeZkCluster, {"role": "zookeeper"}),
 ])
-def test_who_has_no_session_is_skipped(
+def test_a_node_without_a_session_is_skipped(
     fault: dict[str, Any], cluster: type[FakeCluster], target: dict[str, Any]
 ) -> None:
     struck, _ = inject({**fault, "target": target}, cluster)
@@ -80,7 +80,7 @@ def test_a_broker_is_cut_from_the_ensemble_alone() -> None:
     assert sorted(cluster.cuts) == sorted(link for server in (201, 202, 203) for link in ((2, server), (server, 2)))
 
 
-def test_halves_take_the_ensemble_in() -> None:
+def test_halves_include_the_ensemble() -> None:
     cluster, _ = inject({"kind": "halves"})
     cluster.scheduler.run_until(2_000)
     assert len(cluster.cuts) == 2 * 3 * 3
@@ -98,7 +98,7 @@ def test_roles_are_those_of_the_mode(role: str, nodes: tuple[int, ...]) -> None:
 
 
 def test_schedules_know_every_kind_and_read_back() -> None:
-    runs = [generate_core_faults(Stream(seed, "schedule"), RHYTHM) for seed in range(200)]
+    runs = [generate_core_faults(Stream(seed, "schedule"), TIMING) for seed in range(200)]
     faults = [fault for faults in runs for fault in faults]
     assert {fault.kind for fault in faults} == set(core_kinds("zk"))
     assert all(fault_from_data(fault.to_data(), "test") == fault for fault in faults)
@@ -108,20 +108,20 @@ def test_schedules_know_every_kind_and_read_back() -> None:
 
 @pytest.mark.parametrize("quorum", ["zookeepers", "controllers"])
 @pytest.mark.parametrize("scales", [(200_000, 9_000_000, 3_000_000), (200_000, 100_000, 10_000), (1, 1, 1)])
-def test_schedules_are_drawn_whatever_the_time_outs_are(quorum: str, scales: tuple[int, int, int]) -> None:
+def test_schedules_are_generated_for_any_timeouts(quorum: str, scales: tuple[int, int, int]) -> None:
     timing = FaultTiming(2_000_000, 28_000_000, *scales, 3_000_000, ("orders-0",), quorum)
     kinds = {fault.kind for seed in range(200) for fault in generate_core_faults(Stream(seed, "schedule"), timing)}
     assert kinds >= set(CORE_KINDS)
 
 
-def test_time_outs_of_kafkas_own_proportions_are_left_alone() -> None:
-    assert RHYTHM.normalized() == RHYTHM
+def test_timeouts_in_kafkas_default_order_are_unchanged() -> None:
+    assert TIMING.normalized() == TIMING
 
 
-@pytest.mark.parametrize("storyline", ZK_SEQUENCES)
-def test_storylines_are_readable_and_in_time(storyline: Any) -> None:
+@pytest.mark.parametrize("sequence", ZK_SEQUENCES)
+def test_sequences_are_readable_and_in_time(sequence: Any) -> None:
     for seed in range(20):
-        for fault in storyline(Stream(seed, "story"), RHYTHM, "orders-0", 5_000_000):
+        for fault in sequence(Stream(seed, "story"), TIMING, "orders-0", 5_000_000):
             assert fault_from_data(fault.to_data(), "test") == fault
 
 

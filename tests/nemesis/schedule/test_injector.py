@@ -1,4 +1,4 @@
-"""The nemesis: every kind of fault strikes whom it should, is written down, and is undone."""
+"""Every kind of fault hits the right nodes, is recorded, and is undone."""
 
 import json
 from itertools import product
@@ -18,7 +18,7 @@ from fencepost.nemesis.sequences.kraft import KRAFT_SEQUENCES
 
 KAFKA = (1, 2, 3, 101, 102, 103)
 EVERYONE = (*KAFKA, *FakeCluster().client_ids)
-RHYTHM = FaultTiming(2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0",
+TIMING = FaultTiming(2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0",
     "__consumer_offsets-0"))
 
 
@@ -70,7 +70,7 @@ def test_slow_links_take_longer_for_a_while(direction: str | None, links: list[t
     assert cluster.slow == dict.fromkeys(links, 0)
 
 
-def test_a_fault_may_strike_a_while_after_a_point_that_a_certain_node_passes() -> None:
+def test_a_trigger_can_have_a_delay_and_be_limited_to_one_node() -> None:
     cluster = FakeCluster()
     point = {"point": "broker.became-leader", "count": 1, "delay_us": 40, "by": "first"}
     faults = [
@@ -151,7 +151,7 @@ def test_a_pause_ends() -> None:
     assert cluster.paused == []
 
 
-def test_a_fault_at_a_point_strikes_where_and_when_it_is_passed() -> None:
+def test_a_triggered_fault_hits_the_node_that_reached_the_point() -> None:
     cluster, _ = inject()
     fault = fault_from_data({
         "kind": "power-loss", "duration_us": 100, "target": {"role": "here"},
@@ -165,14 +165,14 @@ def test_a_fault_at_a_point_strikes_where_and_when_it_is_passed() -> None:
     assert cluster.log == [(700, "power-loss", 103), (800, "start", 103)]
 
 
-def test_striking_a_node_that_is_down_is_recorded_as_skipped() -> None:
+def test_a_fault_on_a_stopped_node_is_recorded_as_skipped() -> None:
     target = {"role": "node", "id": 1}
     cluster, _ = inject({"kind": "kill", "target": target}, {"kind": "power-loss", "target": target, "at_us": 2_000})
     cluster.scheduler.run_until(3_000)
     assert [event.error for event in cluster.recorder.events] == [None, "node 1 is down already"]
 
 
-def test_healing_undoes_everything_and_stops_what_is_to_come() -> None:
+def test_the_heal_undoes_everything_and_cancels_later_faults() -> None:
     cluster, injector = inject(
         {"kind": "kill", "target": {"role": "node", "id": 1}}, {"kind": "pause", "target": {"role": "node", "id": 2}},
         {"kind": "halves"}, {"kind": "kill", "target": {"role": "node", "id": 3}, "at_us": 3_000})
@@ -184,7 +184,7 @@ def test_healing_undoes_everything_and_stops_what_is_to_come() -> None:
     assert cluster.recorder.events[-1].value == {"quiet_us": 77}
 
 
-def test_what_remains_outlasts_the_heal() -> None:
+def test_a_fault_that_remains_outlasts_the_heal() -> None:
     cluster, injector = inject(
         {"kind": "isolate", "target": {"role": "node", "id": 1}, "remains": True, "duration_us": 0},
         {"kind": "pause", "target": {"role": "node", "id": 101}, "remains": True, "duration_us": 0},
@@ -197,7 +197,7 @@ def test_what_remains_outlasts_the_heal() -> None:
     assert cluster.recorder.events[-1].value == {"quiet_us": 77, "outside": [1, 101]}
 
 
-def test_a_pause_that_remains_holds_who_is_down_at_the_heal() -> None:
+def test_a_pause_that_remains_applies_to_a_node_that_is_down_at_the_heal() -> None:
     target = {"role": "node", "id": 1}
     cluster, injector = inject({"kind": "pause", "target": target, "remains": True, "duration_us": 0})
     cluster.scheduler.run_until(8_000)
@@ -211,7 +211,7 @@ def test_a_pause_that_remains_holds_who_is_down_at_the_heal() -> None:
     ((101, 1), [None, None]), ((101, 103), [None, "a majority of the controllers is to be left"]),
     ((1001,), ["only servers can be left outside of the core"]),
 ])
-def test_the_core_keeps_a_majority_of_each_role(targets: tuple[int, ...], skipped: list[str | None]) -> None:
+def test_a_majority_of_each_role_survives(targets: tuple[int, ...], skipped: list[str | None]) -> None:
     cluster, _ = inject(*(
         {"kind": "kill", "target": {"role": "node", "id": node}, "remains": True, "duration_us": 0}
         for node in targets))
@@ -228,7 +228,7 @@ def test_overlapping_pauses_of_one_node_end_with_the_last() -> None:
     assert cluster.paused == []
 
 
-def test_what_does_not_last_needs_no_duration() -> None:
+def test_an_instant_fault_needs_no_duration() -> None:
     assert fault_from_data({"kind": "roll-back", "at_us": 1}, "faults.json").duration_us == 0
 
 
@@ -289,7 +289,7 @@ def test_faults_may_refer_to_each_other_by_name() -> None:
     assert [fault.kind for fault in schedule_from_data([NAMED, second], "faults.json")] == ["kill", "kill"]
 
 
-def test_what_refers_to_a_fault_that_was_taken_out_goes_or_stands_alone() -> None:
+def test_references_to_a_removed_fault_are_dropped() -> None:
     later = [
         {"kind": "pause", "at_us": 2, "duration_us": 1, "target": {"role": "struck", "name": "first"}, "name": "it"},
         {"kind": "pause", "at_us": 2, "duration_us": 1, "target": {"role": "struck", "name": "it"}},
@@ -313,21 +313,21 @@ def test_every_kind_says_what_it_stands_for_and_has_examples_of_its_fields() -> 
             assert FIELDS[name].examples, name
 
 
-def test_drawn_schedules_survive_being_written_and_read() -> None:
+def test_generated_schedules_round_trip() -> None:
     for seed in range(200):
-        faults = generate_core_faults(Stream(seed, "schedule"), RHYTHM)
+        faults = generate_core_faults(Stream(seed, "schedule"), TIMING)
         data = json.loads(json.dumps([fault.to_data() for fault in faults]))
         assert [fault_from_data(fault, "here") for fault in data] == faults
 
 
-def test_drawing_reaches_every_kind_and_leaves_each_off_in_many_seeds() -> None:
-    runs = [generate_core_faults(Stream(seed, "schedule"), RHYTHM) for seed in range(300)]
+def test_the_generator_reaches_every_kind_and_disables_each_in_many_seeds() -> None:
+    runs = [generate_core_faults(Stream(seed, "schedule"), TIMING) for seed in range(300)]
     for kind in CORE_KINDS:
         using = sum(any(fault.kind == kind for fault in faults) for faults in runs)
         assert 40 <= using <= 225, f"{kind} is in {using} of 300 schedules"
 
 
-def test_a_later_fault_finds_the_node_that_a_named_one_struck() -> None:
+def test_a_later_fault_finds_the_node_that_a_named_one_hit() -> None:
     cluster, _ = inject(
         {"kind": "pause", "name": "victim", "target": {"role": "follower", "partition": "orders-0"}},
         {"kind": "isolate", "target": {"role": "struck", "name": "victim"}, "at_us": 2_000},
@@ -338,7 +338,7 @@ def test_a_later_fault_finds_the_node_that_a_named_one_struck() -> None:
     assert third.error == "no node fits the target"
 
 
-def test_a_target_may_spare_the_node_that_a_named_fault_struck() -> None:
+def test_a_target_can_exclude_the_node_that_a_named_fault_hit() -> None:
     for seed in range(5):
         cluster, _ = inject(
             {"kind": "pause", "name": "away", "target": {"role": "standby-controller"}, "at_us": 500 + seed},
@@ -348,11 +348,11 @@ def test_a_target_may_spare_the_node_that_a_named_fault_struck() -> None:
         assert {first.node, second.node} == {102, 103}
 
 
-@pytest.mark.parametrize("storyline", KRAFT_SEQUENCES, ids=lambda storyline: storyline.__name__)
-def test_every_storyline_is_a_schedule_that_can_be_written(storyline: Any) -> None:
+@pytest.mark.parametrize("sequence", KRAFT_SEQUENCES, ids=lambda sequence: sequence.__name__)
+def test_every_sequence_is_a_schedule_that_can_be_written(sequence: Any) -> None:
     shapes = set()
     for seed in range(30):
-        faults = storyline(Stream(seed, "story"), RHYTHM, "orders-0", 5_000_000)
+        faults = sequence(Stream(seed, "story"), TIMING, "orders-0", 5_000_000)
         assert [fault_from_data(fault.to_data(), "here") for fault in faults] == faults
         shapes.add(tuple((fault.kind, fault.at_us, fault.duration_us) for fault in faults))
-    assert len(shapes) > 20, "each telling is drawn anew"
+    assert len(shapes) > 20, "each use makes new random choices"

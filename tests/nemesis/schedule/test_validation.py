@@ -1,4 +1,4 @@
-"""Schedules that a cluster could not have, or that nobody can mean, are refused in one line; all others are not."""
+"""Impossible and contradictory schedules are refused in one line. All others are accepted."""
 
 import json
 from pathlib import Path
@@ -33,7 +33,7 @@ def check(schedule: Any, mode: str = "kraft", hand_written: bool = True, shape: 
     check_spec(RunSpec(0, mode, shape=shape or Shape(), faults=faults), "faults.json", hand_written=hand_written)
 
 
-#: (mode, schedule, what the line says)
+#: (mode, schedule, expected message)
 IMPOSSIBLE = [
     ("kraft", [kill(target="node 99")], "fault 0: target: there is no node 99; there are brokers 1 to 3, controllers "),
     ("kraft", [kill(target={"role": "node", "id": -1})], "fault 0: target: there is no node -1"),
@@ -47,7 +47,8 @@ IMPOSSIBLE = [
     ("kraft", [kill(kind="cut-roles", others="zookeepers")], "fault 0: others: zookeepers need --mode zk"),
     ("kraft", [{**_AT_POINT, "at_point": {"point": "broker.nosuch"}}], "fault 0: at_point: point 'broker.nosuch' is "),
     ("kraft", [{**_AT_POINT, "at_point": {"point": "zookeeper.proposed"}}], "is never reached in KRaft mode; did "),
-    ("zk", [{**_AT_POINT, "at_point": {"point": "raft.appended"}}], "is never reached in ZooKeeper mode; did you mean "),
+    ("zk", [{**_AT_POINT, "at_point": {"point": "raft.appended"}}],
+     "is never reached in ZooKeeper mode; did you mean "),
     ("kraft", [kill(target="here")], "fault 0: target: here is .* use it with at_point"),
     ("kraft", [kill(kind="link", target="node 1", other="node 1")], "fault 0: other is the target itself"),
     ("kraft", [kill(target="leader orders")], "fault 0: target: partition must be a topic and a number"),
@@ -60,7 +61,7 @@ IMPOSSIBLE = [
     ("kraft", None, "a schedule must be a list of faults, .* not null"),
 ]
 
-#: The same, of what is asked of those who write a schedule only.
+#: (mode, schedule, expected message) for the checks of hand-written schedules.
 POINTLESS = [
     ("kraft", [kill(target="leader nosuch-0")], "fault 0: target: partition: there is no 'nosuch-0'; "),
     ("kraft", [kill(target="follower orders-99")], "there is no 'orders-99'; did you mean orders-0?"),
@@ -86,11 +87,11 @@ POINTLESS = [
     ("kraft", [kill(target="node 1", kind="pause", at="3.2s"), kill(target="node 1", kind="power-loss")],
      "fault 0: pause of node 1 at 3.2 s contradicts fault 1, power-loss at 3 s"),
     ("kraft", [kill(target="node 1", remains=True, duration=None), kill(target="node 1", kind="shutdown", at="20s")],
-     "fault 1: shutdown .* contradicts fault 0, .* down for good"),
+     "fault 1: shutdown .* contradicts fault 0, .* down permanently"),
     ("kraft", [kill(target="node 1"), kill(target="node 1", kind="remove-broker", at="3s")], "contradicts fault 0"),
 ]
 
-#: (mode, schedule): near to those above, and fine.
+#: (mode, schedule): similar to those above, but valid.
 FINE = [
     ("kraft", [kill(target="node 3")]), ("kraft", [kill(target="node 103")]), ("kraft", [kill(target="node 1006")]),
     ("zk", [kill(target="node 203")]),
@@ -124,7 +125,7 @@ FINE = [
 
 
 @pytest.mark.parametrize(("mode", "schedule", "message"), IMPOSSIBLE)
-def test_what_no_cluster_could_have_is_refused_in_every_schedule(mode: str, schedule: Any, message: str) -> None:
+def test_an_impossible_fault_is_refused_in_every_schedule(mode: str, schedule: Any, message: str) -> None:
     for hand_written in (True, False):
         with pytest.raises(InputError, match=message) as caught:
             check(schedule, mode, hand_written)
@@ -133,7 +134,7 @@ def test_what_no_cluster_could_have_is_refused_in_every_schedule(mode: str, sche
 
 
 @pytest.mark.parametrize(("mode", "schedule", "message"), POINTLESS)
-def test_what_could_never_strike_or_contradicts_another_is_refused_where_somebody_wrote_it(
+def test_a_useless_or_contradictory_fault_is_refused_in_a_hand_written_schedule(
     mode: str, schedule: Any, message: str
 ) -> None:
     with pytest.raises(InputError, match=message) as caught:
@@ -145,7 +146,7 @@ def test_what_could_never_strike_or_contradicts_another_is_refused_where_somebod
 
 
 @pytest.mark.parametrize(("mode", "schedule"), FINE)
-def test_what_may_strike_is_not_refused(mode: str, schedule: Any) -> None:
+def test_a_possible_fault_is_not_refused(mode: str, schedule: Any) -> None:
     check(schedule, mode)
 
 
@@ -156,11 +157,11 @@ def test_combined_nodes_are_brokers_and_controllers() -> None:
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-def test_no_drawn_changed_or_thinned_out_schedule_is_refused(mode: str) -> None:
-    drawn = [_drawn(mode, seed) for seed in SEEDS]
-    config = config_of(drawn[0])
-    timing = fault_timing_of(drawn[0], config, phases(mode, drawn[0].duration_us, config))
-    for seed, (spec, other) in enumerate(zip(drawn, drawn[1:] + drawn[:1], strict=True)):
+def test_no_generated_mutated_or_shrunk_schedule_is_refused(mode: str) -> None:
+    generated = [_generated(mode, seed) for seed in SEEDS]
+    config = config_of(generated[0])
+    timing = fault_timing_of(generated[0], config, phases(mode, generated[0].duration_us, config))
+    for seed, (spec, other) in enumerate(zip(generated, generated[1:] + generated[:1], strict=True)):
         check_spec(spec, "drawn")
         faults, others = ([fault_from_data(fault, "drawn") for fault in one.faults or ()] for one in (spec, other))
         near = mutated(faults, others, timing, Stream(seed, "guide"), "all")
@@ -169,7 +170,7 @@ def test_no_drawn_changed_or_thinned_out_schedule_is_refused(mode: str) -> None:
             check_spec(RunSpec(seed, mode, faults=[fault.to_data() for fault in changed]), "changed")
 
 
-def _drawn(mode: str, seed: int) -> RunSpec:
+def _generated(mode: str, seed: int) -> RunSpec:
     spec = RunSpec(seed, mode)
     config = config_of(spec)
     return complete(spec, config, phases(mode, spec.duration_us, config))
@@ -195,8 +196,8 @@ def test_bad_schedules_end_a_command_with_one_line(
     assert "faults.json" in error
 
 
-def test_the_spec_of_a_stored_run_is_no_schedule_that_somebody_wrote() -> None:
-    spec = _drawn("kraft", 0).to_data()
+def test_the_spec_of_a_stored_run_is_not_checked_as_hand_written() -> None:
+    spec = _generated("kraft", 0).to_data()
     assert is_spec(spec)
     assert not is_spec(spec["faults"])
     assert not is_spec({"faults": spec["faults"]})

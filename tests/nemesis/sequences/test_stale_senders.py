@@ -1,5 +1,7 @@
-"""Stories of stale senders, interrupted changes and old knowledge: each brings to a guard what few other faults do, and
-a cluster without that guard is found out."""
+"""The sequences of stale senders, interrupted changes and stale state.
+
+Each exercises a check of Kafka that few other faults reach, so a cluster without that check is detected.
+"""
 
 from dataclasses import replace
 
@@ -35,16 +37,16 @@ from fencepost.nemesis.sequences.stale_state import busy_controller, emptied_fol
 SECOND_US = 1_000_000
 
 
-def told(
-    story: FaultSequence, seed: int, until_failure: bool = False, mode: str = "kraft", bugs: tuple[str, ...] = ()
+def repeated_run(
+    sequence: FaultSequence, seed: int, until_failure: bool = False, mode: str = "kraft", bugs: tuple[str, ...] = ()
 ) -> RunResult:
-    """A run of the story alone, again and again."""
+    """Return a run that only repeats this sequence."""
     spec = RunSpec(seed=seed, duration_us=12 * SECOND_US, mode=mode, bugs=bugs)
     timing = fault_timing_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec))).normalized()
     draws = Stream(seed, "story")
     faults = [
         fault.to_data() for at_us in range(timing.begin_us, timing.end_us, 3 * SECOND_US)
-        for fault in story(draws, timing, "orders-0", at_us)]
+        for fault in sequence(draws, timing, "orders-0", at_us)]
     return run(replace(spec, faults=faults), until_failure=until_failure)
 
 
@@ -52,21 +54,21 @@ def broken(result: RunResult) -> set[str]:
     return {violation.rule for one in result.results for violation in one.violations}
 
 
-@pytest.mark.parametrize(("story", "seed", "owner", "guard"), [
+@pytest.mark.parametrize(("sequence", "seed", "owner", "guard"), [
     (dead_broker, 1, ClusterControl, "is_stale_heartbeat"),
     (dead_leader, 1, ReplicationControl, "is_stale_broker_epoch"),
     (dead_leader, 1, ClusterControl, "is_duplicate_registration"),
     (left_behind_member, 2, GroupMembership, "is_other_generation"),
 ])
-def test_a_cluster_without_the_guard_is_found_out(
-    story: FaultSequence, seed: int, owner: type, guard: str, monkeypatch: pytest.MonkeyPatch
+def test_a_cluster_without_the_check_is_detected(
+    sequence: FaultSequence, seed: int, owner: type, guard: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert told(story, seed).verdict == "valid"
+    assert repeated_run(sequence, seed).verdict == "valid"
     monkeypatch.setattr(owner, guard, lambda *_: False)
-    assert "EpochFencing" in broken(told(story, seed, until_failure=True))
+    assert "EpochFencing" in broken(repeated_run(sequence, seed, until_failure=True))
 
 
-@pytest.mark.parametrize(("story", "seed", "mode", "bug"), [
+@pytest.mark.parametrize(("sequence", "seed", "mode", "bug"), [
     (replaced_process, 1, "kraft", "LATE-REGISTRATION"),
     (lost_response, 1, "zk", "ZK-LOST-ALTER-PARTITION"),
     (late_fencing, 1, "kraft", "KIP-841"),
@@ -80,20 +82,20 @@ def test_a_cluster_without_the_guard_is_found_out(
     (emptied_follower, 4, "kraft", "KAFKA-15221"),
     (last_deletion, 1, "zk", "LATE-CONTROL-REQUEST"),
 ])
-def test_a_known_bug_is_found_by_its_kind_of_story(story: FaultSequence, seed: int, mode: str, bug: str) -> None:
-    assert told(story, seed, mode=mode).verdict == "valid"
-    assert broken(told(story, seed, until_failure=True, mode=mode, bugs=(bug,)))
+def test_a_known_bug_is_found_by_its_sequence(sequence: FaultSequence, seed: int, mode: str, bug: str) -> None:
+    assert repeated_run(sequence, seed, mode=mode).verdict == "valid"
+    assert broken(repeated_run(sequence, seed, until_failure=True, mode=mode, bugs=(bug,)))
 
 
-@pytest.mark.parametrize(("stories", "kinds"), [
+@pytest.mark.parametrize(("sequences", "kinds"), [
     (STALE_SENDERS, {"cut-roles", "hold", "kill", "link", "pause", "power-loss", "reset", "slow"}),
     (INTERRUPTED_CHANGES, {
         "create-topic", "cut-roles", "delete-topic", "elect-leader", "hold", "kill", "link", "pause",
         "reassign-partition", "reset", "shutdown"}),
 ])
-def test_one_seed_of_four_has_such_stories(stories: tuple[FaultSequence, ...], kinds: set[str]) -> None:
+def test_one_seed_of_four_has_such_sequences(sequences: tuple[FaultSequence, ...], kinds: set[str]) -> None:
     spec = RunSpec(seed=0)
     timing = fault_timing_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec))).normalized()
-    drawn = [generate_sequences(Stream(seed, "stories"), timing, stories, 3) for seed in range(400)]
-    assert 80 < sum(map(bool, drawn)) < 120
-    assert {fault.kind for faults in drawn for fault in faults} == kinds
+    generated = [generate_sequences(Stream(seed, "stories"), timing, sequences, 3) for seed in range(400)]
+    assert 80 < sum(map(bool, generated)) < 120
+    assert {fault.kind for faults in generated for fault in faults} == kinds

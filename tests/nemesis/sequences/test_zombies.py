@@ -1,4 +1,4 @@
-"""The zombies that open runs on ZooKeeper try each fence of that mode, and harm no cluster that has them all."""
+"""The zombie sequences exercise each epoch check of ZooKeeper mode, and do not harm a cluster that has them all."""
 
 from dataclasses import replace
 
@@ -12,10 +12,10 @@ from fencepost.nemesis.generators.selection import generate_schedule
 from fencepost.nemesis.sequences.zombies import generate_zombies
 
 SPEC = RunSpec(seed=0, mode="zk", duration_us=6_000_000)
-RHYTHM = fault_timing_of(SPEC, config_of(SPEC), Execution(SPEC).phases)
+TIMING = fault_timing_of(SPEC, config_of(SPEC), Execution(SPEC).phases)
 OPENINGS = [
     replace(SPEC, seed=seed, faults=[fault.to_data() for fault in faults])
-    for seed in range(24) if (faults := generate_zombies(Stream(seed, "zombies"), RHYTHM))]
+    for seed in range(24) if (faults := generate_zombies(Stream(seed, "zombies"), TIMING))]
 
 
 @pytest.mark.parametrize(("bug", "rule"), [
@@ -23,13 +23,13 @@ OPENINGS = [
     ("KIP-380-A", "EpochFencing"), ("KAFKA-6082", "ZkWriteFencing"), ("KAFKA-1096", "SingleControllerPerEpoch")])
 @pytest.mark.soak
 def test_a_missing_fence_is_found_by_a_few_openings_alone(bug, rule):
-    found = next((spec for spec in OPENINGS if run_until_broken(replace(spec, bugs=(bug,)), rule, RHYTHM.end_us)), None)
+    found = next((spec for spec in OPENINGS if run_until_broken(replace(spec, bugs=(bug,)), rule, TIMING.end_us)), None)
     assert found is not None
     assert run(found).verdict == "valid"
 
 
-@pytest.mark.parametrize(("rhythm", "has_zombies"), [
-    (RHYTHM, True), (replace(RHYTHM, quorum="controllers"), False), (replace(RHYTHM, is_migration=True), False)])
+@pytest.mark.parametrize(("timing", "has_zombies"), [
+    (TIMING, True), (replace(TIMING, quorum="controllers"), False), (replace(TIMING, is_migration=True), False)])
 def test_only_runs_on_zookeeper_open_with_them(timing, has_zombies):
     names = [fault.name or "" for seed in range(12)
              for fault in generate_schedule(lambda name, seed=seed: Stream(seed, name), timing, seed=seed)]

@@ -1,4 +1,4 @@
-"""A small cluster under steady writes, struck by the faults of a test, and what its history shows of them."""
+"""A small cluster under steady writes and the faults of a test, with queries on its history."""
 
 import json
 from collections.abc import Iterator
@@ -11,11 +11,11 @@ from fencepost.histories.event import FAULT, INFO, INVOKE, OBSERVE, OK, Event
 from fencepost.model.configuration.shape import Shape
 
 MODES = ("kraft", "zk")
-#: When a fault strikes unless it says otherwise, how long it lasts, and up to when the cluster is looked at.
+#: The default start and duration of a fault, and the end of the observed time.
 BEGIN_US, LENGTH_US, END_US = 1_000_000, 2_000_000, 3_500_000
 HEAL_US = BEGIN_US + LENGTH_US
-#: Short, so that a few virtual seconds hold a fail-over: the replica lag, and the session of a broker in either mode.
-#: Heartbeats are frequent, for a controlled shutdown waits for them.
+#: The replica lag and the broker's session are short, so that a failover fits into a few virtual seconds. Heartbeats
+#: are frequent, because a controlled shutdown waits for them.
 LAG_US, SESSION_US = 500_000, 550_000
 _PROPERTIES = {
     "broker.heartbeat.interval.ms": "50",
@@ -24,7 +24,7 @@ _PROPERTIES = {
 _CREATE_US, _EACH_US = 400_000, 20_000
 PARTITIONS = ("orders-0", "orders-1", "orders-2")
 ACTIVE_CONTROLLER = {"role": "active-controller"}
-#: Who leads it is not the active controller of ZooKeeper mode, too.
+#: In ZooKeeper mode, this partition's leader is not the active controller.
 ORDERS = "orders-1"
 LEADER = {"role": "leader", "partition": ORDERS}
 FOLLOWER = {"role": "follower", "partition": ORDERS}
@@ -41,9 +41,8 @@ def writes() -> list[dict[str, Any]]:
         for at_us in range(2 * _CREATE_US, END_US, _EACH_US) for client in range(len(PARTITIONS)))]
 
 
-def struck_spec(mode: str, *faults: dict[str, Any]) -> RunSpec:
-    """Each broker leads one of the partitions, and each fault strikes at BEGIN_US for LENGTH_US unless it says
-    otherwise."""
+def spec_with_faults(mode: str, *faults: dict[str, Any]) -> RunSpec:
+    """Return a spec in which each broker leads one partition. Faults default to BEGIN_US and LENGTH_US."""
     whole = [{"at_us": BEGIN_US, **({} if "remains" in fault else {"duration_us": LENGTH_US}), **fault}
              for fault in faults]
     return RunSpec(
@@ -51,8 +50,8 @@ def struck_spec(mode: str, *faults: dict[str, Any]) -> RunSpec:
         workload=writes())
 
 
-class Story:
-    """The history of a cluster up to END_US. Every method looks at what there is from BEGIN_US on."""
+class ObservedRun:
+    """The history of a cluster up to END_US. The queries consider events from BEGIN_US on."""
 
     def __init__(self, spec: RunSpec) -> None:
         execution = Execution(spec)
@@ -63,17 +62,17 @@ class Story:
 
     @property
     def fault(self) -> Event:
-        """The one fault, as it struck."""
+        """The event of the only fault."""
         (fault,) = [event for event in self.events if event.type == FAULT]
         return fault
 
     @property
-    def struck(self) -> int | None:
-        """The node that the fault struck."""
+    def target(self) -> int | None:
+        """The node that the fault hit."""
         return self.fault.node
 
     def seen(self, f: str, key: str | None = None, node: int | None = None, **facts: Any) -> list[Event]:
-        """The observations of that name about that key, at that node, with those facts."""
+        """Return the observations with this name, key, node and field values."""
         return [
             event for event in self.events
             if event.f == f and event.type == OBSERVE and event.time_us >= BEGIN_US
@@ -81,13 +80,13 @@ class Story:
             and all(event.value.get(name) == fact for name, fact in facts.items())]
 
     def leaders_before(self) -> dict[str | None, int | None]:
-        """Who led each partition of `orders` when the fault struck."""
+        """Return the leader of each partition of `orders` before the fault."""
         return {
             event.key: event.node for event in self.events
             if event.f == "leader-start" and event.key in PARTITIONS and event.time_us < BEGIN_US}
 
     def fenced(self) -> list[tuple[int, int]]:
-        """When the controller fenced which broker (KRaft mode), or found that its session was over."""
+        """Return (time, broker) for each broker that was fenced (KRaft) or whose session expired (ZooKeeper)."""
         found = [
             (event.time_us, fields["broker_id"])
             for event in self.seen("metadata-write") for kind, fields in event.value["records"]
@@ -95,13 +94,13 @@ class Story:
         return found + [(event.time_us, broker) for event in self.seen("broker-list") for broker in event.value["dead"]]
 
     def out_of_isr(self, partition: str | None) -> list[tuple[int, int]]:
-        """When which replica was found to be out of the partition's ISR, by its leader."""
+        """Return (time, replica) for each ISR change after which a replica was outside the ISR."""
         return [
             (event.time_us, replica) for event in self.seen("isr-changed", partition)
             for replica in (1, 2, 3) if replica not in event.value["maximal_isr"]]
 
     def writes(self, partition: str = ORDERS) -> Iterator[tuple[Event, Event]]:
-        """Each write to the partition that was begun while the fault lasted, with its end."""
+        """Yield (invocation, completion) for each write that began during the fault."""
         begun: dict[int | None, Event] = {}
         for event in self.events:
             if event.f == "produce" and event.key == partition:
@@ -111,19 +110,19 @@ class Story:
                     yield begun[event.process], event
 
     def answer_times_us(self, partition: str = ORDERS) -> list[int]:
-        """How long each of those writes took that were acknowledged."""
+        """Return the latency of each acknowledged write that began during the fault."""
         return [end.time_us - begin.time_us for begin, end in self.writes(partition) if end.type == OK]
 
     def in_doubt(self, partition: str = ORDERS) -> list[Event]:
-        """Those writes of which nobody knows whether they took effect."""
+        """Return the indeterminate writes that began during the fault."""
         return [end for _, end in self.writes(partition) if end.type == INFO]
 
 
 @cache
-def _told(mode: str, faults: str) -> Story:
-    return Story(struck_spec(mode, *json.loads(faults)))
+def _cached_run(mode: str, faults: str) -> ObservedRun:
+    return ObservedRun(spec_with_faults(mode, *json.loads(faults)))
 
 
-def story(mode: str, *faults: dict[str, Any]) -> Story:
-    """The run with these faults, or with none; the same is run only once."""
-    return _told(mode, json.dumps(faults))
+def observe(mode: str, *faults: dict[str, Any]) -> ObservedRun:
+    """Return the run with these faults. Runs are cached."""
+    return _cached_run(mode, json.dumps(faults))
