@@ -14,15 +14,16 @@ _HEADER = """\
 - `controllers`, `brokers`, `voters`, `clients`, `zookeepers`: node ids.
 - `properties`, `topic_config`: the configuration in Kafka's names and units.
 - `timing`: its timeouts in microseconds.
-- `times_divided_by`: the factor by which both were shortened.
+- `times_divided_by`: the factor by which the times in `properties` and `timing` were shortened.
 - `consumer_config`: the properties of consumers before Kafka 0.9.
 - `producer_properties`: `acks`, if configured.
-- `observations`: those that can occur. A checker needs its inputs here.
+- `observations`: those that can occur. A checker applies only if its inputs are among them.
 - `excuses`: whether expected losses are tolerated.
-- `recovery_us`: the time limit of each recovery step. Without it, recovery during faults is not checked.
+- `recovery_us`: the time limits for the recovery of connections, quorum, brokers, replicas, groups and clients.
+  Without it, recovery during faults is not checked.
 - `api_timeout_us`: the clients' read timeout.
-- `scheduled_faults`: their number. A valid run injected at least one.
-- `requested_faults`: the positions of those that a valid run must inject.
+- `scheduled_faults`: the number of faults. A valid run injects at least one.
+- `requested_faults`: the positions of the faults that a valid run must inject.
 - `asked`, `beyond`: the kinds with that [flag](schedules.md#faults), if any."""
 
 
@@ -64,5 +65,5 @@ def _bullets(items: Iterable[tuple[str, str]]) -> str:
 
 def _describe(observation: Observation) -> str:
     key, value, epochs = observation.key, observation.value, observation.epochs
-    parts = (observation.meaning, key and f"Key {key}.", value and f"{{{value}}}", epochs and f"({epochs})")
+    parts = (observation.meaning, key and f"Key: {key}.", value and f"{{{value}}}", epochs and f"({epochs})")
     return " ".join(filter(None, parts))

@@ -67,7 +67,8 @@ Committed metadata survives only while a majority of the quorum keeps its disks.
 while an in-sync replica keeps its log. `--faults beyond` generates faults that break such assumptions:"""
 
 _AFTER_BEYOND = """\
-From then on, violations of [rules](rules.md) that depend on what was destroyed are expected losses:
+From then on, violations of rules that depend on what was destroyed are
+[expected losses](rules.md#expected-losses):
 
 - Synced metadata: only rules that each node can keep by itself still apply. For example, a node votes once per epoch,
   rejects old epochs, acknowledges only committed writes, and stops rather than truncate committed data.

@@ -29,26 +29,26 @@ SECTIONS: dict[str, dict[str, Observation]] = {
         "node-paused": Observation("A process paused."),
         "node-resumed": Observation("A process resumed."),
         "disk-lost": Observation(
-            "Unsynced data of the file in the key was lost; with `wiped` or `damaged`, synced data too.",
-            value="from_offset, end_offset, lost, kept, wiped, torn, damaged, failure",
+            "A file lost its unsynced data; with `wiped` or `damaged`, synced data too.",
+            value="from_offset, end_offset, lost, kept, wiped, torn, damaged, failure", key="file",
             details="The key is `orders-0/<topic id>`, `__cluster_metadata-0`, `quorum-state`, `zookeeper-log`, "
             "`zookeeper-snapshot`, `zookeeper-accepted-epoch` or `zookeeper-current-epoch`. Logs have the "
             "offsets of the lost tail; small files have lost and kept. wiped: the disk was replaced or a "
             "checksum failed. torn: only the last, half-finished write is lost. damaged: recovery truncated "
             "the log at a bad checksum. failure: as in `disk-failed`."),
         "disk-failed": Observation(
-            "A write failed, and the process ends.", value="failure: full/broken",
+            "A write failed, and the process ends.", value="failure: full/broken", key="file",
             details="The key is the file, as in `disk-lost`, or `log directory`. Kafka and ZooKeeper stop on an "
             "IOException too."),
     },
     "Real clusters": {
         "leader-seen": Observation(
-            "A polled broker named a new leader, epoch or ISR.", value="topic_id, isr, replicas, told_by",
+            "A polled broker reported a new leader, epoch or ISR.", value="topic_id, isr, replicas, told_by",
             epochs="leader_epoch", key="partition",
             details="The node is the leader, and told_by is the polled broker. The change may be older; brief states "
             "are missed."),
         "stale-request": Observation(
-            "Fencepost sent the node a request with old epochs.", value="request",
+            "Fencepost sent the node a request with old epochs.", value="request", key="partition",
             details="The key is the partition, if any. The epochs are those of the request. `error` is the response, "
             "or none if it was accepted."),
     },
@@ -84,8 +84,8 @@ SECTIONS: dict[str, dict[str, Observation]] = {
         "raft-log-start": Observation(
             "Old records were deleted.", value="log_start_offset, earliest_snapshot_end_offset"),
         "raft-voters": Observation(
-            "A controller uses these voters.", value="voters: [[id,directory,address]], offset, own",
-            epochs="leader_epoch",
+            "In a dynamic quorum, a controller began to use these voters.",
+            value="voters: [[id,directory,address]], offset, own", epochs="leader_epoch",
             details="Written at its start and after appends and truncations, in a dynamic quorum only. offset is that "
             "of the voters' record, or -1 if there is none yet. own is the node's current id, directory and "
             "address."),
@@ -130,7 +130,7 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             value="request: LeaderAndIsr/UpdateMetadata/StopReplica, to", epochs="controller_epoch, broker_epoch",
             details="Retries are recorded too. The broker epoch is that of the intended incarnation."),
         "broker-list": Observation(
-            "ZooKeeper mode: registrations were read.", value="brokers: [[id,epoch]], dead, bounced",
+            "ZooKeeper mode: the controller read the registrations.", value="brokers: [[id,epoch]], dead, bounced",
             epochs="controller_epoch",
             details="A bounced broker is treated as failed and then started."),
         "controlled-shutdown": Observation(
@@ -147,12 +147,12 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             epochs="broker_epoch",
             details="session is the broker's own; owner is the session that holds its znode in /brokers/ids."),
         "broker-heartbeat": Observation(
-            "The controller answered a heartbeat with another epoch.", value="broker",
+            "The controller answered a heartbeat that has the wrong epoch.", value="broker",
             epochs="broker_epoch, current_broker_epoch"),
     },
     "Brokers": {
         "broker-state": Observation(
-            "The lifecycle state changed.",
+            "A broker's lifecycle state changed.",
             value="state: STARTING/RECOVERY/RUNNING/PENDING_CONTROLLED_SHUTDOWN/SHUTTING_DOWN, incarnation_id",
             epochs="broker_epoch"),
         "leader-start": Observation(
@@ -288,13 +288,14 @@ SECTIONS: dict[str, dict[str, Observation]] = {
     },
     "Migration": {
         "migration-step": Observation(
-            "The operator began a step.", value="step, node",
-            details="step: start-controller, hybrid, await-dual-writes, kraft or finalise-controller; in a rollback "
-            "zookeeper, remove-controller, remove-quorum or delete-znodes."),
+            "The operator began a step: start-controller, hybrid, await-dual-writes, kraft, finalise-controller, "
+            "zookeeper, remove-controller, remove-quorum or delete-znodes.", value="step, node",
+            details="The last four steps are those of a rollback."),
         "migration-state": Observation(
-            "The migration driver changed state.", value="state", epochs="leader_epoch",
-            details="state: INACTIVE, WAIT_FOR_CONTROLLER_QUORUM, WAIT_FOR_BROKERS, BECOME_CONTROLLER, ZK_MIGRATION, "
-            "SYNC_KRAFT_TO_ZK, KRAFT_CONTROLLER_TO_BROKER_COMM or DUAL_WRITE. The epoch is the quorum's."),
+            "The migration driver entered a state: INACTIVE, WAIT_FOR_CONTROLLER_QUORUM, WAIT_FOR_BROKERS, "
+            "BECOME_CONTROLLER, ZK_MIGRATION, SYNC_KRAFT_TO_ZK, KRAFT_CONTROLLER_TO_BROKER_COMM or DUAL_WRITE.",
+            value="state", epochs="leader_epoch",
+            details="The epoch is the quorum's."),
         "migration-claimed": Observation(
             "A KRaft controller claimed /controller.", value="next_offset, epoch_start_offset",
             epochs="controller_epoch",

@@ -3,33 +3,34 @@
 #: The key and the fields of each operation of a Kafka client. Braces list the fields of `value`.
 OPERATIONS: dict[str, str] = {
     "produce": (
-        "Key partition. {records, acks, idempotent}, and `retries` if retried without idempotence. `ok` adds "
-        "{base_offset} (leader_epoch); for several batches also {offsets, leader_epochs}, one per record."),
-    "poll": "{group, instance (real clients)}. `ok` {records: partition→[[offset,id]]}.",
+        "Key: partition. {records, acks: 0/1/-1, idempotent}, and `retries` if retried without idempotence. "
+        "`ok` adds {base_offset} (leader_epoch); for several batches also {offsets, leader_epochs}, one per record."),
+    "poll": "{group}, and `instance` for real clients. `ok` {records: partition→[[offset,id]]}.",
     "commit-offsets": (
-        "Key group. {offsets: partition→offset, member, generation}. `ok` adds {record_offset, partition} "
+        "Key: group. {offsets: partition→offset, member, generation}. `ok` adds {record_offset, partition} "
         "(coordinator_epoch); failed topics move to {refused: topic→error}. In ZooKeeper: no generation, `ok` adds "
         "{zxids}."),
     "fetch-offsets": (
-        "Key group. {partitions, require_stable}. `ok` {offsets}, -1 for none (coordinator_epoch). In ZooKeeper also "
+        "Key: group. {partitions, require_stable}. `ok` {offsets}, -1 for none (coordinator_epoch). In ZooKeeper also "
         "the server's {zxids}; with dual commit {stores: {kafka, zookeeper}}."),
-    "subscribe": "Key group. {topics}. `ok` {assignment, member} (generation).",
-    "create-topic": "Key topic. {partitions, replication_factor, configs}. `ok` {topic_id}.",
-    "delete-topic": "Key topic. `ok` {topic_id}.",
-    "alter-config": "Key topic. {name, value}. `ok` {repeated} if an earlier attempt may still take effect.",
+    "subscribe": "Key: group. {topics}. `ok` {assignment, member} (generation).",
+    "create-topic": "Key: topic. {partitions, replication_factor, configs}. `ok` {topic_id}.",
+    "delete-topic": "Key: topic. `ok` {topic_id}.",
+    "alter-config": "Key: topic. {name, value}. `ok` {repeated} if an earlier attempt may still take effect.",
     "alter-client": (
-        "Key user:name or client:name (no name: the default). {name: quota or SCRAM mechanism, value: quota, salt or "
+        "Key: user:name or client:name (no name: the default). {name: quota or SCRAM mechanism, value: quota, salt or "
         "null}."),
-    "describe-config": "Key topic. `ok` {entries, node, offset}.",
-    "create-acl": "Key type:name. {principal, operation, permission}.",
+    "describe-config": "Key: topic. `ok` {entries, node, offset}.",
+    "create-acl": "Key: type:name. {principal, operation, permission}.",
     "delete-acl": "Like create-acl.",
     "describe-topics": "`ok` {topics: name→id, node, offset}.",
-    "elect-leader": "Key partition. {election_type}. `ok` {topic_id}.",
-    "unregister-broker": "Key node id.",
-    "add-controller": "Key node id. {directory}.",
+    "elect-leader": "Key: partition. {election_type}. `ok` {topic_id}.",
+    "unregister-broker": "Key: node id. KRaft only.",
+    "add-controller": "Key: node id. {directory: the id of its log directory}. KRaft only.",
     "remove-controller": "Like add-controller.",
-    "reassign": "Key partition. {replicas}.",
-    "final-read": "Key partition, read completely. `ok` {records: [[offset,id]], log_start_offset, topic_id}.",
+    "reassign": "Key: partition. {replicas}.",
+    "final-read": (
+        "Key: partition. Reads all of it after the heal. `ok` {records: [[offset,id]], log_start_offset, topic_id}."),
     "final-offsets": "Like fetch-offsets, after the heal.",
 }
 
@@ -42,9 +43,9 @@ ENSEMBLE_OPERATIONS: dict[str, str] = {
     "read": "Reads from the connected server.",
     "sync-read": "`sync`, then read.",
     "acquire": "Creates a lock's ephemeral znode.",
-    "renew": "Updates it (expected_version).",
-    "release": "Deletes it.",
-    "owner": "Reads its `owner`, if it exists.",
+    "renew": "Updates the lock's znode (expected_version).",
+    "release": "Deletes the lock's znode.",
+    "owner": "Reads an ephemeral znode's (owner), which is missing if the znode is.",
     "connect": "Opens a session. No key.",
     "close": "The session expired. No key.",
 }
