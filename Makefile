@@ -1,25 +1,25 @@
-# Everything runs in .venv, made with the first python3 of at least 3.11 that is found; PYTHON=... chooses another.
+# Everything runs in .venv, created with the first Python 3.11 or newer that is found. PYTHON=... chooses another.
 VENV := .venv
 BIN := $(VENV)/bin
 SEEDS ?= 24
 SOAK_SEEDS ?= 2000
 SOAK_EXAMPLES ?= 20000
-# The tests start hundreds of programs; without bytecode each would compile all it needs again.
+# The tests start hundreds of programs; without bytecode each would recompile its imports.
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help campaign test test-latest conformance lint soak bench docs lock clean
 
 help:
 	@echo "make campaign   install into $(VENV) and run the default campaign ($(SEEDS) seeds, under a minute)"
-	@echo "make test       lint, then the tests, with one short run each of real Kafka and ZooKeeper"
-	@echo "make test-latest  all tests with the newest releases of what Fencepost needs, then with the oldest it allows"
-	@echo "make conformance  all other tests that need a JVM: 500 request sequences, all scenarios, runs of real clusters"
-	@echo "make lint       ruff, mypy --strict, import layers, determinism, generated pages"
-	@echo "make soak       the long tests, $(SOAK_EXAMPLES) small histories checked by every engine, then $(SOAK_SEEDS) seeds of each mode that were never run before, of 5 s, 30 s and 120 s"
-	@echo "make bench      what runs cost, in events of the bare kernel, and the history checker beside others"
+	@echo "make test       run the linters and the tests, with one short run each of real Kafka and ZooKeeper"
+	@echo "make test-latest  run all tests with the newest dependencies, then with the oldest allowed"
+	@echo "make conformance  run the other tests that need a JVM: 500 request sequences, all scenarios, runs of real clusters"
+	@echo "make lint       run ruff and mypy --strict; check import layers, determinism and generated pages"
+	@echo "make soak       run the long tests, check $(SOAK_EXAMPLES) small histories with every engine, then run $(SOAK_SEEDS) new seeds of each mode (5 s, 30 s, 120 s)"
+	@echo "make bench      measure the cost of runs, and compare the history checker with other checkers"
 	@echo "make docs       write the generated pages of docs/reference"
-	@echo "make lock       renew requirements/: the releases that the commands above install"
-	@echo "make clean      remove $(VENV) and what the commands wrote"
+	@echo "make lock       update the locked dependencies in requirements/"
+	@echo "make clean      remove $(VENV) and all generated output"
 
 campaign: $(VENV)/.installed
 	$(BIN)/fencepost campaign --mode kraft --seeds $(SEEDS)
@@ -57,7 +57,7 @@ docs: $(VENV)/.installed-dev
 clean:
 	rm -rf $(VENV) build dist store .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
 
-# The releases that are installed, with their hashes. They change only here.
+# The locked dependencies, with their hashes. Only `make lock` changes them.
 LOCK = $(BIN)/uv pip compile --quiet --upgrade --universal --python-version 3.11 --fork-strategy fewest --generate-hashes \
   --custom-compile-command "make lock" pyproject.toml
 BUILD_TOOLS = $(BIN)/python -c \
@@ -67,7 +67,7 @@ lock: $(BIN)/uv
 	$(LOCK) --extra dev --extra bench --output-file requirements/development.txt
 	$(BUILD_TOOLS) | $(LOCK) - --constraints requirements/development.txt --output-file requirements/campaign.txt
 
-# Not locked, so that it tells what a new release breaks, and whether the lower bounds in pyproject.toml are true.
+# Not locked, so that it shows what a new release breaks, and whether the lower bounds in pyproject.toml hold.
 test-latest: $(BIN)/uv
 	for releases in highest lowest-direct; do \
 	  python=$(VENV)/$$releases/bin/python; \
@@ -90,7 +90,7 @@ $(BIN)/python:
 	test -n "$$python" || { echo "make: no Python 3.11 or newer with venv was found; give one: make PYTHON=/path/to/python3" >&2; exit 1; }; \
 	echo "$$python -m venv $(VENV)"; "$$python" -m venv $(VENV)
 
-# What is compiled is built with the package (and again when its sources change); without a compiler it is left out.
+# The C extensions are built with the package, and again when their sources change. Without a compiler they are skipped.
 NATIVE := $(wildcard checkers/linearizability/native/*.[ch] harness/real/hosts/*.c)
 PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check
 INSTALL = $(PIP) --no-build-isolation --no-deps -e .

@@ -1,4 +1,4 @@
-"""The whole answer of `advise`: a table and its improvements for each group of topics, and one loss to replay."""
+"""Compute the answer of `advise`: a table and its improvements for each group of topics, and one loss to replay."""
 
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -8,7 +8,7 @@ from pathlib import Path
 from fencepost.harness.advice.changes import Change
 from fencepost.harness.advice.improvements import Improvement, Search
 from fencepost.harness.advice.layout import layout_of
-from fencepost.harness.advice.outcome import Loss
+from fencepost.harness.advice.outcome import DataLoss
 from fencepost.harness.advice.random_runs import check_run
 from fencepost.harness.advice.releases import Release
 from fencepost.harness.advice.rows import RANDOM, ROWS
@@ -23,18 +23,18 @@ from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
 
-#: So many losses are repeated with all checkers to find one that can be shrunk.
+#: The maximum number of losses that are rerun with all checkers, to find one that can be shrunk.
 _REPEATED = 4
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """What to do.
+    """The options of an assessment.
 
-    seeds: of the runs with random faults. jobs: processes. shrink_seconds: wall-clock limit for shrinking; 0: none.
+    seeds: the seeds of the runs with random faults. jobs: the number of processes.
+    shrink_seconds: the wall-clock limit for shrinking; 0 disables it. shrink_runs: its limit in runs, or None.
     must_survive, must_stay_writable: the rows of the CI gates.
-    shrink_runs: shrinking also ends after so many runs; None: no such limit.
-    explains_threats: also find the fewest settings for each row that has a `threat`, as the JSON field needs.
+    explains_threats: also find the fewest settings that fix each row with a `threat`, for that JSON field.
     """
 
     seeds: range
@@ -54,15 +54,15 @@ class Plan:
 
 @dataclass(slots=True)
 class Assessment:
-    """One group of topics. settings_for: row -> the result of `Search.settings_for`."""
+    """The result for one group of topics. settings_for: row -> the result of `Search.settings_for`."""
 
     subject: Subject
     table: Table
     improvements: list[Improvement] = field(default_factory=list)
     settings_for: dict[str, tuple[tuple[Change, ...] | None, int]] = field(default_factory=dict)
 
-    def mildest(self, loss: Loss = Loss.COPY_LEFT) -> str | None:
-        """The first row that loses data, at least as badly as `loss`."""
+    def mildest(self, loss: DataLoss = DataLoss.COPY_LEFT) -> str | None:
+        """Return the first row whose loss is at least as bad as `loss`."""
         return next((name for name, row in self.table.items() if row.loss >= loss), None)
 
     @property
@@ -74,7 +74,7 @@ class Assessment:
 
 @dataclass(slots=True)
 class Advice:
-    """groups: weakest first. shrunk: the smallest run found for the mildest loss."""
+    """The result for all topics. groups: weakest first. shrunk: the minimal failure for the mildest loss."""
 
     plan: Plan
     release: Release
@@ -106,7 +106,7 @@ class Advice:
 
 
 def check_gates(subjects: Sequence[Subject], plan: Plan) -> None:
-    """Raises InputError for a row that does not exist, or that this cluster does not have."""
+    """Raise InputError if a gate names a row that does not exist, or that this cluster does not have."""
     present = {RANDOM}.union(*(scenarios(layout_of(subject)) for subject in subjects))
     for option, names in (("--must-survive", plan.must_survive), ("--must-stay-writable", plan.must_stay_writable)):
         for name in names:
@@ -124,7 +124,7 @@ def advise(
     subjects: Sequence[Subject], release: Release, plan: Plan, watch: ProgressListener = NO_PROGRESS,
     shrinking: Callable[[Shrinker], None] = lambda _: None,
 ) -> Advice:
-    """Assess each group of topics. No loss is tolerated, whatever permits it. Ctrl-C ends it with what is known."""
+    """Assess each group of topics. Every loss counts, even an expected one. Ctrl-C returns a partial result."""
     subjects = [replace(subject, spec=replace(subject.spec, excuses=False, faults=None)) for subject in subjects]
     cases = [_cases(subject, plan, is_weakest=place == 0) for place, subject in enumerate(subjects)]
     with Workers(work, plan.jobs) as workers:
@@ -148,7 +148,7 @@ def advise(
 
 
 def _cases(subject: Subject, plan: Plan, is_weakest: bool) -> dict[str, Sequence[Case]]:
-    """The weakest group and the rows of the gates get every scenario and the random faults; the rest the key ones."""
+    """Return all scenarios and random seeds for the weakest group and for gated rows, otherwise the key scenarios."""
     layout = layout_of(subject)
     key = scenarios(layout, only_key=True)
     every: dict[str, Sequence[Case]] = {**scenarios(layout), RANDOM: plan.seeds}
@@ -157,7 +157,7 @@ def _cases(subject: Subject, plan: Plan, is_weakest: bool) -> dict[str, Sequence
 
 
 def _shrink(advice: Advice, shrinking: Callable[[Shrinker], None]) -> Shrunk | None:
-    """Shrink and store the mildest loss that the checkers find in a fixed schedule, too."""
+    """Shrink and store the mildest loss that the checkers also find when the run is repeated from its spec."""
     plan = advice.plan
 
     def progress(shrinker: Shrinker) -> None:

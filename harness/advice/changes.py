@@ -11,8 +11,8 @@ from fencepost.model.configuration.known import TOPIC_PROPERTIES
 
 _UNCLEAN, _MIN_ISR, _FLUSH = "unclean.leader.election.enable", "min.insync.replicas", "log.flush.interval.messages"
 _REPLICATION, _OFFSETS_REPLICATION = "default.replication.factor", "offsets.topic.replication.factor"
-_OF_PRODUCERS = ("acks", "enable.idempotence")
-#: Changes of the cluster that are no settings.
+_PRODUCER_SETTINGS = ("acks", "enable.idempotence")
+#: Names of the changes that are not settings.
 BROKERS, CONTROLLERS, ZOOKEEPERS, PLACEMENT = "brokers", "controllers", "ZooKeeper servers", "placement"
 #: With three replicas and a minimum of two, one broker can fail while writes continue.
 _THREE = 3
@@ -47,7 +47,7 @@ class Change:
 
 
 def possible_changes(subject: Subject, release: Release) -> list[tuple[Change, ...]]:
-    """What is not yet at its safer value, cheapest first. The changes of one tuple only make sense together."""
+    """Return the changes to safer values, cheapest first. The changes in one tuple only make sense together."""
     spec, config = subject.spec, config_of(subject.spec)
     shape, kafka, producer = spec.shape, config.kafka, config.producer
     replicas = min(_THREE, shape.brokers)
@@ -74,14 +74,14 @@ def possible_changes(subject: Subject, release: Release) -> list[tuple[Change, .
 
 
 def changed(subject: Subject, changes: Iterable[Change]) -> Subject:
-    """The subject after the changes. A changed setting holds for all topics, __consumer_offsets included."""
+    """Apply the changes to the subject. A changed setting applies to all topics, including __consumer_offsets."""
     for change in changes:
         spec, name = subject.spec, change.name
         if name == PLACEMENT:
             subject = replace(subject, racks=(), offsets_racks=())
         elif not change.is_setting:
             subject = _with_nodes(subject, name, int(change.value))
-        elif name in _OF_PRODUCERS:
+        elif name in _PRODUCER_SETTINGS:
             subject = replace(subject, spec=replace(
                 spec, producer_properties={**spec.producer_properties, name: change.value}))
         else:
@@ -100,7 +100,7 @@ def _stricter(subject: Subject, change: Change) -> str:
 
 
 def _with_nodes(subject: Subject, name: str, number: int) -> Subject:
-    """New brokers get racks of their own, if the cluster has racks. A combined cluster grows by combined nodes."""
+    """Add nodes. New brokers get their own racks if the cluster has racks. A combined cluster gets combined nodes."""
     shape = subject.spec.shape
     if name == ZOOKEEPERS:
         shape = replace(shape, zookeepers=number, zookeeper_racks=())
@@ -113,7 +113,7 @@ def _with_nodes(subject: Subject, name: str, number: int) -> Subject:
 
 
 def needed(changes: Sequence[T], helps: Callable[[Sequence[T]], bool]) -> list[T]:
-    """Leave out every change without which the others still help, the most expensive first. All together must help."""
+    """Return the changes that are needed to help, dropping the most expensive first. All together must help."""
     left = list(changes)
     for change in reversed(changes):
         without = [other for other in left if other is not change]

@@ -12,7 +12,7 @@ _RETENTION = "offsets.retention.minutes"
 _RESETS = {
     "latest": "jumps to the end of the log and skips every record that it has not read",
     "earliest": "starts at the beginning of the log and reads every retained record again",
-    "none": "fails with an error until somebody sets its offset",
+    "none": "fails with an error until an operator sets its offset",
     "by_duration": "starts that long before the present, so it can skip records or read them again",
 }
 #: librdkafka's other names.
@@ -20,7 +20,7 @@ _ALIASES = {"largest": "latest", "end": "latest", "smallest": "earliest", "begin
 
 
 def consumer_lines(advice: Advice, auto_offset_reset: str | None) -> list[tuple[str, str]]:
-    """(cause, explanation) pairs, and last what the reset does. auto_offset_reset: None if no file says it."""
+    """Return (cause, explanation) pairs, then the effect of the reset. auto_offset_reset: None if no file sets it."""
     spec, table = advice.groups[0].subject.spec, advice.table
     # KIP-186 raised the default from one day to seven in Kafka 2.0.
     minutes = int(spec.properties.get(_RETENTION, 1440 * (7 if advice.release.version >= (2, 0) else 1)))

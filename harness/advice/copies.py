@@ -66,7 +66,7 @@ class Copies:
         return bool(self._held.get(record))
 
     def only_in_page_cache(self, broker: int) -> set[str]:
-        """Which of the last acknowledged record and the last commit a power loss of the broker can destroy now."""
+        """Return which of the last acknowledged record and the last commit the broker has not synced yet."""
         since_us = self._cluster.now_us - self._cluster.simulation.physics.dirty_expire_us
         recent = {record for record in (*self.acknowledged[-1:], self.commit_record)
                   if self._held.get(record, {}).get(broker, since_us) > since_us}
@@ -79,7 +79,7 @@ class Copies:
         return {_name(record_id(record)) for log in self._logs(broker) for record in log.entries}
 
     def note_destroyed(self, broker: int, before: set[str]) -> None:
-        """A fault has hit the broker. before: `on_disk` just before the fault."""
+        """Drop the copies that a fault destroyed on the broker. before: the result of `on_disk` before the fault."""
         for record in before - self.on_disk(broker):
             self._held[record].pop(broker, None)
             self.damaged.add(broker)

@@ -1,23 +1,23 @@
-"""The answer as plain data, for `--json`."""
+"""The answer of `advise` as JSON data."""
 
 from dataclasses import asdict
 from typing import Any
 
 from fencepost.harness.advice.assessment import Advice, Assessment
 from fencepost.harness.advice.improvements import Improvement
-from fencepost.harness.advice.outcome import FOR_GOOD_US, UNTIL_REPAIRED_US, Loss
+from fencepost.harness.advice.outcome import PERMANENT_US, UNTIL_REPAIRED_US, DataLoss
 from fencepost.harness.advice.rows import ROWS
 from fencepost.harness.advice.table import RowResult, Table
 from fencepost.harness.analysis.outages.totals import OutageStats
 
-_LOSSES = {Loss.KEPT: "kept", Loss.COPY_LEFT: "lost-copy-left", Loss.METADATA: "lost-metadata",
-           Loss.NO_COPY: "lost-no-copy"}
-#: The rows whose outages the field `away` adds up: one node fails.
+_LOSSES = {DataLoss.KEPT: "kept", DataLoss.COPY_LEFT: "lost-copy-left", DataLoss.METADATA: "lost-metadata",
+           DataLoss.NO_COPY: "lost-no-copy"}
+#: The single-node failures, whose outages the JSON field `away` adds up.
 _SINGLE = ("controller", "power", "disk")
 
 
 def advice_data(advice: Advice, times: int) -> dict[str, Any]:
-    """The tables, the gates, and the fields that summarize them. times: by how much times were divided."""
+    """Return the tables, the gates and the summary fields. times: the factor by which times were shortened."""
     table, plan, away = advice.table, advice.plan, OutageStats()
     for name, row in table.items():
         for outcome in row.outcomes if name in _SINGLE else ():
@@ -45,7 +45,7 @@ def rows_data(table: Table, times: int) -> list[dict[str, Any]]:
     } for name, row in table.items()]
 
 
-def _loss(row: RowResult, loss: Loss | None) -> str | None:
+def _loss(row: RowResult, loss: DataLoss | None) -> str | None:
     if not loss and row.evidence.reasons:
         return "unknown"
     return None if loss is None else _LOSSES[loss]
@@ -55,7 +55,7 @@ def _downtime(row: RowResult, time_us: int | None, times: int) -> dict[str, Any]
     if time_us is None or (time_us < UNTIL_REPAIRED_US and row.evidence.reasons):
         return None
     if time_us >= UNTIL_REPAIRED_US:
-        return {"resumes": "never" if time_us >= FOR_GOOD_US else "after-repair", "seconds": None}
+        return {"resumes": "never" if time_us >= PERMANENT_US else "after-repair", "seconds": None}
     return {"resumes": "by-itself", "seconds": round(time_us * times / 1_000_000, 1)}
 
 
@@ -75,7 +75,7 @@ def _improvement(improvement: Improvement, times: int) -> dict[str, Any]:
 
 
 def _threat(advice: Advice, name: str, row: RowResult) -> dict[str, Any]:
-    """The settings are those for the weakest group that loses data in this row."""
+    """Return an entry of `threats`. Its changes are those for the weakest group that loses data in this row."""
     changes, still_lost = next(
         (group.settings_for[name] for group in advice.groups if name in group.settings_for), (None, 0))
     return {

@@ -14,9 +14,9 @@ from fencepost.model.configuration.effective import EffectiveConfig
 class Waits(NamedTuple):
     """Time limits that follow from the configuration.
 
-    step_us: between two checks or attempts. answer_us: a healthy broker has answered by then.
-    detect_us: the controller has noticed a dead broker by then. election_us: it has a successor by then.
-    resume_us: every timeout that can bring a service back has expired by then, one after the other.
+    step_us: the interval between two checks or attempts. answer_us: the time for a healthy broker to answer.
+    detect_us: the time for the controller to notice a dead broker. election_us: the time to elect a new controller.
+    resume_us: the sum of all timeouts that can delay the return of a service.
     """
 
     step_us: int
@@ -27,7 +27,7 @@ class Waits(NamedTuple):
 
 
 def waits_of(spec: RunSpec, config: EffectiveConfig) -> Waits:
-    """The limits for this cluster and its clients."""
+    """Return the limits for this cluster and its clients."""
     kafka, zookeeper = config.kafka, config.zookeeper
     if spec.mode == "zk":
         # ZooKeeper expires sessions at its next tick.
@@ -44,7 +44,7 @@ def waits_of(spec: RunSpec, config: EffectiveConfig) -> Waits:
 
 
 def longest_outages_us(found: Iterable[Outage], acks: str) -> tuple[int, int]:
-    """The longest time without writes to the partition, and the longest in which groups could not commit."""
+    """Return the longest time without writes to the partition, and the longest in which groups could not commit."""
     found = list(found)
     needed = WRITES if acks == "all" else LEADER
     return (

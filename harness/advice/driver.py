@@ -1,7 +1,7 @@
-"""Drives a simulated cluster step by step, and writes the steps down as a spec that `fencepost replay` can repeat.
+"""Drive a simulated cluster step by step, and record the steps as a spec that `fencepost replay` can repeat.
 
-A fixed schedule cannot say "just after this acknowledgement" or "until the service is back". The driver waits for
-such moments, which also keeps a run as short as it can be.
+A fixed schedule cannot say "just after this acknowledgement" or "until the service is back". The driver waits for such
+moments, which also keeps runs short.
 """
 
 from collections.abc import Callable
@@ -60,7 +60,7 @@ class Driver:
         return True
 
     def sleep(self, time_us: int) -> None:
-        """Run for so long."""
+        """Advance the simulation by this time."""
         self.wait(lambda: False, time_us)
 
     def pin(self, assignments: dict[str, list[list[int]]]) -> None:

@@ -46,9 +46,10 @@ def _has_several_controllers(subject: Subject) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class _Flaw:
-    """first, fixed: it is in the releases from `first` to before `fixed`. exposes: whether a configuration can meet it.
+    """A flaw that exists from release `first` up to, but not including, `fixed`.
 
-    seen: the releases in which real nodes showed it. None if Kafka's developers have confirmed it.
+    exposes: whether a configuration can trigger it.
+    seen: the releases in which it was reproduced on real nodes. None if Kafka's developers have confirmed it.
     """
 
     bug_id: str
@@ -84,7 +85,7 @@ _FLAWS = (
     _Flaw("LATE-FORWARDED-REQUEST", "kraft", "a late deletion deletes a new topic of the same name", seen=((4, 1),)),
     _Flaw("LATE-REGISTRATION", "kraft", "a late registration locks a broker out until it restarts",
           seen=((3, 9), (4, 0), (4, 1))),
-    _Flaw("REMOVED-LEADER-NEEDED", "kraft", "removing the active controller can lock the quorum for good",
+    _Flaw("REMOVED-LEADER-NEEDED", "kraft", "removing the active controller can block the quorum permanently",
           _has_dynamic_quorum, (3, 9), seen=((4, 0), (4, 1))),
     _Flaw("SLEPT-THROUGH-CREATION", "kraft", "a deposed controller can keep a replica out of the ISR",
           lambda subject: _is_replicated(subject) and _has_several_controllers(subject), seen=()),
@@ -101,7 +102,7 @@ _FLAWS = (
 
 
 class Exposure(NamedTuple):
-    """A flaw that the cluster can meet.
+    """A flaw that can affect the cluster.
 
     confirmed: by Kafka's developers, or on real nodes of this release. Otherwise it was found in the sources, in the
     model, or in another release.
@@ -113,7 +114,7 @@ class Exposure(NamedTuple):
 
 
 def exposures(release: Release, subjects: Sequence[Subject]) -> list[Exposure]:
-    """The flaws of the release that any of the subjects can meet, confirmed ones first."""
+    """Return the flaws of the release that can affect any of the subjects, confirmed ones first."""
     found = [Exposure(flaw.bug_id, flaw.effect, flaw.seen is None or release.version in flaw.seen) for flaw in _FLAWS
              if flaw.mode == release.mode and flaw.first <= release.version < flaw.fixed
              and any(map(flaw.exposes, subjects))]

@@ -1,4 +1,4 @@
-"""Tries changes by simulation: what each one saves, and what it costs in availability."""
+"""Simulate changes of the configuration: which losses each prevents, and what it costs in availability."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -7,7 +7,7 @@ from functools import partial
 from fencepost.checkers.core.decision import UNKNOWN
 from fencepost.harness.advice.changes import Change, changed, needed, possible_changes
 from fencepost.harness.advice.layout import layout_of
-from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US, Loss
+from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US, DataLoss
 from fencepost.harness.advice.releases import Release
 from fencepost.harness.advice.rows import RANDOM
 from fencepost.harness.advice.scenarios import scenarios
@@ -51,7 +51,7 @@ class Search:
         self._cases, self._table = cases, table
 
     def improvements(self) -> list[Improvement]:
-        """Apply the candidates in order. One that does not help alone waits until a later one needs it."""
+        """Apply the candidates in order. One that does not help alone is deferred until a later one needs it."""
         found: list[Improvement] = []
         applied: list[Change] = []
         waiting: list[tuple[Change, ...]] = []
@@ -78,8 +78,10 @@ class Search:
         return [] if self._simulator.interrupted else found
 
     def settings_for(self, name: str) -> tuple[tuple[Change, ...] | None, int]:
-        """The fewest settings with which a row loses nothing, or None; and in how many of its runs data is still lost
-        with them. A few runs decide about the settings, so that number can be above 0."""
+        """Return the fewest settings that prevent a row's loss (or None), and how many of its runs still lose data.
+
+        The settings are chosen from a few runs, so that number can be above 0.
+        """
         def helps(changes: Sequence[Change]) -> bool:
             return bool(changes) and not self._try(changes, [name])[name].loss
 
@@ -95,12 +97,12 @@ class Search:
         self, applied: Sequence[Change], candidate: Sequence[Change], wanted: Table,
         others: Sequence[tuple[Change, ...]],
     ) -> bool:
-        """Whether the candidate, with only these others, is as good as wanted."""
+        """Return whether the candidate, with only these other changes, is as good as `wanted`."""
         changes = [*applied, *_flat(others), *candidate]
         return all(not _is_better(row, self._try(changes, [name]).get(name, row)) for name, row in wanted.items())
 
     def _try(self, changes: Sequence[Change], names: Sequence[str]) -> dict[str, RowResult]:
-        """The key scenarios of these rows, and the one that lost most without changes."""
+        """Simulate these rows with the changes: their key scenarios, and the one that lost most without changes."""
         subject = changed(self._subject, changes)
         layout = layout_of(subject)
         key, every = scenarios(layout, only_key=True), scenarios(layout)
@@ -125,8 +127,8 @@ def _flat(groups: Sequence[tuple[Change, ...]]) -> list[Change]:
     return [change for changes in groups for change in changes]
 
 
-def _losses(row: RowResult) -> tuple[Loss, Loss]:
-    return row.records, row.offsets or Loss.KEPT
+def _losses(row: RowResult) -> tuple[DataLoss, DataLoss]:
+    return row.records, row.offsets or DataLoss.KEPT
 
 
 def _is_better(after: RowResult, before: RowResult) -> bool:

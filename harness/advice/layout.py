@@ -48,7 +48,7 @@ class Layout:
 
     @property
     def dedicated(self) -> tuple[int, ...]:
-        """The members of the quorum that are no brokers; the first one leads it."""
+        """The members of the quorum that are not brokers; the first is its leader."""
         return tuple(position for position in self.quorum if position >= self.brokers)
 
 
@@ -75,7 +75,7 @@ def layout_of(subject: Subject) -> Layout:
 
 
 def _place(factor: int, brokers: Sequence[int], racks: dict[int, str | None], wanted: Sequence[str]) -> list[int]:
-    """Brokers for one partition: in the wanted racks, or one from each rack in turn (KIP-36). Earlier ones first."""
+    """Choose brokers for a partition: from the wanted racks, or from each rack in turn (KIP-36), earliest first."""
     chosen: list[int] = []
     for place in range(min(factor, len(brokers))):
         free = [broker for broker in brokers if broker not in chosen]
@@ -91,7 +91,7 @@ def has_quorum_racks(shape: Shape, mode: str) -> bool:
 
 
 def _quorum_racks(shape: Shape, mode: str, members: int, racks: Sequence[str | None]) -> tuple[str | None, ...]:
-    """As the files say. Otherwise the members are spread over the racks, with less than a majority in each."""
+    """Return the racks from the files, or else spread the members so that no rack has half of them."""
     if not members:
         return ()
     if has_quorum_racks(shape, mode):

@@ -1,8 +1,10 @@
-"""What a migration from ZooKeeper to KRaft takes, step by step, and what strikes worst at each.
+"""Measure each step of a migration from ZooKeeper to KRaft, and the worst effect of one crash during it.
 
-The user's cluster migrates undisturbed. Then, as each step begins, one node that matters dies, each in a copy of the
-cluster, and the operator waits. Up to `MOST_MEASURED` partitions the cluster has as many as the user's; a larger one is
-told by a straight line through two smaller ones. Strikes hit a small cluster: what they take are time-outs.
+The steps are timed without faults. Up to `MOST_MEASURED` partitions, the simulated cluster is as large as the user's.
+Above that, times are extrapolated linearly from two smaller clusters.
+
+Then one node of each role crashes as each step begins, each in a copy of the cluster, while the operator waits. These
+runs use a small cluster, because timeouts determine the downtime.
 """
 
 from collections.abc import Sequence
@@ -20,17 +22,18 @@ from fencepost.histories.errors import FencepostError
 
 MOST_MEASURED = 1_000
 _FEW = 100
-#: How many partitions a cluster has that is struck.
-_STRUCK = 20
-#: A strike is watched for at least so long.
-_LEAST_US = 5_000_000
+#: The number of partitions in the runs with a crash.
+_CRASH_PARTITIONS = 20
+#: The minimum time for which the cluster is observed after a crash.
+_MIN_OBSERVATION_US = 5_000_000
 CONTROLLER = "the active controller"
 
 
-class Strike(NamedTuple):
-    """A node dies as a step begins. who: its role. leaderless_us, frozen_us: as of `Migration`.
+class CrashEffect(NamedTuple):
+    """The effect of a node that crashes as a step begins. The field names are those of the JSON output.
 
-    until_back: something is away for as long as the node is.
+    who: the node's role. leaderless_us: the longest time for which a partition had no leader.
+    frozen_us: the time for which metadata could not change. until_back: the outage lasts until the node is back.
     """
 
     who: str
@@ -39,34 +42,35 @@ class Strike(NamedTuple):
     until_back: bool
 
     @property
-    def harm_us(self) -> int:
-        """The longest time that something was away."""
+    def downtime_us(self) -> int:
+        """The longer of the two downtimes."""
         return max(self.leaderless_us, self.frozen_us)
 
 
 @dataclass(frozen=True, slots=True)
 class MigrationAdvice:
-    """The answer. figures_us: see `Migration.figures_us`. measured: with how many partitions.
+    """The answer of `advise --migration`.
 
-    strikes: by step, the worst first.
+    measured: the numbers of partitions that were simulated. figures_us: as in `Migration.figures_us`.
+    crashes: the effects of a crash at each step, the worst first.
     """
 
     partitions: int
     topics: int
     measured: tuple[int, ...]
     figures_us: dict[str, int]
-    strikes: dict[str, tuple[Strike, ...]]
+    crashes: dict[str, tuple[CrashEffect, ...]]
 
 
 class _Item(NamedTuple):
-    """A process's work: time a whole migration, or strike one at every step."""
+    """A worker's task: time a whole migration, or crash nodes at every step of one."""
 
-    plant: BenchmarkCluster
-    is_struck: bool
+    benchmark: BenchmarkCluster
+    has_crashes: bool
 
 
-def plant_of(cluster: RunSpec, partitions: int, topics: int) -> BenchmarkCluster:
-    """The user's cluster, with what work is assumed to take. Raises InputError where its settings cannot be."""
+def benchmark_cluster(cluster: RunSpec, partitions: int, topics: int) -> BenchmarkCluster:
+    """Return the user's cluster with the assumed costs of work. Raises InputError for invalid settings."""
     config, kafka, zookeeper = config_of(cluster), assumptions.kafka_config(), assumptions.zookeeper_config()
     return BenchmarkCluster(
         replace(cluster.shape, clients=0),
@@ -79,11 +83,11 @@ def plant_of(cluster: RunSpec, partitions: int, topics: int) -> BenchmarkCluster
         partitions, topics, cluster.seed)
 
 
-def advise_migration(plant: BenchmarkCluster, jobs: int, watch: ProgressListener = NO_PROGRESS) -> MigrationAdvice:
-    """Migrate a cluster, and strike it. Raises FencepostError when a migration does not end."""
-    sizes = sizes_for(plant.partitions)
-    struck = _Item(_of_size(plant, min(_STRUCK, plant.partitions)), True)
-    items = [struck, *(_Item(_of_size(plant, size), False) for size in reversed(sizes))]
+def advise_migration(benchmark: BenchmarkCluster, jobs: int, watch: ProgressListener = NO_PROGRESS) -> MigrationAdvice:
+    """Time a migration, and crash nodes during it. Raises FencepostError if a migration does not finish."""
+    sizes = sizes_for(benchmark.partitions)
+    crashing = _Item(_of_size(benchmark, min(_CRASH_PARTITIONS, benchmark.partitions)), True)
+    items = [crashing, *(_Item(_of_size(benchmark, size), False) for size in reversed(sizes))]
     found: dict[_Item, Any] = {}
     watch.begin("migrating", "migrations", len(items))
     for outcome in Pool(jobs, _work).run(iter(items)):
@@ -94,8 +98,8 @@ def advise_migration(plant: BenchmarkCluster, jobs: int, watch: ProgressListener
         found[outcome.item] = outcome.value
         watch.at(len(found))
     timings = [found[item] for item in reversed(items[1:])]
-    figures = on_a_line(sizes, timings, plant.partitions)
-    return MigrationAdvice(plant.partitions, plant.topics, sizes, figures, found[struck])
+    figures = extrapolate(sizes, timings, benchmark.partitions)
+    return MigrationAdvice(benchmark.partitions, benchmark.topics, sizes, figures, found[crashing])
 
 
 def sizes_for(partitions: int) -> tuple[int, ...]:
@@ -105,8 +109,8 @@ def sizes_for(partitions: int) -> tuple[int, ...]:
     return (_FEW, max(MOST_MEASURED, -(-partitions // MAX_EXTRAPOLATION)))
 
 
-def on_a_line(sizes: Sequence[int], timings: Sequence[dict[str, int]], partitions: int) -> dict[str, int]:
-    """What so many partitions take, by what the fewest and the most have taken."""
+def extrapolate(sizes: Sequence[int], timings: Sequence[dict[str, int]], partitions: int) -> dict[str, int]:
+    """Extrapolate the times for `partitions` linearly from the smallest and the largest measured size."""
     first, last = timings[0], timings[-1]
     if sizes[-1] == partitions:
         return last
@@ -114,30 +118,30 @@ def on_a_line(sizes: Sequence[int], timings: Sequence[dict[str, int]], partition
     return {name: max(last[name], round(first[name] + (last[name] - first[name]) * times)) for name in first}
 
 
-def _of_size(plant: BenchmarkCluster, partitions: int) -> BenchmarkCluster:
-    """The same with fewer partitions, on as many fewer topics."""
-    return replace(plant, partitions=partitions, topics=max(1, plant.topics * partitions // plant.partitions))
+def _of_size(benchmark: BenchmarkCluster, partitions: int) -> BenchmarkCluster:
+    """Return the cluster with fewer partitions, and proportionally fewer topics."""
+    topics = max(1, benchmark.topics * partitions // benchmark.partitions)
+    return replace(benchmark, partitions=partitions, topics=topics)
 
 
 def _work(item: _Item) -> Any:
-    """A process's task."""
-    return strikes_at_each_step(item.plant) if item.is_struck else time_migration(item.plant)
+    return crashes_at_each_step(item.benchmark) if item.has_crashes else time_migration(item.benchmark)
 
 
-def strikes_at_each_step(plant: BenchmarkCluster) -> dict[str, tuple[Strike, ...]]:
-    """By step, the worst first. Raises FencepostError when a migration does not get on."""
-    migration, found = Migration(plant), {}
+def crashes_at_each_step(benchmark: BenchmarkCluster) -> dict[str, tuple[CrashEffect, ...]]:
+    """Return the effects of each crash by step, the worst first. Raises FencepostError if a migration is stuck."""
+    migration, found = Migration(benchmark), {}
     for step in STEPS:
         _run_to(migration, step)
-        strikes = [
-            run_in_fork(_strike, migration, plant, who) if CAN_FORK else _strike(
-                _run_to(Migration(plant), step), plant, who) for who in _victims(migration)]
-        found[step] = tuple(sorted(strikes, key=lambda strike: strike.harm_us, reverse=True))
+        crashes = [
+            run_in_fork(_crash, migration, benchmark, who) if CAN_FORK else _crash(
+                _run_to(Migration(benchmark), step), benchmark, who) for who in _victims(migration)]
+        found[step] = tuple(sorted(crashes, key=lambda crash: crash.downtime_us, reverse=True))
     return found
 
 
 def _run_to(migration: Migration, step: str) -> Migration:
-    """The step has just begun; /controller has been claimed if that is part of it."""
+    """Run until the step has just begun; for the takeover, until /controller is claimed."""
     migration.run_to(step)
     if step == "take-over":
         migration.run_to_claim()
@@ -145,7 +149,7 @@ def _run_to(migration: Migration, step: str) -> Migration:
 
 
 def _victims(migration: Migration) -> dict[str, int]:
-    """Role -> node: each node once, and of the other brokers the one that leads most."""
+    """Return role -> the node to crash: each node once, and the other broker that leads the most partitions."""
     roles, found = migration.cluster.roles(), dict[str, int]()
     for who, role in ((CONTROLLER, "active-controller"), ("the quorum's leader", "raft-leader"),
                       ("ZooKeeper's leader", "zookeeper-leader")):
@@ -156,12 +160,12 @@ def _victims(migration: Migration) -> dict[str, int]:
     return {**found, **({"a broker": max(others, key=migration.led_by)} if others else {})}
 
 
-def _strike(migration: Migration, plant: BenchmarkCluster, who: str) -> Strike:
-    """What is away if that node dies now, until nothing is, or everybody must have noticed."""
+def _crash(migration: Migration, benchmark: BenchmarkCluster, who: str) -> CrashEffect:
+    """Crash that node now, and measure the downtime until it ends or three session timeouts have passed."""
     migration.kill(_victims(migration)[who], who == CONTROLLER)
-    session_us = max(plant.kafka.zookeeper_session_timeout_us, plant.kafka.broker_session_timeout_us)
+    session_us = max(benchmark.kafka.zookeeper_session_timeout_us, benchmark.kafka.broker_session_timeout_us)
     ends_us = migration.cluster.now_us + 3 * session_us
-    migration.run(_LEAST_US)
+    migration.run(_MIN_OBSERVATION_US)
     while migration.has_outage and migration.cluster.now_us < ends_us:
-        migration.run(_LEAST_US // 10)
-    return Strike(who, migration.leaderless(), migration.frozen(), migration.has_outage)
+        migration.run(_MIN_OBSERVATION_US // 10)
+    return CrashEffect(who, migration.leaderless(), migration.frozen(), migration.has_outage)

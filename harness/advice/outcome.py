@@ -7,23 +7,23 @@ from fencepost.checkers.core.decision import Evidence
 from fencepost.harness.analysis.outages.totals import OutageStats
 from fencepost.harness.simulation.spec import RunSpec
 
-#: Downtimes that no timeout ends. They are above every real one, so the maximum of downtimes is the worst.
-UNTIL_REPAIRED_US, FOR_GOOD_US = 1 << 60, 1 << 61
+#: Markers for downtimes that no timeout ends. They exceed every real downtime, so `max` gives the worst.
+UNTIL_REPAIRED_US, PERMANENT_US = 1 << 60, 1 << 61
 
 
-class Loss(IntEnum):
-    """What became of acknowledged data, from best to worst."""
+class DataLoss(IntEnum):
+    """What happened to acknowledged data, from best to worst."""
 
     KEPT = 0
     #: A replica still had it, but Kafka elected one without it.
     COPY_LEFT = 1
-    #: The quorum lost its metadata or its majority for good, and with it the topic.
+    #: The quorum permanently lost its metadata or its majority, and with it the topic.
     METADATA = 2
     NO_COPY = 3
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
+class FailureOutcome:
     """The result of one run. Times are virtual microseconds.
 
     offsets: None if no offset was committed.
@@ -34,8 +34,8 @@ class Outcome:
     """
 
     evidence: Evidence
-    records: Loss = Loss.KEPT
-    offsets: Loss | None = None
+    records: DataLoss = DataLoss.KEPT
+    offsets: DataLoss | None = None
     duplicates: bool = False
     writes_us: int | None = None
     groups_us: int | None = None
@@ -48,13 +48,13 @@ class Outcome:
     away: OutageStats = field(default_factory=OutageStats)
 
     @property
-    def loss(self) -> Loss:
+    def loss(self) -> DataLoss:
         """The worse of records and offsets."""
-        return max(self.records, self.offsets or Loss.KEPT)
+        return max(self.records, self.offsets or DataLoss.KEPT)
 
 
-def worse_of(first: Outcome, second: Outcome) -> Outcome:
-    """Two runs of one scenario as one outcome, with the losses, downtimes and gaps of both."""
+def worse_of(first: FailureOutcome, second: FailureOutcome) -> FailureOutcome:
+    """Merge two runs of one scenario into one outcome with the losses, downtimes and gaps of both."""
     worse, other = (second, first) if second.loss > first.loss else (first, second)
     worse.evidence.gap(*other.evidence.gaps)
     return replace(worse, records=max(first.records, second.records),
@@ -67,6 +67,6 @@ def _longer(first_us: int | None, second_us: int | None) -> int | None:
     return max((time_us for time_us in (first_us, second_us) if time_us is not None), default=None)
 
 
-def unknown(reason: str) -> Outcome:
+def unknown(reason: str) -> FailureOutcome:
     """The outcome of a run that proves nothing."""
-    return Outcome(Evidence(gaps=[reason]))
+    return FailureOutcome(Evidence(gaps=[reason]))

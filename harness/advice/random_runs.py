@@ -6,7 +6,7 @@ from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.core.findings import Violation
 from fencepost.checkers.kafka.replication.committed_records import ACKED, COMPLETENESS, NOWHERE
 from fencepost.harness.advice.layout import layout_of
-from fencepost.harness.advice.outcome import Loss, Outcome
+from fencepost.harness.advice.outcome import DataLoss, FailureOutcome
 from fencepost.harness.advice.scenario_run import reduced
 from fencepost.harness.advice.subjects import Subject
 from fencepost.harness.runs.run import RunResult, run
@@ -25,14 +25,14 @@ _BROKERS = 3
 
 
 def random_spec(subject: Subject, seed: int) -> RunSpec:
-    """The run of one seed, on the brokers that the replicas need, or on three if the cluster has so many."""
+    """Return the spec of one seed, with the brokers that the replicas need; at least three if the cluster has them."""
     spec, layout = subject.spec, layout_of(subject)
     layout = replace(layout, brokers=max(layout.brokers, min(_BROKERS, spec.shape.brokers)))
     partitions = min(_OFFSETS_PARTITIONS, config_of(spec).kafka.offsets_topic_num_partitions)
     return replace(reduced(spec, layout, spec.shape.clients, partitions), seed=seed)
 
 
-def check_run(spec: RunSpec) -> Outcome:
+def check_run(spec: RunSpec) -> FailureOutcome:
     """Run a spec. A run that proves nothing, such as one without a fault, has checked nothing."""
     result = run(spec)
     violations = [violation for one in result.results for violation in one.violations
@@ -45,7 +45,8 @@ def check_run(spec: RunSpec) -> Outcome:
     else:
         evidence.leave_out("runs with random faults that prove nothing")
     has_commits = any(event.f == "commit-offsets" and event.type == OK for event in result.events)
-    outcome = Outcome(evidence, offsets=Loss.KEPT if has_commits else None, duplicates=_has_duplicates(result))
+    outcome = FailureOutcome(
+        evidence, offsets=DataLoss.KEPT if has_commits else None, duplicates=_has_duplicates(result))
     if rule is None:
         evidence.gap(*(f"a run with random faults broke the rule {name}" for name in sorted(messages)))
         return replace(outcome, other_rules=tuple(sorted(messages)))
@@ -60,9 +61,9 @@ def _is_of_offsets(violation: Violation) -> bool:
     return violation.rule == _OFFSETS or (violation.key or "").startswith(OFFSETS_TOPIC)
 
 
-def _loss(violations: list[Violation]) -> Loss:
-    kinds = {NOWHERE.name: Loss.NO_COPY, _METADATA: Loss.METADATA}
-    return max((kinds.get(violation.rule, Loss.COPY_LEFT) for violation in violations), default=Loss.KEPT)
+def _loss(violations: list[Violation]) -> DataLoss:
+    kinds = {NOWHERE.name: DataLoss.NO_COPY, _METADATA: DataLoss.METADATA}
+    return max((kinds.get(violation.rule, DataLoss.COPY_LEFT) for violation in violations), default=DataLoss.KEPT)
 
 
 def _has_duplicates(result: RunResult) -> bool:

@@ -19,7 +19,7 @@ _LATEST_MAJOR = 4
 
 @dataclass(frozen=True, slots=True)
 class Release:
-    """name: as it was given, such as "3.7.1". version: major and minor. source: who said so; None: nobody did."""
+    """name: as given, such as "3.7.1". version: major and minor. source: where it was given; None for the default."""
 
     name: str
     version: Version
@@ -48,8 +48,8 @@ def release_of(mode: str, option: str | None, in_files: str | None) -> Release:
     return Release(name, version, mode, source)
 
 
-def following(spec: RunSpec, release: Release) -> RunSpec:
-    """The spec with the release's defaults for what the user has not set."""
+def with_release_defaults(spec: RunSpec, release: Release) -> RunSpec:
+    """Return the spec with the release's defaults for the settings that the user left out."""
     defaults = {}
     if spec.mode == "kraft" and release.version >= _ELR_BY_DEFAULT:
         defaults[ELR] = "true"

@@ -20,7 +20,14 @@ from fencepost.harness.advice.copies import Copies
 from fencepost.harness.advice.downtime import controller_outage_us, longest_outages_us, waits_of
 from fencepost.harness.advice.driver import Driver
 from fencepost.harness.advice.layout import Layout
-from fencepost.harness.advice.outcome import FOR_GOOD_US, UNTIL_REPAIRED_US, Loss, Outcome, unknown, worse_of
+from fencepost.harness.advice.outcome import (
+    PERMANENT_US,
+    UNTIL_REPAIRED_US,
+    DataLoss,
+    FailureOutcome,
+    unknown,
+    worse_of,
+)
 from fencepost.harness.advice.quorum import leader_has_topic, return_together
 from fencepost.harness.advice.scenarios import CRASH, DISK, LOG_DIRECTORY, PARTITION, POWER, STOP, Hit, Scenario
 from fencepost.harness.analysis.outages.measurement import Outage, outages
@@ -41,13 +48,13 @@ TOPIC = TOPICS[0]
 _FIRST, _SECOND, _LATE, _CONSUMER, _PROBE, _ADMIN = range(6)
 #: Each poll returns one of these records, so each commit has a new offset, also while writes are refused.
 _BACKLOG = 40
-#: A power loss keeps a random part of the page cache. So many seeds are tried for one that keeps none of the last data.
+#: A power loss keeps a random part of the page cache. Up to this many seeds are tried until it loses the last data.
 _SEEDS = 12
-#: With acks below all, producers go on for at most so many round trips while a leader hands over.
+#: With acks below all, the maximum number of round trips that producers make during a leader's handover.
 _HANDOVER_WRITES = 200
-#: So many attempts are made to acknowledge data between two flushes.
+#: The number of attempts to get data acknowledged between two flushes.
 _BETWEEN_FLUSHES = 3
-#: So many polls are made for a record whose offset has not been committed yet.
+#: The number of polls for a record whose offset is not committed yet.
 _POLLS = 3
 
 
@@ -76,7 +83,7 @@ def reduced(spec: RunSpec, layout: Layout, clients: int, offsets_partitions: int
         properties={**spec.properties, "offsets.topic.num.partitions": str(offsets_partitions)})
 
 
-def simulate(task: Task) -> Outcome:
+def simulate(task: Task) -> FailureOutcome:
     """Run the scenario. A crash of the model gives an outcome with a gap in its evidence."""
     spec = reduced(task.spec, task.layout, _ADMIN + 1, 1)
     spec = replace(
@@ -96,13 +103,13 @@ def simulate(task: Task) -> Outcome:
     return unknown("no simulated power loss destroyed the page cache")
 
 
-def _worst_outcome(spec: RunSpec, layout: Layout, scenario: Scenario) -> Outcome:
+def _worst_outcome(spec: RunSpec, layout: Layout, scenario: Scenario) -> FailureOutcome:
     """If the order of the repairs may have saved data, further runs try the orders that are worse."""
     run = _started(spec, layout, scenario.active)
     worst = run.outcome(scenario)
-    if run.overtaken is not None and Loss.KEPT in (worst.records, worst.offsets):
+    if run.overtaken is not None and DataLoss.KEPT in (worst.records, worst.offsets):
         worst = worse_of(worst, _started(spec, layout, scenario.active).outcome(scenario, returns_first=run.overtaken))
-    if run.empty_majority() and {worst.records, worst.offsets} & {Loss.KEPT, Loss.COPY_LEFT}:
+    if run.empty_majority() and {worst.records, worst.offsets} & {DataLoss.KEPT, DataLoss.COPY_LEFT}:
         worst = worse_of(worst, _started(spec, layout, scenario.active).outcome(scenario, together=True))
     return worst
 
@@ -164,7 +171,7 @@ class _Run:
         #: A broker that lost data, and was still down when another one returned and was elected.
         self.overtaken: int | None = None
 
-    def outcome(self, scenario: Scenario, returns_first: int | None = None, together: bool = False) -> Outcome:
+    def outcome(self, scenario: Scenario, returns_first: int | None = None, together: bool = False) -> FailureOutcome:
         driver = self._driver
         began_us = driver.now_us
         losing_power = next((self._ids[hit.position] for hit in scenario.last
@@ -207,7 +214,7 @@ class _Run:
     # --- before the failure ---------------------------------------------------------------------------------------
 
     def start(self, active: int) -> None:
-        """Start the cluster, place the replicas by who is the active controller, and let every client work once."""
+        """Start the cluster, place the replicas relative to the active controller, and run each client once."""
         driver, layout, limit_us = self._driver, self._layout, self._waits.resume_us
         if not self._await_recovery():
             raise _NoEvidenceError("the cluster does not start with these settings")
@@ -251,7 +258,7 @@ class _Run:
                 "idempotent": self._producer.enable_idempotence, "retries": True}
 
     def _serves(self, client: int, limit_us: int) -> bool:
-        """Whether a new write or commit of the client succeeds in time. The client tries again and again."""
+        """Return whether a new write or commit of the client succeeds in time. The client keeps retrying."""
         driver, end_us = self._driver, self._driver.now_us + limit_us
         operations = _consume(client) if client in (_CONSUMER, _PROBE) else (self._write(confirmed=True),)
         while driver.wait(lambda: driver.is_idle(client), end_us - driver.now_us):
@@ -285,14 +292,15 @@ class _Run:
             self._groups_resume = self._serves(_PROBE, left_us)
 
     def _settle(self) -> None:
-        """Maintenance lasts. If writes or commits are refused, the last ones have reached the disk by its end."""
+        """Simulate a long maintenance. If writes or commits are refused, wait until the last ones are on disk."""
         end_us = self._driver.now_us + self._cluster.simulation.physics.dirty_expire_us
         self._probe()
         if not (self._writes_resume and self._groups_resume):
             self._driver.sleep(end_us - self._driver.now_us)
 
     def _write_pair(self) -> None:
-        """Two records at once; returns just after the acknowledgement. The first uses up the followers' fetches."""
+        """Write two records at once, and return just after the acknowledgement. The first uses up the pending fetches.
+        """
         driver, copies = self._driver, self._copies
         idle = [client for client in (_FIRST, _SECOND) if driver.is_idle(client)]
         wanted = len(copies.acknowledged) + min(len(idle), 1 if self._producer.acks == "all" else 2)
@@ -425,8 +433,10 @@ class _Run:
         return self._driver.wait(self._supervise, 2 * self._waits.resume_us)
 
     def _supervise(self) -> bool:
-        """Start what has ended by itself, as a voter does that returns with an empty disk and hears that it leads.
-        Returns whether the cluster has recovered."""
+        """Restart nodes that exited, and return whether the cluster has recovered.
+
+        A voter exits when it returns with an empty disk and hears that it is the leader.
+        """
         for node in self._cluster.servers:
             self._cluster.start_node(node)
         return has_recovered(self._cluster.describe())
@@ -439,34 +449,34 @@ class _Run:
             return 2 * len(self._wiped.intersection(self._layout.quorum)) < len(self._layout.quorum)
         return has_topic
 
-    def _read_back(self, had_empty_leader: bool, writes_us: int, groups_us: int | None) -> Outcome:
+    def _read_back(self, had_empty_leader: bool, writes_us: int, groups_us: int | None) -> FailureOutcome:
         driver, copies, evidence = self._driver, self._copies, Evidence()
         driver.sleep(self._waits.step_us)
         is_recovered = self._await_recovery()
         acknowledged = copies.acknowledged
         evidence.check("acknowledged records", len(acknowledged))
         evidence.check("committed offsets", self._has_groups)
-        outcome = Outcome(evidence, writes_us=writes_us, groups_us=groups_us, copies=copies.fewest)
+        outcome = FailureOutcome(evidence, writes_us=writes_us, groups_us=groups_us, copies=copies.fewest)
         if had_empty_leader or not self._knows_topic():
-            records, offsets = (max(Loss.METADATA, self._loss(names)) for names in (
+            records, offsets = (max(DataLoss.METADATA, self._loss(names)) for names in (
                 acknowledged, [copies.commit_record]))
             return replace(
-                outcome, records=records, offsets=offsets if self._has_groups else None, writes_us=FOR_GOOD_US,
-                groups_us=FOR_GOOD_US if self._has_groups else None,
+                outcome, records=records, offsets=offsets if self._has_groups else None, writes_us=PERMANENT_US,
+                groups_us=PERMANENT_US if self._has_groups else None,
                 example="the quorum has lost its metadata or its majority, and Kafka cannot serve any topic")
         limit_us = self._waits.resume_us
         read = driver.call(_ADMIN, limit_us, {"f": "final-read", "topic": TOPIC, "partition": 0})
         if not is_recovered or read is None or read.type != OK:
             evidence.gap("the cluster did not recover after the repair, so its data could not be read")
             gone = [record for record in acknowledged if not copies.has_copy(record)]
-            return replace(outcome, records=self._loss(gone), writes_us=FOR_GOOD_US, example=self._example(gone))
+            return replace(outcome, records=self._loss(gone), writes_us=PERMANENT_US, example=self._example(gone))
         present = [record for _, record in read.value["records"]]
         missing = [record for record in acknowledged if record not in present]
         outcome = replace(outcome, records=self._loss(missing), duplicates=len(set(present)) < len(present),
                           example=self._example(missing))
         return self._with_offsets(outcome) if self._has_groups else outcome
 
-    def _with_offsets(self, outcome: Outcome) -> Outcome:
+    def _with_offsets(self, outcome: FailureOutcome) -> FailureOutcome:
         copies = self._copies
         read = self._driver.call(_ADMIN, self._waits.resume_us, {
             "f": "final-offsets", "group": GROUPS[0], "partitions": [[TOPIC, 0]]})
@@ -475,14 +485,14 @@ class _Run:
             return outcome
         offset = read.value["offsets"].get(PARTITION, -1)
         if copies.may_be_committed(offset):
-            return replace(outcome, offsets=Loss.KEPT)
+            return replace(outcome, offsets=DataLoss.KEPT)
         found = "no offset" if offset < 0 else f"offset {offset}"
         return replace(outcome, offsets=self._loss([copies.commit_record]), example=outcome.example or (
             f"a group committed offset {copies.committed}, and has {found} after the repair"))
 
-    def _loss(self, missing: Sequence[str]) -> Loss:
-        return max((Loss.COPY_LEFT if self._copies.has_copy(record) else Loss.NO_COPY for record in missing),
-                   default=Loss.KEPT)
+    def _loss(self, missing: Sequence[str]) -> DataLoss:
+        return max((DataLoss.COPY_LEFT if self._copies.has_copy(record) else DataLoss.NO_COPY for record in missing),
+                   default=DataLoss.KEPT)
 
     def _example(self, missing: Sequence[str]) -> str | None:
         if not missing:

@@ -80,7 +80,7 @@ def _by_kind(kind: str, intact: str, power: str, disk: str) -> str:
 
 
 def _actives(layout: Layout) -> tuple[int, ...]:
-    """Where the active controller can be: on the leader or on another broker, or on a node of its own."""
+    """Return where the active controller can be: on the leader, on another broker, or on a dedicated node."""
     return layout.controllers[:2] if layout.controllers[0] < layout.brokers else layout.controllers[:1]
 
 
@@ -142,7 +142,7 @@ def _hits(positions: Iterable[int], kind: str = STOP) -> tuple[Hit, ...]:
 
 
 def _during_maintenance(layout: Layout) -> Iterator[Entry]:
-    """Followers are stopped. To stop the leader gives the same state, because a follower takes over."""
+    """Stop followers first. Stopping the leader would give the same state, because a follower takes over."""
     active = layout.controllers[0]
     for followers, down, kind in product(layout.follower_orders, range(1, len(layout.followers) + 1), KINDS):
         stops = _hits(followers[:down])

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from fencepost.harness.advice.layout import layout_of
-from fencepost.harness.advice.outcome import Outcome, unknown
+from fencepost.harness.advice.outcome import FailureOutcome, unknown
 from fencepost.harness.advice.random_runs import check_run, random_spec
 from fencepost.harness.advice.scenario_run import Task, simulate
 from fencepost.harness.advice.scenarios import Scenario
@@ -20,22 +20,22 @@ Case = Scenario | int
 Cases = Mapping[str, Sequence[Case]]
 
 
-def work(task: Task | RunSpec) -> Outcome:
-    """What a worker process does."""
+def work(task: Task | RunSpec) -> FailureOutcome:
+    """Run one task in a worker process."""
     return simulate(task) if isinstance(task, Task) else check_run(task)
 
 
 class Simulator:
     """After Ctrl-C, `interrupted` is set and every run that is not done has a gap in its evidence."""
 
-    def __init__(self, workers: "Workers[Task | RunSpec, Outcome]", watch: ProgressListener) -> None:
+    def __init__(self, workers: "Workers[Task | RunSpec, FailureOutcome]", watch: ProgressListener) -> None:
         self._workers = workers
         self._watch = watch
-        self._done: dict[tuple[object, Case], Outcome] = {}
+        self._done: dict[tuple[object, Case], FailureOutcome] = {}
         self.interrupted = False
 
     def table(self, subject: Subject, cases: Cases, doing: str) -> dict[str, RowResult]:
-        """The rows with the outcomes of their cases, in the same order. doing: the text of the progress line."""
+        """Return the rows with the outcomes of their cases, in the same order. doing: the text of the progress line."""
         layout = layout_of(subject)
         cluster = (json.dumps(replace(subject.spec, sources={}).to_data(), sort_keys=True), layout)
         new = [case for case in _distinct(cases.values()) if (cluster, case) not in self._done]

@@ -79,14 +79,14 @@ def subjects(spec: RunSpec, topics: Sequence[Topic], weak: Sequence[WeakPartitio
 
 
 def _in_one_rack(shape: Shape, kind: str | None, replicas: int, minimum: int) -> tuple[str, ...]:
-    """The largest rack for all replicas, or for so many that the others are fewer than the minimum."""
+    """Return the largest rack once for each crowded replica: all, or so many that fewer than `minimum` remain."""
     together = 0 if kind is None else replicas if kind == _CROWDED[0] else replicas - minimum + 1
     sizes = Counter(rack for rack in shape.racks if rack is not None)
     return tuple(rack for rack, _ in sizes.most_common(1) for _ in range(together))
 
 
 def _key(subject: Subject) -> tuple[object, ...]:
-    """Equal for topics that behave alike, whether a value is their own or the brokers'."""
+    """Return a key that is equal for topics that behave alike, whether a value is their own or the brokers'."""
     return (subject.replicas, subject.minimum, subject.is_unclean,
             subject.setting("log.flush.interval.messages", "flush.messages"),
             subject.setting("log.flush.interval.ms", "flush.ms"), subject.racks)

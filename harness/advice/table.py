@@ -1,10 +1,10 @@
-"""Folds the outcomes of runs into rows, and decides the verdicts of rows and of CI gates."""
+"""Combine the outcomes of runs into rows, and decide the verdicts of rows and of CI gates."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from fencepost.checkers.core.decision import VALID, Evidence, decide
-from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US, Loss, Outcome
+from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US, DataLoss, FailureOutcome
 
 #: Row -> the rows in which the same nodes lose their disks. Other rows that stop nodes have no such counterpart.
 _WITH_DISK_LOSS = {
@@ -12,7 +12,7 @@ _WITH_DISK_LOSS = {
     "controller": ("controller-disk",), "rack": ("rack-disks",),
     **dict.fromkeys(("crash-during-maintenance", "power-during-maintenance", "disk-during-maintenance", "two-nodes",
                      "two-nodes-power"), ("two-nodes-disk",))}
-#: These rows stop no node, or have the loss of its disk already.
+#: These rows stop no node, or already include the loss of its disk.
 _AS_SIMULATED = ("isolation", "log-dir", "disk", "controller-disk", "rack-disks", "two-nodes-disk")
 EPHEMERAL = "with ephemeral storage a pod that is replaced loses its disk, but these runs kept it"
 
@@ -21,7 +21,7 @@ EPHEMERAL = "with ephemeral storage a pod that is replaced loses its disk, but t
 class RowResult:
     """The runs of one row. Each property is the worst of all runs; None if no run measured it."""
 
-    outcomes: tuple[Outcome, ...]
+    outcomes: tuple[FailureOutcome, ...]
 
     @property
     def evidence(self) -> Evidence:
@@ -34,24 +34,24 @@ class RowResult:
         return sum(bool(outcome.evidence.checked) for outcome in self.outcomes)
 
     @property
-    def losing(self) -> list[Outcome]:
+    def losing(self) -> list[FailureOutcome]:
         """The runs that lost data, worst first."""
         return sorted((outcome for outcome in self.outcomes if outcome.loss), key=lambda outcome: -outcome.loss)
 
     @property
-    def records(self) -> Loss:
-        """What became of acknowledged records."""
-        return max((outcome.records for outcome in self.outcomes), default=Loss.KEPT)
+    def records(self) -> DataLoss:
+        """The worst loss of acknowledged records."""
+        return max((outcome.records for outcome in self.outcomes), default=DataLoss.KEPT)
 
     @property
-    def offsets(self) -> Loss | None:
-        """What became of committed offsets."""
+    def offsets(self) -> DataLoss | None:
+        """The worst loss of committed offsets."""
         return max((outcome.offsets for outcome in self.outcomes if outcome.offsets is not None), default=None)
 
     @property
-    def loss(self) -> Loss:
+    def loss(self) -> DataLoss:
         """The worse of records and offsets."""
-        return max(self.records, self.offsets or Loss.KEPT)
+        return max(self.records, self.offsets or DataLoss.KEPT)
 
     @property
     def duplicates(self) -> bool:

@@ -1,4 +1,4 @@
-"""The answer in words, for a terminal and for Markdown."""
+"""The answer of `advise` in words, for a terminal and for Markdown."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -9,7 +9,7 @@ from fencepost.harness.advice.changes import PLACEMENT, PRICES, Change
 from fencepost.harness.advice.flaws import exposures
 from fencepost.harness.advice.improvements import COPY_LEFT, OFFSETS_KEPT, RECORDS_KEPT, Improvement
 from fencepost.harness.advice.layout import has_quorum_racks
-from fencepost.harness.advice.outcome import FOR_GOOD_US, UNTIL_REPAIRED_US, Loss
+from fencepost.harness.advice.outcome import PERMANENT_US, UNTIL_REPAIRED_US, DataLoss
 from fencepost.harness.advice.releases import ELR
 from fencepost.harness.advice.rows import RANDOM, ROWS
 from fencepost.harness.advice.subjects import Subject
@@ -20,12 +20,12 @@ from fencepost.model.configuration.known import TOPIC_PROPERTIES
 from fencepost.model.configuration.modelled import NEVER
 
 HEADS = ("failure", "records", "offsets", "dups", "writes stop", "groups stop")
-_LOSS_CELLS = {Loss.KEPT: "kept", Loss.COPY_LEFT: "LOST*", Loss.METADATA: "LOST+", Loss.NO_COPY: "LOST"}
+_LOSS_CELLS = {DataLoss.KEPT: "kept", DataLoss.COPY_LEFT: "LOST*", DataLoss.METADATA: "LOST+", DataLoss.NO_COPY: "LOST"}
 LOSS_WORDS = {
-    Loss.COPY_LEFT: "a copy is left, but Kafka elects a replica without it",
-    Loss.METADATA: "the quorum loses its metadata or its majority for good, and with it all topics",
-    Loss.NO_COPY: "no copy is left"}
-_UNTIL_REPAIRED, _FOR_GOOD, _UNKNOWN = "until repaired", "for good", "UNKNOWN"
+    DataLoss.COPY_LEFT: "a copy is left, but Kafka elects a replica without it",
+    DataLoss.METADATA: "the quorum permanently loses its metadata or its majority, and with it all topics",
+    DataLoss.NO_COPY: "no copy is left"}
+_UNTIL_REPAIRED, _PERMANENTLY, _UNKNOWN = "until repaired", "permanently", "UNKNOWN"
 _MOST_NAMED = 3
 
 
@@ -41,7 +41,7 @@ class Section:
 
 
 def group_sections(group: Assessment, times: int, advice: Advice) -> list[Section]:
-    """One group of topics: the mildest loss, the changes, the table. times: by how much times were divided."""
+    """Return a group's sections: mildest loss, changes and table. times: the factor by which times were shortened."""
     topics = [Section(_topics(group.subject))] if group.subject.topics else []
     changes = [] if advice.interrupted else _changes(group, times)
     rows = [_cells(name, row, times) for name, row in group.table.items()]
@@ -64,7 +64,7 @@ def _some(names: Sequence[str]) -> str:
 def _summary(group: Assessment) -> Section:
     table, lines = group.table, []
     verdict = verdict_of(table, table)
-    mildest, destroying = group.mildest(), group.mildest(Loss.NO_COPY)
+    mildest, destroying = group.mildest(), group.mildest(DataLoss.NO_COPY)
     for label, name in (("mildest", mildest), ("no copy", None if destroying == mildest else destroying)):
         if name is not None:
             row = table[name]
@@ -93,13 +93,13 @@ def _changes(group: Assessment, times: int) -> list[Section]:
     saved = {name for improvement in group.improvements for name in improvement.saves}
     left = [name for name, row in group.table.items() if row.loss and name not in saved and name != RANDOM]
     if left:
-        lines.append(("left", f"No change that was tried prevents the loss in {_some(left)}."))
+        lines.append(("unfixed", f"No change that was tried prevents the loss in {_some(left)}."))
     return [Section("Changes that help, cheapest first, each simulated on top of those above", lines=lines)] if (
         lines) else []
 
 
 def change_words(change: Change, subject: Subject) -> str:
-    """ "min.insync.replicas=2 (is 1)". A default of the brokers does not change a topic that has its own value."""
+    """Describe a change: "min.insync.replicas=2 (is 1)". Mention a topic's own value that overrides the change."""
     if change.name == "default.replication.factor" and subject.topics:
         return f"{change.value} replicas for {_some(subject.topics)} (is {change.before})"
     if change.name == PLACEMENT:
@@ -133,18 +133,18 @@ def _costs(improvement: Improvement, times: int) -> str:
 
 
 def downtime_words(time_us: int | None, times: int) -> str:
-    """A downtime in the seconds of the user's cluster."""
+    """Format a downtime in the seconds of the user's cluster."""
     if time_us is None:
         return "-"
     if time_us >= UNTIL_REPAIRED_US:
-        return _FOR_GOOD if time_us >= FOR_GOOD_US else _UNTIL_REPAIRED
+        return _PERMANENTLY if time_us >= PERMANENT_US else _UNTIL_REPAIRED
     return f"{max(1, round(time_us * times / 1_000_000))} s" if time_us else "no"
 
 
 def _cells(name: str, row: RowResult, times: int) -> tuple[str, ...]:
-    """What a run with a gap might have shown is unknown; a loss or an outage that was seen stays."""
+    """Return a row's cells. If the evidence has a gap, only the losses and outages that were seen are known."""
     is_known = not row.evidence.reasons
-    data = ["-" if loss is None and is_known else _LOSS_CELLS[loss or Loss.KEPT] if loss or is_known else _UNKNOWN
+    data = ["-" if loss is None and is_known else _LOSS_CELLS[loss or DataLoss.KEPT] if loss or is_known else _UNKNOWN
             for loss in (row.records, row.offsets)]
     downtimes = [downtime_words(time_us, times) if is_known or (time_us or 0) >= UNTIL_REPAIRED_US or name == RANDOM
                  else _UNKNOWN for time_us in (row.writes_us, row.groups_us)]
@@ -169,7 +169,7 @@ def _legend(table: Table, rows: Sequence[Sequence[str]]) -> list[tuple[str, str]
 
 
 def assumptions(advice: Advice) -> list[str]:
-    """What the simulation assumed where the input is silent."""
+    """Return what the simulation assumed because the input does not say it."""
     release, spec = advice.release, advice.groups[0].subject.spec
     source = f"by {release.source}" if release.source else "change it with --kafka-version"
     features = ""
@@ -190,7 +190,7 @@ def assumptions(advice: Advice) -> list[str]:
 
 
 def flaws_section(advice: Advice) -> Section:
-    """The known flaws that the cluster can meet."""
+    """Return the section on the known flaws that can affect the cluster."""
     found = exposures(advice.release, [group.subject for group in advice.groups])
     lines = [("confirmed" if flaw.confirmed else "suspected", f"{flaw.id}: {flaw.effect}") for flaw in found]
     return Section(f"Known flaws of Kafka {advice.release.name} that can affect this configuration", lines=[

@@ -109,7 +109,7 @@ def event_sentence(event: Event, describer: Describer) -> str:
         return _operation(event, value)
     who = names(event.node) if event.node is not None else "a node"
     if event.f == "disk-lost":
-        return disk_loss_words(value, who, str(event.key).partition("/")[0], "").rstrip()
+        return disk_loss_words(value, who, str(event.key).partition("/")[0])
     if event.f == "metadata-write":
         value = {**value, "records": [_record(*record) for record in value["records"]]}
     kind = f"{event.f} refused" if event.error else event.f

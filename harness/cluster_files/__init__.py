@@ -1,1 +1,1 @@
-"""The files that describe a cluster and its clients: each form is recognized by its content, then read or refused."""
+"""Read the files that describe a cluster and its clients. The form of each file is detected from its content."""

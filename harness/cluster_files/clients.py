@@ -61,7 +61,7 @@ def _check_scope(properties: Sequence[Property], scope: str, path: Path) -> None
 
 
 def _library(properties: Sequence[Property], scope: str, path: Path, notes: list[str]) -> str:
-    """librdkafka if the file has a name that only it knows and none that it refuses, else Java."""
+    """Return librdkafka if the file has a name that only librdkafka knows and none that it refuses, otherwise Java."""
     values = {item.name: item.value.lower() for item in properties}
     own = [name for name in values if name in librdkafka.OWN_NAMES or (
         name == "auto.offset.reset" and values[name] in ("smallest", "largest", "beginning", "end", "error"))]

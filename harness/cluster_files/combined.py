@@ -1,4 +1,4 @@
-"""One description of a cluster from files of any forms, and from a running cluster's settings."""
+"""Combine files of any form, and the settings of a running cluster, into one description."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
@@ -68,7 +68,7 @@ def read_cluster_files(paths: Iterable[Path]) -> Description:
 
 
 def _folder(path: Path, notes: list[str]) -> list[File]:
-    """The files of nodes in a folder: its *.properties, or else all that describe a cluster."""
+    """Return a folder's *.properties files of nodes, or else all its files that describe a cluster."""
     try:
         listed = sorted(file for file in path.iterdir() if file.suffix.lower() in _SUFFIXES and file.is_file())
     except OSError as error:
@@ -87,7 +87,7 @@ def _folder(path: Path, notes: list[str]) -> list[File]:
 
 
 def _declared(by_form: dict[Form, list[File]]) -> Description:
-    """The cluster of the files that somebody wrote."""
+    """Return the cluster that the configuration files declare, as opposed to the output of Kafka's tools."""
     strimzi = read_strimzi([document for file in by_form[Form.STRIMZI] for document in file.documents])
     forms = [form for form in (Form.COMPOSE, Form.HELM, Form.STRIMZI, Form.SERVER, Form.ENVIRONMENT)
              if by_form[form] and (form is not Form.STRIMZI or strimzi.nodes)]
@@ -168,7 +168,7 @@ def _add_described(files: Sequence[File], description: Description) -> None:
 
 
 def _overridden(properties: list[Property], sections: Sequence[Section]) -> list[Property]:
-    """A node's properties under those reported for all brokers, and under its own, or else another broker's."""
+    """Override a node's properties with those reported for all brokers, then with its own (or another broker's)."""
     own = [section for section in sections if section.name == str(node_id_of(properties))]
     others = [section for section in sections if section.name and section.is_complete][:1]
     if node_id_of(properties) is None:
@@ -183,7 +183,7 @@ def _overridden(properties: list[Property], sections: Sequence[Section]) -> list
 
 
 def _add_reported_brokers(sections: Sequence[Section], description: Description) -> None:
-    """A node for each broker that kafka-configs described."""
+    """Add a node for each broker that kafka-configs described."""
     common = [setting for section in sections if not section.name for setting in section.settings]
     names = list(dict.fromkeys(section.name for section in sections if section.name)) or [""]
     source = sections[0].origin.partition(" line ")[0]
@@ -204,7 +204,7 @@ def _add_reported_brokers(sections: Sequence[Section], description: Description)
 
 
 def _add_unknown_brokers(description: Description) -> None:
-    """Only topics are known. What the offsets topic shares with all of them is taken for a setting of the brokers."""
+    """Add brokers if only topics are known. A setting that the offsets topic shares with all topics is the brokers'."""
     topics = description.topics
     source = topics[0].origin.partition(" line ")[0]
     shared = set.intersection(*(set(topic.settings) for topic in topics))

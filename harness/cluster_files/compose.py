@@ -1,4 +1,4 @@
-"""The Kafka cluster of Docker Compose files: which services are its nodes, and what their images make of them."""
+"""Find the Kafka cluster in Docker Compose files: the services that are its nodes, and their properties."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -139,7 +139,7 @@ def _own_quorum(properties: list[Property], service: Service) -> Property:
 
 
 def _maker(service: Service) -> str:
-    """Whose conventions the service's image follows; for an unknown image, whose its variables follow."""
+    """Return the vendor whose conventions the service's image follows; for an unknown image, guess by its variables."""
     names = {item.name for item in service.variables}
     if service.image.maker is None and any(name.startswith("KAFKA_CFG_") for name in names):
         return BITNAMI
@@ -176,7 +176,7 @@ def _note_image(service: Service, notes: list[str]) -> None:
 
 
 def _with_values(properties: list[Property]) -> Iterator[Property]:
-    """Without those that are empty or need a variable without a value. Raises PropertyError if that one matters."""
+    """Drop properties that are empty or need an unset variable. Raises PropertyError if such a property matters."""
     for item in {item.name: item for item in properties}.values():
         unset = UNSET.search(item.value)
         if unset is None:
@@ -192,7 +192,7 @@ def _with_values(properties: list[Property]) -> Iterator[Property]:
 def _without_identity(
     service: Service, properties: list[Property], has_zookeeper: bool, notes: list[str]
 ) -> list[Property]:
-    """A node whose image decides its mode."""
+    """Return the properties of a node that sets no mode, using its image's default."""
     image = service.image
     is_apaches_default = image.maker == APACHE and not kafka_properties(service.variables, APACHE)
     if is_apaches_default or image.name == "confluent-local":
@@ -220,7 +220,7 @@ def _hosts(servers: str) -> set[str]:
 
 
 def _largest_cluster(members: list[_Member], source: str, notes: list[str]) -> list[_Member]:
-    """Nodes are of one cluster if they name a controller in common, or a ZooKeeper server and the same chroot."""
+    """Nodes form one cluster if they share a controller, or a ZooKeeper server and the chroot. Return the largest."""
     clusters: list[tuple[set[str], list[_Member]]] = []
     for service, properties in members:
         values = values_of(properties)

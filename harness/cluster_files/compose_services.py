@@ -91,7 +91,7 @@ def _path(name: Text, values: Mapping[str, str]) -> Path:
 def _other_file(name: Text, values: Mapping[str, str], depth: int) -> tuple[Path, Any]:
     path = _path(name, values)
     if depth >= _MOST_NESTED:
-        raise PropertyError(f"{name.origin}: include and extends go in a circle, or more than {_MOST_NESTED} deep")
+        raise PropertyError(f"{name.origin}: include and extends form a cycle, or nest more than {_MOST_NESTED} deep")
     if not path.is_file():
         raise PropertyError(f"{name.origin}: {path} is not there; give the output of `docker compose config` instead")
     return path, next((one for one in yaml_documents(read_text(path), str(path)) if isinstance(one, dict)), {})

@@ -32,7 +32,7 @@ class Section:
 
 
 def is_described(text: str) -> bool:
-    """Whether a line of the text is of this output."""
+    """Return whether any line of the text is output of this command."""
     return _HEADER.search(text) is not None or (
         "sensitive=" in text.lower() and any(entry["source"] is not None for entry in _ENTRY.finditer(text)))
 

@@ -19,7 +19,7 @@ _SETTING = re.compile(r"(?:^|,)\s*([A-Za-z][\w.-]*)=")
 
 @dataclass(slots=True)
 class _Seen:
-    """What the lines of one topic have said. fields: those of its first line."""
+    """The lines of one topic so far. fields: the fields of its first line."""
 
     origin: str
     fields: dict[str, str] = field(default_factory=dict)
@@ -27,7 +27,7 @@ class _Seen:
 
 
 def is_described(text: str) -> bool:
-    """Whether a line of the text is of this output."""
+    """Return whether any line of the text is output of this command."""
     return _START.search(text) is not None
 
 
@@ -58,7 +58,7 @@ def read_described_topics(text: str, source: str, notes: list[str]) -> list[Topi
 
 
 def _joined_lines(text: str) -> list[tuple[int, str]]:
-    """The lines that begin with `Topic:`, each with the lines into which a terminal or an editor wrapped it."""
+    """Return the lines that begin with `Topic:`, rejoined if a terminal or an editor wrapped them."""
     lines: list[tuple[int, str]] = []
     is_open = False
     for number, raw in enumerate(text.replace("\xa0", " ").split("\n"), 1):
@@ -75,7 +75,7 @@ def _joined_lines(text: str) -> list[tuple[int, str]]:
 
 
 def _numbers(fields: dict[str, str], label: str, origin: str, low: int = 0, high: int = 1000) -> tuple[int, ...]:
-    """The numbers of a field, which has from `low` to `high` of them."""
+    """Return the numbers in a field. Raises PropertyError unless there are `low` to `high` of them."""
     words = fields.get(label.lower(), "?").replace(",", " ").split()
     if not low <= len(words) <= high or not all(map(_NUMBER.fullmatch, words)):
         raise PropertyError(f"{origin}: {label} is missing or is no number; save the output of kafka-topics "

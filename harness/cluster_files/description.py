@@ -1,4 +1,4 @@
-"""What a reader of one form says about a cluster, and the parts from which readers build it."""
+"""`Description`, which every reader of a file form returns, and helpers to build it."""
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
@@ -12,14 +12,14 @@ from fencepost.model.configuration.known import TOPIC_PROPERTIES, kinds
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.values import whole_number
 
-#: What messages call a node, and its properties.
+#: A node's name in messages, and its properties.
 Node = tuple[str, list[Property]]
 
 RACK = "broker.rack"
 #: The origin of a value that no input states.
 ASSUMED = "assumed"
 MOST_PARTITIONS = 10_000_000
-#: So many zones are assumed where a file turns rack awareness on and does not name the racks.
+#: The number of zones to assume if a file enables rack awareness without naming the racks.
 ASSUMED_ZONES = 3
 #: How a node is reached. Images, charts and operators complete these when they start a node, and no answer depends on
 #: them, so they are replaced instead of checked.
@@ -27,7 +27,7 @@ _OF_LISTENERS = frozenset((
     "listeners", "advertised.listeners", "listener.security.protocol.map", "inter.broker.listener.name",
     "security.inter.broker.protocol", "controller.listener.names", "control.plane.listener.name",
     "early.start.listeners"))
-#: Which node it is, and where the metadata is kept.
+#: The properties that identify a node and its metadata store.
 IDENTITY = frozenset((
     "process.roles", "node.id", "broker.id", "controller.quorum.voters", "controller.quorum.bootstrap.servers",
     "zookeeper.connect"))
@@ -105,7 +105,7 @@ def with_plain_listeners(properties: Sequence[Property], origin: str) -> list[Pr
 def counted_nodes(
     source: str, members: Sequence[tuple[int, str, Sequence[Property]]], zookeeper_connect: str = "zookeeper:2181"
 ) -> list[Node]:
-    """The nodes of a form that counts them. members: (id, process.roles, settings); no roles means on ZooKeeper."""
+    """Build the nodes for a form that only counts them. members: (id, process.roles, settings); no roles: ZooKeeper."""
     voters = ",".join(f"{node_id}@node-{node_id}:9093" for node_id, roles, _ in members if "controller" in roles)
     nodes = []
     for node_id, roles, settings in members:
@@ -118,7 +118,7 @@ def counted_nodes(
 
 
 def spread_over_zones(description: Description, zones: int, origin: str) -> None:
-    """Put the brokers into so many made-up racks in turn, and likewise the controllers that are no brokers."""
+    """Assign the brokers to made-up racks in turn, and likewise the dedicated controllers."""
     ranked = sorted((properties for _, properties in description.nodes),
                     key=lambda properties: "controller" not in roles_of(properties))
     for is_broker in (True, False):
@@ -144,7 +144,7 @@ def yaml_properties(mapping: Mapping[Text, Any]) -> list[Property]:
 
 
 def kafka_value(name: str, text: str) -> str:
-    """A YAML scalar as the value of this property: `no` is false for a boolean, and 1e+06 is whole for a number."""
+    """Convert a YAML scalar for this property: `no` is false for a boolean, and 1e+06 is 1000000 for a number."""
     if kinds(name) == {"boolean"} and as_flag(text) is not None:
         return str(as_flag(text)).lower()
     if kinds(name) & {"short", "int", "long"} and _FLOAT.fullmatch(text):

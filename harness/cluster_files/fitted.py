@@ -1,4 +1,4 @@
-"""The model's cluster for a description: its nodes are counted, and its topics are fitted to its brokers."""
+"""Turn a description into the model's cluster: count its nodes, and fit its topics to its brokers."""
 
 from dataclasses import replace
 
@@ -77,7 +77,7 @@ def _with_real_offsets_topic(description: Description) -> list[Node]:
 
 
 def _within_brokers(nodes: list[Node], description: Description) -> list[Node]:
-    """No more brokers than the model holds, and no more replicas than brokers."""
+    """Limit the brokers to the model's maximum, and the replicas to the number of brokers."""
     notes = description.notes
     brokers = [node for node in nodes if "broker" in roles_of(node[1])]
     if len(brokers) > MAX_BROKERS:
@@ -90,7 +90,7 @@ def _within_brokers(nodes: list[Node], description: Description) -> list[Node]:
         if item.name not in (_REPLICATION, _OFFSETS_REPLICATION) or (whole_number(item.value) or 0) <= count:
             return [item]
         if (item.name, item.value) == (_OFFSETS_REPLICATION, str(_DEFAULT_OFFSETS_REPLICATION)):
-            return []  # as Kafka's default, the model runs it and says that no group can work
+            return []  # Kafka's default applies; the model then reports that no group can work
         notes.append(f"{item.origin}: with {item.name}={item.value} Kafka cannot create a topic, because the number of "
                      f"brokers is {count}; {count} is simulated")
         return [replace(item, value=str(count))]

@@ -66,7 +66,7 @@ class File:
 
 _EMPTY = "an empty file"
 _TEMPLATE = "a template (Helm, Jinja) that is not rendered"
-#: Forms that are not read, by a line that only they have.
+#: Unsupported forms, each with a pattern that identifies it.
 _BY_A_LINE = tuple((name, re.compile(pattern, re.MULTILINE)) for name, pattern in (
     ("a shell script", r"\A#! ?/"),
     ("XML or HTML", r"\A\s*<[?!\w]"),
@@ -78,7 +78,7 @@ _BY_A_LINE = tuple((name, re.compile(pattern, re.MULTILINE)) for name, pattern i
     ("a systemd unit", r"^\[(?:Unit|Service)\]$"),
     ("an Ansible inventory", r"^\[[\w-]+:(?:vars|children)\]$|^\S+ +ansible_\w+="),
 ))
-#: Files in the form of properties that other programs read, by the beginning of a name.
+#: Properties files of other programs, each with the name prefixes that identify it.
 _BY_A_NAME = (
     ("a log4j configuration", ("log4j.", "rootLogger.", "appender.")),
     ("a Schema Registry's properties", ("kafkastore.",)),
@@ -96,7 +96,7 @@ _NAME = re.compile(r"[\w.\[\]-]+")
 
 
 def recognize(path: Path) -> File:
-    """Read a file and tell its form. Raises PropertyError if it cannot be read, or is YAML with an error."""
+    """Read a file and detect its form. Raises PropertyError if it cannot be read, or is invalid YAML."""
     text = read_text(path).replace("\r\n", "\n").replace("\r", "\n")
     lines = [line for line in text.split("\n") if not _COMMENT.fullmatch(line)]
     found: Form | str | None = None
@@ -125,7 +125,7 @@ def recognize(path: Path) -> File:
 
 
 def _may_be_yaml(lines: list[str]) -> bool:
-    """Whether the outermost lines are not mostly `name=value`."""
+    """Return whether the text may be YAML: most of its unindented lines are not `name=value`."""
     outer = [line for line in lines if not line[0].isspace()] or lines[:1]
     return 2 * sum(1 for line in outer if _ASSIGNMENT.match(line)) < len(outer)
 
@@ -136,7 +136,7 @@ def _is_structured(lines: list[str]) -> bool:
 
 
 def _of_yaml(documents: list[Any], text: str, path: Path) -> Form | str | None:
-    """None for a text that is no structure: flat `name: value` lines are properties, too."""
+    """Return the form of a YAML file, or None without nesting, because flat `name: value` lines are properties too."""
     mappings = [document for document in documents if isinstance(document, dict)]
     if strimzi.resources(documents):
         return Form.STRIMZI
@@ -202,13 +202,13 @@ def _is_setting(line: str) -> bool:
 
 
 def _of_names(names: set[str], is_a_node: bool) -> Form | str | None:
-    """Whose properties these are; None if nobody's."""
+    """Return the form that these property names indicate, or None if they indicate none."""
     of_clients = known_names("producer") | known_names("consumer") | known_names("admin") | librdkafka.OWN_NAMES
     of_clients |= {name for name in names if name.startswith("config.providers")}
     of_brokers = {name for name in names if is_known_to_brokers(name) or name in server_fields()}
     if {"version", "cluster.id"} <= names and not is_a_node:
         return "a log directory's meta.properties"
-    # Clients of old and Kafka's companions have `listeners` and `zookeeper.connect`, too.
+    # Old clients and Kafka's companion programs also have `listeners` and `zookeeper.connect`.
     if is_a_node or any(not name.startswith(("listeners", "zookeeper.", "port", "host.name", "ssl.", "sasl."))
                         for name in of_brokers - of_clients):
         return Form.SERVER

@@ -48,12 +48,12 @@ _OLD_VALUES = {
     "logsDirs": ("log.dirs", "/bitnami/kafka/data"),
 }
 _OVERRIDES = ("extraConfig", "extraConfigYaml", "overrideConfiguration", "secretConfig")
-#: Only this chart has these.
+#: Keys that only this chart has.
 _OWN_KEYS = (
     ("kraft",), ("overrideConfiguration",), ("extraConfigYaml",), ("externalZookeeper",), ("listeners", "client"),
     ("listeners", "interbroker"), ("controller", "controllerOnly"), ("controller", "overrideConfiguration"),
     ("provisioning", "topics"), ("defaultReplicationFactor",), ("offsetsTopicReplicationFactor",))
-#: Other charts have these, too.
+#: Keys that other charts have too.
 _COMMON_KEYS = (("controller", "replicaCount"), ("broker", "replicaCount"), ("zookeeper", "replicaCount"),
                 ("extraConfig",), ("extraEnvVars",))
 _Members = list[tuple[int, str, Sequence[Property]]]
@@ -139,7 +139,7 @@ def _has_zookeeper(values: Any) -> bool:
 def _old_layout(values: Any, source: str, notes: list[str]) -> _Members:
     notes.append(f"{source}: read as values of Bitnami's chart 23 or older, with its defaults for the rest")
     settings = _properties(at(values, "config"))
-    if not settings:  # a file of one's own replaces all variables
+    if not settings:  # a custom config file replaces all variables
         for key, (name, default) in _OLD_VALUES.items():
             text = text_at(values, key)
             # The chart writes large numbers as _10000, to keep Helm from making floats of them.

@@ -1,4 +1,4 @@
-"""Container images of Kafka and ZooKeeper: whose an image is, and which release of Kafka its tag stands for."""
+"""Container images of Kafka and ZooKeeper: their vendors, and the Kafka release that a tag stands for."""
 
 import re
 from dataclasses import dataclass
@@ -8,18 +8,18 @@ from fencepost.model.configuration.environment import BITNAMI, DEBEZIUM, WURSTME
 APACHE, CONFLUENT = "Apache", "Confluent"
 _CONFLUENTS = ("cp-kafka", "cp-server", "cp-enterprise-kafka", "confluent-local")
 _KAFKAS = ("kafka", "kafka-native", *_CONFLUENTS)
-#: Programs beside Kafka. Their containers often have KAFKA_ variables, too.
+#: Companion programs of Kafka. Their containers often have KAFKA_ variables too.
 _COMPANIONS = re.compile(
     r"\b(?:ui|connect|registry|rest|proxy|exporter|manager|cmak|kafdrop|akhq|kowl|console|ksql\w*|control-center|"
     r"cruise|mirror\w*|replicator|burrow|kcat|kafkacat|eagle|monitor\w*|magic|lenses|minion|kminion|zoonavigator)\b")
-#: Confluent Platform's major release -> Kafka's release at its minor release 0. They go on in step.
+#: Confluent Platform's major release -> Kafka's release at its minor release 0. Minor releases advance together.
 _PLATFORMS = {4: (1, 0), 5: (2, 0), 6: (2, 6), 7: (3, 0), 8: (4, 0)}
 _RELEASE = re.compile(r"v?(\d{1,2})\.(\d{1,2})(\.\d{1,2})?(?!\d)", re.ASCII)
 
 
 @dataclass(frozen=True, slots=True)
 class Image:
-    """An image reference. owner: all before the last slash, with the registry."""
+    """An image reference. owner: everything before the last slash, including the registry."""
 
     owner: str = ""
     name: str = ""
@@ -27,22 +27,22 @@ class Image:
 
     @property
     def is_kafka(self) -> bool:
-        """Whether it has a broker."""
+        """Whether the image contains a broker."""
         return self.name in _KAFKAS
 
     @property
     def is_companion(self) -> bool:
-        """Whether it is of a program that is used beside Kafka."""
+        """Whether the image contains a companion program of Kafka."""
         return _COMPANIONS.search(self.name.replace("_", "-")) is not None
 
     @property
     def is_zookeeper(self) -> bool:
-        """Whether it has a ZooKeeper server."""
+        """Whether the image contains a ZooKeeper server."""
         return "zookeeper" in self.name and not self.is_companion
 
     @property
     def maker(self) -> str | None:
-        """Whose conventions a Kafka image follows; None if they are not known."""
+        """The vendor whose conventions a Kafka image follows; None if it is unknown."""
         if self.name in _CONFLUENTS:
             return CONFLUENT
         makers = (maker for maker in (BITNAMI, WURSTMEISTER, DEBEZIUM, APACHE) if maker.lower() in self.owner)

@@ -13,7 +13,7 @@ DEFAULTS = "librdkafka's defaults"
 _IN_FLIGHT, _IDEMPOTENCE = "max.in.flight.requests.per.connection", "enable.idempotence"
 _DELIVERY, _REQUEST = "delivery.timeout.ms", "request.timeout.ms"
 _LARGEST = 2**31 - 1
-#: Its own names for what the model uses -> Java's.
+#: librdkafka's names of the modelled properties -> Java's names.
 RENAMED = {
     "request.required.acks": "acks", "message.send.max.retries": "retries", "message.timeout.ms": _DELIVERY,
     "max.in.flight": _IN_FLIGHT, "fetch.wait.max.ms": "fetch.max.wait.ms",
@@ -33,7 +33,7 @@ JAVA_NAMES = frozenset((
     "key.serializer", "value.serializer", "key.deserializer", "value.deserializer", "sasl.jaas.config", "buffer.memory",
     "max.block.ms", "max.request.size", "max.poll.records", "fetch.max.wait.ms", "ssl.truststore.location",
     "partitioner.class", "interceptor.classes", "default.api.timeout.ms"))
-#: What both have under one name, with one meaning. metadata.max.age.ms is not of these: it is a cache's lifetime there.
+#: Names with the same meaning in both clients. Not metadata.max.age.ms: in librdkafka it is a cache's lifetime.
 _SHARED = {
     "producer": ("acks", "retries", _IDEMPOTENCE, _IN_FLIGHT, _DELIVERY, _REQUEST, "transactional.id"),
     "consumer": ("session.timeout.ms", "heartbeat.interval.ms", "max.poll.interval.ms", "enable.auto.commit",

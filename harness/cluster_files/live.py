@@ -60,7 +60,7 @@ def read_running_cluster(
 
 
 class _Reader:
-    """Asks one cluster. source: what messages and origins call it."""
+    """Queries one cluster. source: the cluster's name in messages and origins."""
 
     def __init__(self, client: KafkaAdminClient, source: str, watch: ProgressListener, timeout_s: float) -> None:
         self._client = client
@@ -70,7 +70,7 @@ class _Reader:
         self._notes: list[str] = []
 
     def description(self) -> Description:
-        """All that the cluster says."""
+        """Read the brokers, the quorum and the topics."""
         metadata = self._ask(MetadataRequest(topics=None, allow_auto_topic_creation=False, min_version=1))
         racks = {broker.node_id: broker.rack for broker in metadata.brokers}
         if not racks:
@@ -102,9 +102,9 @@ class _Reader:
         try:
             return within(2 * self._timeout_s, lambda: send(self._client, request, broker))
         except FAILURES as failure:
-            whom = "the cluster" if broker is None else f"broker {broker}"
+            target = "the cluster" if broker is None else f"broker {broker}"
             raise InputError(
-                f"{self._source}: {whom} did not answer {type(request).__name__.removesuffix('Request')} "
+                f"{self._source}: {target} did not answer {type(request).__name__.removesuffix('Request')} "
                 f"({name_of(failure)}); each broker must be reachable at the address that it advertises") from None
 
     def _refusal(self, what: str, code: int, right: str) -> InputError:
@@ -162,7 +162,7 @@ class _Reader:
     def _add_brokers_that_are_down(
         self, settings: dict[int, list[Property]], racks: dict[int, str | None], placed: Sequence[int]
     ) -> None:
-        """Brokers that have replicas and are not listed. Kafka 4.0 and later still knows their racks."""
+        """Add the brokers that have replicas but are not listed. Kafka 4.0 and later still knows their racks."""
         down = [broker for broker in placed if broker not in racks]
         known: dict[int, str | None] = {}
         if down and DescribeClusterRequest.API_KEY in api_keys(self._client):

@@ -1,4 +1,4 @@
-"""Partitions that are worse off than the settings of their topic suggest."""
+"""Find partitions that are less safe than their topic's settings suggest."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence

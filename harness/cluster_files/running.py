@@ -1,4 +1,4 @@
-"""Settings as a running broker reports them, to `kafka-configs` or to Fencepost: all of them, defaults too."""
+"""The settings that a running broker reports to `kafka-configs` or to Fencepost, including the defaults."""
 
 from collections.abc import Iterable
 from typing import NamedTuple
@@ -9,12 +9,12 @@ from fencepost.model.configuration.known import server_fields
 from fencepost.model.configuration.modelled import NEVER, field_text
 from fencepost.model.configuration.properties_file import Property
 
-#: In KRaft mode features of the cluster decide, whatever the default of these is.
+#: In KRaft mode the cluster's features determine these settings, whatever their reported default is.
 _OF_FEATURES = ("inter.broker.protocol.version", "eligible.leader.replicas.enable")
 
 
 class Reported(NamedTuple):
-    """A setting in effect. is_default: nobody set it, so it is the default of the broker's release."""
+    """A setting in effect. is_default: it was not set, so it has the default of the broker's release."""
 
     item: Property
     is_default: bool

@@ -28,7 +28,7 @@ _DURATION = re.compile(r"(?:pt?)?(\d{1,12})(ms|s|m|h|d)", re.ASCII | re.IGNORECA
 _PLACEHOLDER = re.compile(r"\$\{([^${}:]+)(?::([^${}]*))?\}")
 _ON_PROFILE = ("springconfigactivateonprofile", "springprofiles")
 _MOST_NESTED = 10
-#: Canonical name -> the property as it is written.
+#: Canonical name -> the property as written in the file.
 _Document = dict[str, Property]
 
 

@@ -20,20 +20,19 @@ _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 
 class Text(str):
-    """A scalar. source: its file. line: where it begins, from 1."""
+    """A scalar with its position. source: its file. line: its first line, counted from 1."""
 
     source: str
     line: int
 
     def __new__(cls, value: str, source: str, line: int) -> Self:
-        """A text with its place."""
         text = super().__new__(cls, value)
         text.source, text.line = source, line
         return text
 
     @property
     def origin(self) -> str:
-        """Its place as messages name it."""
+        """The position for messages: "FILE line N"."""
         return f"{self.source} line {self.line}"
 
 
@@ -62,7 +61,7 @@ def yaml_documents(text: str, source: str) -> list[Any]:
 
 
 class _Builder:
-    """Turns events into values. An alias shares the value of its anchor, so nobody may change a value."""
+    """Turns parser events into values. An alias shares the value of its anchor, so values must not be mutated."""
 
     def __init__(self, events: Iterator[Any], source: str) -> None:
         self._events = events
@@ -127,7 +126,7 @@ class _Builder:
 
 
 def at(value: Any, *keys: str) -> Any:
-    """What is under these keys; None where one is missing."""
+    """Return the value at this path of keys, or None if a key is missing."""
     for key in keys:
         value = value.get(key) if isinstance(value, dict) else None
     return value
@@ -176,7 +175,7 @@ def count_at(value: Any, *keys: str, low: int = 0, high: int = 1000) -> int | No
 
 
 def overlaid(base: Any, other: Any) -> Any:
-    """`other` over `base`: mappings are merged key by key, and anything else is replaced."""
+    """Merge `other` over `base`: mappings are merged key by key, and anything else is replaced."""
     if not (isinstance(base, dict) and isinstance(other, dict)):
         return other
     return {**{key: value for key, value in base.items() if key not in other},

@@ -21,7 +21,7 @@ TERMINAL_S = (1.0, 0.2)
 PLAIN_S = (10.0, 10.0)
 
 
-class Part(NamedTuple):
+class Phase(NamedTuple):
     """A phase of the work, with the arguments of `ProgressListener.begin`. began: in monotonic seconds."""
 
     what: str
@@ -52,7 +52,7 @@ class Progress(ProgressListener):
         self._console = Console(stderr=True, highlight=False)
         self._is_live = sys.stderr.isatty() and not self._console.is_dumb_terminal
         self._live: Live | None = None
-        self._part = Part("starting", "", None, None, time.monotonic())
+        self._phase = Phase("starting", "", None, None, time.monotonic())
         self._done = Done(0, "", 0.0)
         self._over = threading.Event()
         self._drawing = threading.Lock()
@@ -63,15 +63,15 @@ class Progress(ProgressListener):
         now = time.monotonic()
         if limit_s is None and self._ends is not None:
             limit_s = self._ends - now
-        self._part = Part(what, unit, total, limit_s, now)
+        self._phase = Phase(what, unit, total, limit_s, now)
 
     def at(self, done: float, also: str = "") -> None:
-        self._done = Done(done, also, time.monotonic() - self._part.began)
+        self._done = Done(done, also, time.monotonic() - self._phase.began)
 
     def show(self) -> None:
         """Update the display now."""
         with self._drawing:
-            words = printable(line(self._part, self._done, time.monotonic() - self._part.began))
+            words = printable(line(self._phase, self._done, time.monotonic() - self._phase.began))
             if not self._is_live:
                 print(words, file=sys.stderr, flush=True)
                 return
@@ -113,20 +113,20 @@ class Progress(ProgressListener):
             wait_s = next_s
 
 
-def line(part: Part, done: Done, elapsed_s: float) -> str:
+def line(phase: Phase, done: Done, elapsed_s: float) -> str:
     """Return a progress line such as "12 of 60 seeds   1.6/s   0:30 left", without the figures that are unknown."""
-    words = [part.what]
+    words = [phase.what]
     number, rate = done.number, done.number / max(0.001, done.after_s)
-    if part.total is not None:
-        words.append(f"{number:,.0f} of {part.total:,.0f} {part.unit}")
+    if phase.total is not None:
+        words.append(f"{number:,.0f} of {phase.total:,.0f} {phase.unit}")
     elif number:
-        words.append(f"{number:,.0f} {part.unit}")
+        words.append(f"{number:,.0f} {phase.unit}")
     if number:
         words.append(f"{rate:,.0f}/s" if rate >= 10 else f"{rate:.1f}/s" if rate >= 0.1 else f"{rate * 60:.1f}/min")
-    if part.total is not None and number:
-        words.append(f"{clock((part.total - number) / rate - (elapsed_s - done.after_s))} left")
-    elif part.limit_s is not None:
-        words.append(f"at most {clock(part.limit_s - elapsed_s)} left")
+    if phase.total is not None and number:
+        words.append(f"{clock((phase.total - number) / rate - (elapsed_s - done.after_s))} left")
+    elif phase.limit_s is not None:
+        words.append(f"at most {clock(phase.limit_s - elapsed_s)} left")
     else:
         words.append(clock(elapsed_s))
     return "   ".join([*words, done.also] if done.also else words)

@@ -46,20 +46,20 @@ def _target_words(target: Mapping[str, Any], names: Mapping[str, str]) -> str:
     return f"{words} other than {facts['but']}" if "but" in facts else words
 
 
-def disk_loss_words(value: dict[str, Any], who: str, file: str, when: str) -> str:
-    """Describe a `disk-lost` event. who: the node's name. when: the time, such as "at 1.200 s"."""
+def disk_loss_words(value: dict[str, Any], who: str, file: str) -> str:
+    """Describe a `disk-lost` event. who: the node's name."""
     if "from_offset" not in value:
         if value.get("wiped"):
-            return f"{who} lost {file} with its disk {when}"
-        return f"{who} lost the unsynced data of {file} in a power loss {when}"
+            return f"{who} lost {file} with its disk"
+        return f"{who} lost the unsynced data of {file} in a power loss"
     records = int(value["end_offset"]) - int(value["from_offset"])
     what = f"of {file}, from offset {value['from_offset']} on,"
     if value.get("damaged"):
-        return f"{who} truncated {count(records, 'record')} {what} because of a checksum error {when}"
+        return f"{who} truncated {count(records, 'record')} {what} because of a checksum error"
     if value.get("wiped"):
-        return f"{who} lost {count(records, 'record')} {what} with its disk {when}"
+        return f"{who} lost {count(records, 'record')} {what} with its disk"
     if "failure" in value:
-        return f"{who} lost {count(records, 'unsynced record')} {what} because its disk was {value['failure']} {when}"
+        return f"{who} lost {count(records, 'unsynced record')} {what} because its disk was {value['failure']}"
     if value.get("torn"):
-        return f"{who} lost {count(records, 'record')} {what} in a write that a power loss interrupted {when}"
-    return f"{who} lost {count(records, 'unsynced record')} {what} in a power loss {when}"
+        return f"{who} lost {count(records, 'record')} {what} in a write that a power loss interrupted"
+    return f"{who} lost {count(records, 'unsynced record')} {what} in a power loss"

@@ -1,7 +1,7 @@
-"""What was released keeps working: files of format 1 open whole, and nothing that was offered goes missing.
+"""Released interfaces keep working: files of format 1 can be read, and no public name, option or field disappears.
 
-`format_1/` holds files as Fencepost 0.1.0 wrote them: a run directory of each mode, a ledger, campaigns' summaries, a
-schedule. They stay as they are, whatever changes.
+`format_1/` holds files as Fencepost 0.1.0 wrote them: a run directory of each mode, a soak log, campaign summaries and
+a schedule. They must never be changed.
 """
 
 import json
@@ -31,7 +31,7 @@ def command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Capt
 
 
 @pytest.mark.parametrize("name", RUNS)
-def test_a_run_opens_whole(name: str) -> None:
+def test_a_stored_run_can_be_read(name: str) -> None:
     directory = FORMAT_1 / name
     spec, results = stored_spec(directory), stored_results(directory)
     history = read_history(directory / "history.jsonl")
@@ -42,7 +42,7 @@ def test_a_run_opens_whole(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", RUNS)
-def test_a_run_is_judged_replayed_and_looked_at(command: Command, name: str) -> None:
+def test_a_stored_run_can_be_checked_replayed_and_converted(command: Command, name: str) -> None:
     code, out, _ = command("check", f"store/{name}", "--json")
     assert code in (0, 1, 2)
     assert not [note for checker in json.loads(out)["checkers"] for note in checker["notes"] if "Error" in note]
@@ -60,7 +60,7 @@ def test_a_schedule_opens(command: Command) -> None:
         assert code in (0, 1), err
 
 
-def test_a_ledger_opens_and_is_gone_on_with() -> None:
+def test_a_soak_log_can_be_resumed() -> None:
     ledger = soaks.read_ledger(FORMAT_1 / "soak.jsonl")
     assert [(batch.mode, batch.first, batch.seeds) for batch in ledger.batches] == [
         ("kraft", 100_000, 1), ("zk", 100_000, 1)]
@@ -77,7 +77,7 @@ def test_nothing_that_was_released_is_missing() -> None:
     assert missing(read_json(HERE / "released.json"), inventory()) == []
 
 
-def test_what_goes_missing_is_named() -> None:
+def test_a_missing_name_is_reported() -> None:
     released = {"commands": {"fencepost run": ["--seed", "--old"], "fencepost old": ["--json"]}}
     assert missing(released, {"commands": {"fencepost run": ["--seed", "--new"]}}) == [
         "commands: fencepost run: --old", "commands: fencepost old"]

@@ -142,7 +142,7 @@ All configs for broker 4 are:
 
 
 def writer(folder: Path) -> Callable[..., Path]:
-    """A function that saves a text in the folder, under a name that does not tell its form."""
+    """Return a function that saves a text in the folder, under a name that does not reveal its form."""
     def write(text: str, name: str = "file") -> Path:
         (folder / name).parent.mkdir(exist_ok=True)
         (folder / name).write_text(text, encoding="utf-8")
@@ -151,7 +151,7 @@ def writer(folder: Path) -> Callable[..., Path]:
 
 
 def read(*paths: Path) -> RunOptions:
-    """What `advise` gets of these files."""
+    """Return the options that `advise` reads from these files."""
     return spec_of(*(word for path in paths for word in ("--cluster-file", path)), each_topic=True)
 
 

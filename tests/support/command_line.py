@@ -30,7 +30,7 @@ def in_process(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[st
 
 
 def spec_of(*arguments: object, each_topic: bool = False) -> RunOptions:
-    """What the options of `run`, `campaign` and `advise` ask for; nothing is run."""
+    """Parse the options of `run`, `campaign` and `advise` without running anything."""
     @click.command()
     @live_options
     @spec_options

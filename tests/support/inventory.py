@@ -49,7 +49,7 @@ HISTORY = [{"process": 0, "type": kind, "f": "read", "value": value} for kind, v
 
 
 def inventory() -> dict[str, Any]:
-    """By kind and name: what each takes or has."""
+    """Return kind -> name -> its parameters, options or fields."""
     return {"python": python_names(), "commands": dict(options("fencepost", entry.cli)), "json": json_fields()}
 
 
@@ -114,7 +114,7 @@ def _fields(value: Any) -> Iterator[str]:
 
 
 def missing(released: dict[str, Any], present: dict[str, Any]) -> list[str]:
-    """What was released and is no more."""
+    """Return the released names that are missing now."""
     gone = []
     for kind, names in released.items():
         for name, takes in names.items():

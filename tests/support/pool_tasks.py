@@ -21,7 +21,7 @@ def square(number: int) -> int:
 
 
 def count_up(number: int) -> str:
-    """Reports every number below the item on the way."""
+    """Report every number below the item as an intermediate result."""
     for each in range(number):
         report(each)
     return f"counted to {number}"
@@ -52,14 +52,14 @@ def fake_seed(item: Item) -> SeedOutcome:
 
 
 def dying_seed(item: Item) -> SeedOutcome:
-    """As if memory ran out: from seed 3 on each kills its worker."""
+    """From seed 3 on, kill the worker, as the system does when memory runs out."""
     if item[1] >= 3:
         os.kill(os.getpid(), signal.SIGKILL)
     return fake_seed(item)
 
 
 def interrupted_seed(item: Item) -> SeedOutcome:
-    """As `fake_seed`, but with seed 3 the user presses Ctrl-C, and again if nothing comes of it."""
+    """As `fake_seed`, but seed 3 presses Ctrl-C, and repeats that if it has no effect."""
     if item[1] % 1_000 == 3:
         os.kill(os.getppid(), signal.SIGINT)
     return SeedOutcome(item[1], "valid", f"digest {item[1]}")

@@ -12,16 +12,16 @@ from fencepost.harness.cli.options import build_spec, live_options, spec_options
 from fencepost.harness.cli.values import TIME, Choice, IntRange, Name
 from fencepost.histories.errors import EXIT_CODES, InputError
 
-#: Shared options that would change the question, with what they are here.
+#: Shared options that `advise` does not offer, with their fixed values.
 _FIXED: dict[str, Any] = {"schedule": None, "bugs": (), "no_excuses": True}
-#: Those that have another default here, or none.
+#: Shared options that `advise` redefines or removes.
 _OWN = ("duration", "faults", "verbose", "as_json")
 #: An enumerated failure is small already, so a few runs remove most of what is not needed.
 _SHRINK_SECONDS, _SHRINK_RUNS = 20, 16
 
 
 def _without(*names: str) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
-    """Take some of the shared options away again."""
+    """Return a decorator that removes some of the shared options."""
     def take(command: Callable[..., Any]) -> Callable[..., Any]:
         options = command.__click_params__  # type: ignore[attr-defined]
         options[:] = [option for option in options if option.name not in names]
@@ -42,24 +42,24 @@ _ROW_LIST = "\b\nRows:\n" + "\n".join(textwrap.wrap(
 @click.option("--kafka-version", metavar="X.Y",
               help="Your release of Apache Kafka.  [default: as your files say, else 4.0, or 3.9 with ZooKeeper]")
 @click.option("--migration", is_flag=True,
-              help="Answer for the way from ZooKeeper to KRaft instead: what each step takes, what strikes worst, and "
-              "the way back.")
-@click.option("--partitions", type=IntRange(1, 1000), help="With --migration: how many there are.  [default: 1000]")
+              help="Assess a migration from ZooKeeper to KRaft instead: the duration of each step, the worst single "
+              "crash, and the rollback.")
+@click.option("--partitions", type=IntRange(1, 1000), help="With --migration: number of partitions.  [default: 1000]")
 @click.option("--topics", type=IntRange(1, 100),
-    help="With --migration: how many there are.  [default: a tenth of that]")
+              help="With --migration: number of topics.  [default: a tenth of the partitions]")
 @click.option("--seeds", type=IntRange(1, 30), default=12, show_default=True,
-              help="How many runs with random faults, on top of the enumerated failures.")
+              help="Number of runs with random faults, in addition to the enumerated failures.")
 @click.option("--first", type=IntRange(0, 100), default=0, show_default=True, help="The first seed.")
 @click.option("--duration", type=TIME, default="15s", show_default=True,
-              help="Virtual time in which random faults begin.")
+              help="Virtual time during which random faults are injected.")
 @click.option("--faults", default="core", show_default=True, metavar="all|core|KIND,...",
               help="The kinds of random faults (see `fencepost faults`).")
-@click.option("--budget", type=TIME, help="Wall-clock time to shrink the mildest loss; 0 to leave that out.  "
+@click.option("--budget", type=TIME, help="Wall-clock limit for shrinking the mildest loss; 0 skips it.  "
               f"[default: {_SHRINK_SECONDS}s, and at most {_SHRINK_RUNS} runs]")
-@click.option("--jobs", type=IntRange(1, 4), help="How many processes.  [default: one a processor]")
+@click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
 @click.option("--format", "form", type=Choice(["text", "markdown", "json"]), default="text", show_default=True,
               help="Text, Markdown for a ticket, or one JSON object.")
-@click.option("--json", "as_json", is_flag=True, help="As --format json.")
+@click.option("--json", "as_json", is_flag=True, help="The same as --format json.")
 @live_options
 @_without(*_FIXED, *_OWN)
 @spec_options
@@ -116,7 +116,7 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
         explains_threats=form == "json", shrink_runs=_SHRINK_RUNS if budget_us is None else None)
     asked = build_spec(first, options, each_topic=True)
     release = releases.release_of(asked.spec.mode, options["kafka_version"], asked.release)
-    spec = releases.following(replace(asked.spec, draws_cluster=False), release)
+    spec = releases.with_release_defaults(replace(asked.spec, draws_cluster=False), release)
     groups = subjects(spec, asked.topics, asked.weak_partitions)
     assessment.check_gates(groups, plan)
     check_store(plan.store)

@@ -1,4 +1,4 @@
-"""What `fencepost advise` shows: the answer as text, as Markdown for a ticket, or as JSON."""
+"""The output of `fencepost advise`: text, Markdown for a ticket, or JSON."""
 
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, replace
@@ -17,6 +17,7 @@ from fencepost.harness.cli.options import RunOptions
 from fencepost.harness.cluster_files.placement import weak_lines
 from fencepost.harness.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.terminal import output
+from fencepost.harness.text.fault_words import scheduled_fault_words
 from fencepost.harness.text.plain import say
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import count, joined
@@ -25,7 +26,7 @@ from fencepost.model.configuration.key_settings import OWN_PRODUCERS
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """The advice, with the question that it answers. times: by how much the simulation divided the cluster's times."""
+    """The advice with its input. times: the factor by which the simulation shortened the cluster's times."""
 
     advice: Advice
     asked: RunOptions
@@ -38,9 +39,9 @@ class Answer:
         return None if self.advice.shrunk is None else self.advice.shrunk.result.run_directory
 
     def sections(self) -> list[Section]:
-        """All but the cluster, the run to replay and the gates."""
+        """Return all sections except the configuration, the minimal failure and the gates."""
         advice, weak = self.advice, weak_lines(self.asked.weak_partitions)
-        partitions = Section("Partitions that are worse off than their topic's settings suggest",
+        partitions = Section("Partitions that are less safe than their topic's settings suggest",
                              lines=[("", line) for line in (*weak, "The tables assume that every replica is in sync.")])
         return [
             *(section for group in advice.groups for section in words.group_sections(group, self.times, advice)),
@@ -50,21 +51,21 @@ class Answer:
             words.flaws_section(advice)]
 
     def minimal_failure(self) -> str | None:
-        """The shrunk run in a sentence."""
+        """Describe the shrunk run in one sentence."""
         shrunk = self.advice.shrunk
         if shrunk is None:
             return None
-        faults = joined(" ".join([fault["kind"], *map(str, (fault.get("target") or {}).values())])
-                        for fault in shrunk.result.spec.faults or ())
+        schedule = shrunk.result.spec.faults or ()
+        faults = joined(scheduled_fault_words(fault, schedule) for fault in schedule)
         return (f"{count(shrunk.after.faults, 'fault')} and {count(shrunk.after.operations, 'operation')} are enough "
                 f"for a loss: {faults}")
 
 
 def as_shown(cluster: ClusterUnderTest, asked: RunOptions) -> ClusterUnderTest:
-    """The header without what does not hold for the tables.
+    """Remove from the printed configuration what does not apply to the tables.
 
-    They are in the user's own seconds, their producers are listed as an assumption, and given topics have their own
-    replicas.
+    The tables use the user's own seconds, the default producers are listed as an assumption, and given topics have
+    their own replication factors.
     """
     if not cluster.is_own:
         return cluster
@@ -76,9 +77,9 @@ def as_shown(cluster: ClusterUnderTest, asked: RunOptions) -> ClusterUnderTest:
 
 
 def print_text(answer: Answer) -> None:
-    """For a terminal, below the lines that describe the cluster."""
+    """Print the answer as text. The caller has printed the configuration."""
     page = Printer()
-    page.listed("assumed", words.assumptions(answer.advice))
+    output.print_detail(page, "assumed", words.assumptions(answer.advice))
     _print_sections(page, answer.sections())
     minimal = answer.minimal_failure()
     if minimal is not None:
@@ -107,7 +108,7 @@ def _print_sections(page: Printer, sections: Sequence[Section]) -> None:
 
 
 def print_markdown(answer: Answer) -> None:
-    """For a ticket."""
+    """Print the answer as Markdown."""
     asked, cluster = answer.asked, as_shown(answer.cluster, answer.asked)
     given = [*cluster.lines(), *cluster.surprises, *config_output.unmodelled_warnings(asked), *asked.notes,
              *(f"assumed: {line}" for line in words.assumptions(answer.advice))]
@@ -133,12 +134,12 @@ def print_markdown(answer: Answer) -> None:
 
 
 def escaped(text: str) -> str:
-    """Text for Markdown, in which names keep their underscores and stars."""
+    """Escape text for Markdown, so that names keep their underscores and asterisks."""
     return "".join(f"\\{letter}" if letter in "\\`*_<>[]|" else letter for letter in text)
 
 
 def to_data(answer: Answer) -> dict[str, Any]:
-    """For programs."""
+    """Return the object that `--json` prints."""
     advice, asked, directory = answer.advice, answer.asked, answer.directory
     report = output.report_file(directory)
     return {

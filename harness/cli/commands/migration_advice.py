@@ -1,4 +1,4 @@
-"""`fencepost advise --migration`: what the way from ZooKeeper to KRaft takes, and what it shows."""
+"""`fencepost advise --migration`: its options and its output."""
 
 from dataclasses import replace
 from typing import Any
@@ -13,14 +13,14 @@ _NOT_READY = "NOT READY: Kafka refuses to migrate this configuration"
 
 
 def refuse_without_migration(partitions: int | None, topics: int | None) -> None:
-    """Raises InputError for options that mean nothing elsewhere."""
+    """Raise InputError if an option was given that needs --migration."""
     for name, value in (("partitions", partitions), ("topics", topics)):
         if value is not None:
             raise InputError(f"--{name}: use it with --migration")
 
 
 def check_files(options: dict[str, Any]) -> None:
-    """Raises InputError for a cluster that is in KRaft mode already."""
+    """Raise InputError for a cluster that is in KRaft mode already."""
     if options["mode"] not in (None, "migration"):
         raise InputError(f"--mode {options['mode']}: leave it out with --migration, which is a mode of its own")
     from fencepost.harness.cli.configuration_files import mode_of_nodes, node_files
@@ -32,7 +32,7 @@ def check_files(options: dict[str, Any]) -> None:
 
 
 def numbers(partitions: int | None, topics: int | None) -> tuple[int, int]:
-    """(partitions, topics), with what is usual for what was not given. Raises InputError."""
+    """Return (partitions, topics), with defaults for those not given. Raises InputError."""
     count = partitions or (1_000 if topics is None else topics * _PARTITIONS_PER_TOPIC)
     if count > MOST_PARTITIONS:
         raise InputError(f"--partitions {count}: must be at most {MOST_PARTITIONS:,}")
@@ -42,7 +42,7 @@ def numbers(partitions: int | None, topics: int | None) -> tuple[int, int]:
 
 
 def advise_migration(asked: RunOptions, partitions: int, topics: int, jobs: int, form: str) -> int:
-    """Answer, in the form that was asked for. The exit code is 1 if a setting blocks the migration."""
+    """Print the answer in the given format. The exit code is 1 if a setting blocks the migration."""
     from fencepost.harness.advice import migration, migration_words
     from fencepost.harness.cli import config_output
     from fencepost.harness.runs.cluster_under_test import cluster_under_test
@@ -54,11 +54,11 @@ def advise_migration(asked: RunOptions, partitions: int, topics: int, jobs: int,
     cluster = cluster_under_test(spec)
     is_blocked = any(each.blocks for each in asked.preconditions)
     upgraded = {name: value for name, value in spec.properties.items() if not is_blocked or name != PROTOCOL_VERSION}
-    plant = migration.plant_of(replace(spec, properties=upgraded), partitions, topics)
+    benchmark = migration.benchmark_cluster(replace(spec, properties=upgraded), partitions, topics)
     if form == "text":
         config_output.print_config(cluster, asked, names=False)
     with Progress() as watch:
-        advice = migration.advise_migration(plant, jobs, watch)
+        advice = migration.advise_migration(benchmark, jobs, watch)
     if form == "json":
         output.print_json({
             "judged": cluster.to_data(), **migration_words.to_data(advice), "may_decide": asked.may_decide,
@@ -91,11 +91,11 @@ def _print_text(advice: Any, asked: RunOptions) -> None:
               "  ", (f"ABOUT {measured_duration(advice.figures_us['total'])}", "bold"))
     if notes := _preconditions(asked, False):
         page.listed("check", notes, 2)
-    page.listed("away", [totals(advice)], 2)
+    page.listed("downtime", [totals(advice)], 2)
     for number, (step, words) in enumerate(WORDS.items(), 1):
         page.line((f"  {number} {words.does}", "bold"), f"  {measured_duration(advice.figures_us[step])}")
-        page.listed("worst", [worst(advice.strikes[step])], 4)
-        page.listed("back", [words.back], 4)
+        page.listed("worst   ", [worst(advice.crashes[step])], 4)
+        page.listed("rollback", [words.back], 4)
     page.line(f"  Times are {basis(advice)}; your own pauses come on top.", hang=2, style="dim")
 
 
@@ -110,8 +110,8 @@ def _print_markdown(advice: Any, cluster: list[str], asked: RunOptions) -> None:
              *(["Check before you begin:", "", *notes, ""] if notes else []),
              f"**From ZooKeeper to KRaft with {sizes(advice)}** about "
              f"{measured_duration(advice.figures_us['total'])}; {totals(advice)}", "",
-             "| step | takes | the worst if one node dies | way back |", "| --- | --- | --- | --- |"]
+             "| step | takes | worst single crash | rollback |", "| --- | --- | --- | --- |"]
     lines += [
-        f"| {number}. {words.does} | {measured_duration(advice.figures_us[step])} | {worst(advice.strikes[step])} | "
+        f"| {number}. {words.does} | {measured_duration(advice.figures_us[step])} | {worst(advice.crashes[step])} | "
         f"{words.back} |" for number, (step, words) in enumerate(WORDS.items(), 1)]
     say(*lines, "", f"Times are {basis(advice)}; your own pauses come on top.")

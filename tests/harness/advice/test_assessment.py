@@ -19,8 +19,8 @@ from fencepost.harness.advice import assessment, improvements, scenario_run, sim
 from fencepost.harness.advice.changes import changed, needed, possible_changes
 from fencepost.harness.advice.flaws import exposures
 from fencepost.harness.advice.layout import Layout, layout_of
-from fencepost.harness.advice.outcome import FOR_GOOD_US, Loss, Outcome
-from fencepost.harness.advice.releases import following, release_of
+from fencepost.harness.advice.outcome import PERMANENT_US, DataLoss, FailureOutcome
+from fencepost.harness.advice.releases import release_of, with_release_defaults
 from fencepost.harness.advice.rows import ROWS
 from fencepost.harness.advice.scenarios import DISK, KINDS, LEADER, STOP, Hit, Scenario, scenarios
 from fencepost.harness.advice.subjects import Subject, subjects
@@ -62,7 +62,7 @@ def advise(command: Command, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) ->
             monkeypatch.setattr(module, "scenarios", some)
         monkeypatch.setattr(improvements, "possible_changes", possible_changes if changes else lambda *_: [])
         if "random" not in rows:
-            monkeypatch.setattr(simulator, "check_run", lambda _: Outcome(Evidence({"runs": 1})))
+            monkeypatch.setattr(simulator, "check_run", lambda _: FailureOutcome(Evidence({"runs": 1})))
         path = tmp_path / "server.properties"
         path.write_text("".join(f"{name}={value}\n" for name, value in cluster(**properties).properties.items()))
         return command("advise", "--server-properties", path, "--jobs", 1, "--seeds", 1, "--budget", 0, "--store",
@@ -105,7 +105,7 @@ def test_a_large_cluster_reduces_to_the_same_scenarios() -> None:
     assert layout_of(Subject(cluster(large))).racks == ("a", "b", "c") * 2
 
 
-def test_topics_are_grouped_by_what_they_do_and_not_by_who_set_it() -> None:
+def test_topics_are_grouped_by_their_effective_settings() -> None:
     """The real ids are not those of the model."""
     racks = dict(zip(range(1001, 1007), "aabbcc", strict=True))
     spread, crowded = (Partition(number, brokers, brokers, brokers[0])
@@ -134,15 +134,16 @@ def test_every_row_is_documented() -> None:
 
 # --- single outcomes ----------------------------------------------------------------------------------------------
 
-def outcome_of(subject: Subject, row: str) -> Outcome:
+def outcome_of(subject: Subject, row: str) -> FailureOutcome:
     """The first key scenario of a row."""
     layout = layout_of(subject)
     return scenario_run.simulate(scenario_run.Task(subject.spec, layout, scenarios(layout)[row][0]))
 
 
 @pytest.mark.parametrize(("mode", "members", "loss"), [
-    ("kraft", 1, Loss.METADATA), ("zk", 1, Loss.METADATA), ("kraft", 3, Loss.KEPT), ("zk", 3, Loss.KEPT)])
-def test_the_disk_of_the_only_member_of_the_quorum_holds_all_metadata(mode: str, members: int, loss: Loss) -> None:
+    ("kraft", 1, DataLoss.METADATA), ("zk", 1, DataLoss.METADATA),
+    ("kraft", 3, DataLoss.KEPT), ("zk", 3, DataLoss.KEPT)])
+def test_the_disk_of_the_only_member_of_the_quorum_holds_all_metadata(mode: str, members: int, loss: DataLoss) -> None:
     spec = cluster(Shape(controllers=members, zookeepers=members), mode)
     layout = layout_of(Subject(spec))
     scenario = Scenario((Hit(DISK, layout.quorum[0]),), layout.controllers[0])
@@ -159,8 +160,10 @@ def test_only_retries_without_idempotence_duplicate(producer: dict[str, str], du
 
 
 @pytest.mark.parametrize(("minimum", "row", "loss"), [
-    ("2", "power-during-maintenance", Loss.KEPT), ("1", "disk-during-maintenance", Loss.NO_COPY)])
-def test_a_failure_during_maintenance_follows_the_commit_of_a_new_offset(minimum: str, row: str, loss: Loss) -> None:
+    ("2", "power-during-maintenance", DataLoss.KEPT), ("1", "disk-during-maintenance", DataLoss.NO_COPY)])
+def test_a_failure_during_maintenance_follows_the_commit_of_a_new_offset(
+    minimum: str, row: str, loss: DataLoss
+) -> None:
     spec = cluster(mode="zk", default_replication_factor="2", min_insync_replicas=minimum,
                    offsets_topic_replication_factor=str(int(minimum) + 1))
     outcome = outcome_of(Subject(spec), row)
@@ -168,8 +171,8 @@ def test_a_failure_during_maintenance_follows_the_commit_of_a_new_offset(minimum
 
 
 @pytest.mark.parametrize(("row", "loss"), [
-    ("disk-during-maintenance", Loss.COPY_LEFT), ("power-during-maintenance", Loss.KEPT)])
-def test_a_lucky_order_of_repairs_does_not_count_as_kept(row: str, loss: Loss) -> None:
+    ("disk-during-maintenance", DataLoss.COPY_LEFT), ("power-during-maintenance", DataLoss.KEPT)])
+def test_a_lucky_order_of_repairs_does_not_count_as_kept(row: str, loss: DataLoss) -> None:
     """An unclean election saves the records only if the stopped follower returns before the empty leader."""
     spec = cluster(mode="zk", default_replication_factor="2", min_insync_replicas="2",
                    unclean_leader_election_enable="true")
@@ -179,22 +182,23 @@ def test_a_lucky_order_of_repairs_does_not_count_as_kept(row: str, loss: Loss) -
 
 def test_replicas_in_one_rack_do_not_survive_it() -> None:
     spec = cluster(Shape(brokers=6, racks=("a", "b") * 3))
-    assert outcome_of(Subject(spec, racks=("b", "b", "b")), "rack-disks").records == Loss.NO_COPY
-    assert outcome_of(Subject(spec, offsets_racks=("b", "b", "b")), "rack-disks").offsets == Loss.NO_COPY
-    assert outcome_of(Subject(spec), "rack-disks").loss == Loss.KEPT
+    assert outcome_of(Subject(spec, racks=("b", "b", "b")), "rack-disks").records == DataLoss.NO_COPY
+    assert outcome_of(Subject(spec, offsets_racks=("b", "b", "b")), "rack-disks").offsets == DataLoss.NO_COPY
+    assert outcome_of(Subject(spec), "rack-disks").loss == DataLoss.KEPT
 
 
-@pytest.mark.parametrize(("mode", "replicas", "loss"), [("kraft", "3", Loss.KEPT), ("zk", "1", Loss.NO_COPY)])
-def test_one_of_several_log_directories_fails(mode: str, replicas: str, loss: Loss) -> None:
+@pytest.mark.parametrize(("mode", "replicas", "loss"), [("kraft", "3", DataLoss.KEPT), ("zk", "1", DataLoss.NO_COPY)])
+def test_one_of_several_log_directories_fails(mode: str, replicas: str, loss: DataLoss) -> None:
     spec = cluster(mode=mode, default_replication_factor=replicas, min_insync_replicas="1")
     assert "log-dir" not in scenarios(layout_of(Subject(spec)))
     outcome = outcome_of(Subject(replace(spec, properties={**spec.properties, "fencepost.log.directories": "2"})),
                          "log-dir")
-    assert (outcome.records, outcome.offsets, outcome.evidence.gaps) == (loss, Loss.KEPT, [])
+    assert (outcome.records, outcome.offsets, outcome.evidence.gaps) == (loss, DataLoss.KEPT, [])
 
 
-@pytest.mark.parametrize(("messages", "loss"), [("1", Loss.KEPT), ("2", Loss.NO_COPY), ("11", Loss.NO_COPY)])
-def test_only_a_flush_of_every_record_survives_a_power_loss_everywhere(messages: str, loss: Loss) -> None:
+@pytest.mark.parametrize(("messages", "loss"), [
+    ("1", DataLoss.KEPT), ("2", DataLoss.NO_COPY), ("11", DataLoss.NO_COPY)])
+def test_only_a_flush_of_every_record_survives_a_power_loss_everywhere(messages: str, loss: DataLoss) -> None:
     outcome = outcome_of(Subject(cluster(log_flush_interval_messages=messages)), "power-everywhere")
     assert (outcome.records, outcome.offsets) == (loss, loss)
 
@@ -206,23 +210,23 @@ def test_a_majority_of_voters_that_returns_empty_loses_the_metadata(racks: str, 
     layout = layout_of(Subject(spec))
     scenario = next(one for one in scenarios(layout, only_key=True)[row] if len(one.last) == 2)
     outcome = scenario_run.simulate(scenario_run.Task(spec, layout, scenario))
-    assert (outcome.records, outcome.offsets, outcome.evidence.gaps) == (Loss.METADATA, Loss.METADATA, [])
+    assert (outcome.records, outcome.offsets, outcome.evidence.gaps) == (DataLoss.METADATA, DataLoss.METADATA, [])
 
 
-def test_lost_metadata_stops_the_service_for_good_also_if_no_copy_was_left_anyway() -> None:
+def test_lost_metadata_stops_the_service_permanently_even_without_a_copy() -> None:
     spec = replace(cluster(Shape(combined=True)), producer_properties={"acks": "1"})
     outcome = outcome_of(Subject(spec), "two-nodes-disk")
-    assert (outcome.records, outcome.writes_us, outcome.groups_us) == (Loss.NO_COPY, FOR_GOOD_US, FOR_GOOD_US)
+    assert (outcome.records, outcome.writes_us, outcome.groups_us) == (DataLoss.NO_COPY, PERMANENT_US, PERMANENT_US)
 
 
 def test_a_dynamic_quorum_that_loses_two_of_three_disks_is_lost() -> None:
     spec = cluster(Shape(combined=True), fencepost_quorum_dynamic="true")
-    assert outcome_of(Subject(spec), "two-nodes-disk").records == Loss.METADATA
+    assert outcome_of(Subject(spec), "two-nodes-disk").records == DataLoss.METADATA
 
 
-@pytest.mark.parametrize(("release", "loss"), [("4.0", Loss.COPY_LEFT), ("4.1.0", Loss.KEPT)])
-def test_eligible_leader_replicas_follow_the_release(release: str, loss: Loss) -> None:
-    spec = following(cluster(), release_of("kraft", release, None))
+@pytest.mark.parametrize(("release", "loss"), [("4.0", DataLoss.COPY_LEFT), ("4.1.0", DataLoss.KEPT)])
+def test_eligible_leader_replicas_follow_the_release(release: str, loss: DataLoss) -> None:
+    spec = with_release_defaults(cluster(), release_of("kraft", release, None))
     assert outcome_of(Subject(spec), "disk-several-down").records == loss
 
 
@@ -268,8 +272,8 @@ def test_a_row_without_evidence_is_unknown(
 
 
 def test_ctrl_c_leaves_the_other_rows_unknown(advise: Advise, monkeypatch: pytest.MonkeyPatch) -> None:
-    def once() -> Iterator[Outcome]:
-        yield Outcome(Evidence({"acknowledged records": 1}))
+    def once() -> Iterator[FailureOutcome]:
+        yield FailureOutcome(Evidence({"acknowledged records": 1}))
         raise KeyboardInterrupt
 
     outcomes = once()
@@ -379,7 +383,7 @@ def test_changes_that_help_only_together_are_listed_together(advise: Advise, tmp
 
 
 @pytest.mark.parametrize(("wanted", "found"), [("ac", "ac"), ("b", "b"), ("", "")])
-def test_only_the_changes_that_it_takes_are_left(wanted: str, found: str) -> None:
+def test_unneeded_changes_are_dropped(wanted: str, found: str) -> None:
     assert "".join(needed("abc", lambda some: set(wanted) <= set(some))) == found
 
 
@@ -397,7 +401,7 @@ def test_nothing_is_left_to_change_after_all_changes(shape: Shape) -> None:
 def test_flaws_depend_on_the_release_and_the_configuration() -> None:
     def flaws(release: str, mode: str = "kraft", **properties: str) -> dict[str, bool]:
         known = release_of(mode, release, None)
-        found = exposures(known, [Subject(following(cluster(mode=mode, **properties), known))])
+        found = exposures(known, [Subject(with_release_defaults(cluster(mode=mode, **properties), known))])
         assert {flaw.id for flaw in found} <= set(all_bugs())
         return {flaw.id: flaw.confirmed for flaw in found}
 
@@ -435,7 +439,7 @@ def test_markdown_has_a_table_and_keeps_names_whole(advise: Advise) -> None:
     assert ("\\_\\_consumer\\_offsets" in printed, "**Gates** PASSED" in printed) == (True, True)
 
 
-def test_random_faults_come_on_top(advise: Advise) -> None:
+def test_random_faults_have_their_own_row(advise: Advise) -> None:
     code, printed, _ = advise("broker,random", "--json", "--faults", "power-loss", "--duration", "3s", "--clients", 2,
                               default_replication_factor="1", min_insync_replicas="1")
     assert (code, [row["records"] for row in rows_of(printed).values()]) == (1, ["kept", "lost-no-copy"])

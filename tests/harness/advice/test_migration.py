@@ -1,4 +1,4 @@
-"""What a migration of the user's own cluster takes: measured, and told by step."""
+"""`advise --migration`: the duration of each step, and the effect of crashes."""
 
 import json
 from pathlib import Path
@@ -6,7 +6,13 @@ from pathlib import Path
 import pytest
 from command_line import in_process
 
-from fencepost.harness.advice.migration import MigrationAdvice, Strike, on_a_line, sizes_for, strikes_at_each_step
+from fencepost.harness.advice.migration import (
+    CrashEffect,
+    MigrationAdvice,
+    crashes_at_each_step,
+    extrapolate,
+    sizes_for,
+)
 from fencepost.harness.advice.migration_words import to_data, worst
 from fencepost.harness.compare.migration import STEPS, standard_cluster, time_migration
 
@@ -18,29 +24,30 @@ def test_the_steps_add_up_and_a_rolling_restart_keeps_every_partition_led() -> N
     assert figures["leaderless"] < 1_000_000 < figures["restart"]
 
 
-def test_a_broker_is_missed_for_a_session_of_whoever_decides() -> None:
-    missed = {step: {strike.who: strike for strike in strikes} for step, strikes in strikes_at_each_step(
+def test_a_broker_crash_costs_one_session_timeout_of_the_active_mode() -> None:
+    missed = {step: {crash.who: crash for crash in crashes} for step, crashes in crashes_at_each_step(
         standard_cluster(10, 0)).items()}
     assert 10_000_000 < missed["start"]["a broker"].leaderless_us < 25_000_000, "ZooKeeper's"
     assert 5_000_000 < missed["finalise"]["a broker"].leaderless_us < 12_000_000, "the quorum's"
     assert missed["start"]["ZooKeeper's leader"].leaderless_us < 1_000_000
 
 
-def test_many_partitions_are_told_by_a_straight_line() -> None:
+def test_many_partitions_are_extrapolated() -> None:
     assert sizes_for(1_000) == (1_000,)
     assert sizes_for(4_000) == (100, 1_000)
     assert sizes_for(100_000) == (100, 5_000)
-    assert on_a_line((100, 1_000), [{"enable": 100}, {"enable": 1_000}], 10_000) == {"enable": 10_000}
-    assert on_a_line((100, 1_000), [{"enable": 1_001}, {"enable": 1_000}], 10_000) == {"enable": 1_000}, "scatter"
+    assert extrapolate((100, 1_000), [{"enable": 100}, {"enable": 1_000}], 10_000) == {"enable": 10_000}
+    assert extrapolate((100, 1_000), [{"enable": 1_001}, {"enable": 1_000}], 10_000) == {"enable": 1_000}, "scatter"
 
 
-def test_the_worst_strike_is_told_by_what_is_away() -> None:
-    assert worst((Strike("a broker", 18_000_000, 5, False),)) == "a broker dies: partitions have no leader for 18.0 s"
-    assert worst((Strike("a broker", 0, 9, True),)) == "a broker dies: metadata stands still until it is back"
-    assert worst((Strike("a broker", 0, 0, False),)) == "nothing is away if one node dies"
+def test_the_worst_crash_is_described_by_its_downtime() -> None:
+    assert worst((CrashEffect("a broker", 18_000_000, 5, False),)) == (
+        "a broker crashes: partitions have no leader for 18.0 s")
+    assert worst((CrashEffect("a broker", 0, 9, True),)) == "a broker crashes: metadata cannot change until it is back"
+    assert worst((CrashEffect("a broker", 0, 0, False),)) == "no downtime if one node crashes"
 
 
-def test_programs_get_every_step_with_its_way_back() -> None:
+def test_the_json_has_every_step_with_its_rollback() -> None:
     figures = dict.fromkeys((*STEPS, "total", "frozen", "leaderless"), 1)
     data = json.loads(json.dumps(to_data(MigrationAdvice(10, 1, (10,), figures, dict.fromkeys(STEPS, ())))))
     assert [each["step"] for each in data["steps"]] == list(STEPS)

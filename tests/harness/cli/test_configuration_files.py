@@ -1,4 +1,4 @@
-"""A cluster from its files: one a node, containers' environments, clients' properties."""
+"""Reading a cluster from its files: one file for each node, containers' environments, and clients' properties."""
 
 from pathlib import Path
 
@@ -71,7 +71,7 @@ def test_combined_nodes_and_more_brokers(files):
     assert shape.broker_ids() == (1, 2)
 
 
-def test_files_of_some_of_the_brokers_are_taken(files, capsys):
+def test_files_of_only_some_brokers_are_accepted(files, capsys):
     """A controller's file and a broker's, as templates have them, or brokers that wait for a third."""
     replicas = "default.replication.factor=3\n"
     for paths in (files(a=node(1, "controller", replicas), b=node(4, "broker", replicas)),
@@ -82,7 +82,7 @@ def test_files_of_some_of_the_brokers_are_taken(files, capsys):
             capsys.readouterr().err)
 
 
-def test_nodes_that_do_not_fit_are_told_with_all_other_errors(files):
+def test_inconsistent_nodes_are_reported_with_all_other_errors(files):
     paths = files(a=node(4, "broker"), b=node(4, "broker"), c=node(5, "broker", "num.partitions=0"))
     with pytest.raises(PropertyError) as caught:
         spec_of(*each(paths), "--topic-config", "retenton.ms=1")

@@ -1,4 +1,4 @@
-"""`fencepost convert`: what is written is what Knossos, Elle and Jepsen read, and comes back as it was."""
+"""`fencepost convert` writes what Knossos, Elle and Jepsen read, and reading it back gives the same history."""
 
 import io
 from pathlib import Path
@@ -38,7 +38,7 @@ def test_edn_comes_back_as_it_was() -> None:
      '{:type :ok, :f "read all", :value ":a b", "Rack ID" 7}'),
     ('{"type":"info","f":"read","error":":timeout"}', "{:type :info, :f :read, :value nil, :error :timeout}"),
 ])
-def test_json_gets_the_keywords_that_its_places_say(json: str, edn: str) -> None:
+def test_json_strings_become_keywords_by_position(json: str, edn: str) -> None:
     assert written(json, "edn") == edn.replace("{", "{:index 0, ", 1) + "\n"
 
 
@@ -62,7 +62,7 @@ def test_a_process_is_a_number_and_ends_with_info() -> None:
         (2, 3, {"process-name": "a"}), (1, 2, {"process-name": "b"})]
 
 
-def test_what_was_passed_over_is_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
+def test_skipped_input_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
                                       capsys: pytest.CaptureFixture[str]) -> None:
     path = tmp_path / "jepsen.log"
     path.write_text("INFO  jepsen.core - up\nINFO  jepsen.util - 0\t:invoke\t:read\tnil\n")

@@ -1,4 +1,4 @@
-"""The command line: bad input is one line and exit code 254, the store's troubles one line and 255, help is quick."""
+"""The entry point: bad input gives one line and exit code 254, store errors give 255, and help is fast."""
 
 import json
 import os
@@ -130,7 +130,7 @@ HISTORY = """{"process": 0, "type": "invoke", "f": "write", "value": "Петр"}
 
 
 def in_a_shell(tmp_path, line, **environment):
-    """A line of bash, with `fencepost` for the command: what became of it."""
+    """Run a line of bash in which `fencepost` is this command, and return the completed process."""
     (tmp_path / "history.jsonl").write_text(HISTORY, encoding="utf-8")
     prelude = f'set -o pipefail; fencepost() {{ "{sys.executable}" -m fencepost "$@"; }}; '
     return subprocess.run(["bash", "-c", prelude + line], cwd=tmp_path, capture_output=True, check=False,
@@ -146,7 +146,7 @@ def test_a_closed_pipe_is_no_verdict(tmp_path, arguments):
 
 
 @pytest.mark.parametrize("encoding", ["ascii", "cp1252"])
-def test_the_verdict_is_told_in_any_encoding(tmp_path, encoding):
+def test_the_verdict_is_printed_in_any_encoding(tmp_path, encoding):
     done = in_a_shell(tmp_path, "fencepost check history.jsonl --model register", PYTHONIOENCODING=encoding)
     assert (done.returncode, done.stderr) == (1, b"")
     assert b"\\u0418\\u0432\\u0430\\u043d" in done.stdout
@@ -204,7 +204,7 @@ def test_a_crash_is_one_line(fencepost, monkeypatch):
     assert err.count("\n") == 1
 
 
-def test_an_error_of_the_tree_keeps_its_exit_code(fencepost, monkeypatch):
+def test_a_fencepost_error_keeps_its_exit_code(fencepost, monkeypatch):
     def fail(**_: object) -> None:
         raise StoreError("no space\nleft")
 

@@ -1,4 +1,4 @@
-"""What may be left out at the command line: the seed, the run, the mode; and what completes by tab."""
+"""Optional arguments (seed, run, mode) and tab completion."""
 
 import json
 import os
@@ -24,7 +24,7 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 
 def stored(store: Path, name: str, second: int, **results: object) -> Path:
-    """A directory as a run of that second leaves it, as far as it is looked at here."""
+    """Create a minimal run directory that was stored at that second."""
     run = store / name
     run.mkdir(parents=True)
     (run / "spec.json").write_text("{}")

@@ -67,7 +67,7 @@ def test_librdkafkas_defaults_and_names(write):
     assert spec_of().auto_offset_reset is None
 
 
-def test_the_library_is_told_by_its_names_or_by_the_user(write):
+def test_the_library_is_detected_or_given(write):
     path = write("bootstrap.servers=a:1\nsession.timeout.ms=45000")
     assert producer(path).enable_idempotence
     assert has_note(spec_of("--producer-properties", path), "Java's client is assumed")

@@ -1,4 +1,4 @@
-"""The output of kafka-topics and kafka-configs, the topics that come of it, and their weak partitions."""
+"""The output of kafka-topics and kafka-configs: topics, settings and weak partitions."""
 
 import pytest
 from cluster_forms import CONFIGS, STRIMZI, TOPICS, has_note, read, refusal, summary, writer
@@ -74,7 +74,7 @@ def test_brokers_files_combine_with_topics_and_the_real_offsets_topic_counts(wri
         ("offline", "__consumer_offsets", (0,)), ("one-rack", "bills", (0,)), ("shrunk-isr", "bills", (1,))]
 
 
-def test_assumed_zones_are_not_held_against_a_placement(write):
+def test_assumed_zones_cause_no_weak_partitions(write):
     described = "Topic: audit_log Partition: 0 Leader: 5 Replicas: 5,8 Isr: 5,8\n"
     asked = read(write(STRIMZI), write(described, "topics"))
     assert asked.spec.shape.node_racks()[5] == asked.spec.shape.node_racks()[8]

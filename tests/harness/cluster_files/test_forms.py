@@ -1,4 +1,4 @@
-"""The form of a file is told by its content, however it was saved, and other forms are refused by name."""
+"""A file's form is detected from its content in any encoding, and unsupported forms are refused by name."""
 
 import codecs
 import json

@@ -58,7 +58,7 @@ def test_strimzi_says_what_it_leaves_out(write):
     ([KAFKA, QUORUM, DATA.replace("4", "four")], "line 31: replicas must be a whole number"),
     ([ON_ZOOKEEPER, TOPIC.replace("replicas: 1", "replicas: none")], "min.insync.replicas=none: must be"),
 ], ids=range(7))
-def test_strimzi_that_is_not_whole_is_refused(write, documents, words):
+def test_incomplete_strimzi_resources_are_refused(write, documents, words):
     assert words in refusal("--cluster-file", write("---\n".join(documents)))
 
 

@@ -1,4 +1,4 @@
-"""Runs that are judged while they go on: they find what whole runs find, and end sooner."""
+"""Runs that are checked while they execute find the same violations as complete runs, and end sooner."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""Stored runs outlive the model that wrote them: what a replay, a look at a moment and shrinking say of them."""
+"""`replay`, `replay --at` and `shrink` on runs that another version of the model stored."""
 
 import json
 import shutil
@@ -19,7 +19,7 @@ from fencepost.histories.store import read_json
 
 NOW = Path(fencepost.__file__).parent
 
-#: Gives a stored run: as written by a state of the model (None: it does not say), with changes to its spec.
+#: Returns a stored run with the given model fingerprint (None: without one) and changes to its spec.
 Stored = Callable[..., Path]
 
 
@@ -50,14 +50,16 @@ def command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str])
 
 
 PRESENT = written_by()["model"]
-#: With another seed the run goes another way, as with another model.
-OTHER_WAY = {"seed": 2}
+#: Another seed makes the replay differ, as another model would.
+OTHER_SEED = {"seed": 2}
 #: No version has this bug any more.
 REFUSED = {"bugs": ["GONE-1"]}
 
 
 @pytest.mark.parametrize(("model", "known"), [(PRESENT, "same"), ("0123456789abcdef", "changed"), (None, "unknown")])
-def test_the_same_run_is_identical_whoever_wrote_it(stored: Stored, command: Command, model: str, known: str) -> None:
+def test_the_same_run_is_identical_whichever_model_wrote_it(
+    stored: Stored, command: Command, model: str, known: str
+) -> None:
     directory = stored(model)
     code, out, _ = command("replay", directory)
     assert (code, out.startswith("identical  ")) == (0, True)
@@ -67,7 +69,7 @@ def test_the_same_run_is_identical_whoever_wrote_it(stored: Stored, command: Com
 
 
 def test_a_run_that_differs_though_the_model_is_the_same_is_a_failure(stored: Stored, command: Command) -> None:
-    directory = stored(PRESENT, **OTHER_WAY)
+    directory = stored(PRESENT, **OTHER_SEED)
     code, out, _ = command("replay", directory)
     assert (code, out.startswith("different  from event ")) == (1, True)
     assert json.loads(command("replay", directory, "--json")[1])["verdict"] == "invalid"
@@ -78,7 +80,7 @@ def test_a_run_that_differs_though_the_model_is_the_same_is_a_failure(stored: St
     ("0123456789abcdef", "the model has changed since this run was stored; "),
     (None, "this run does not record which version of the model wrote it; ")])
 @pytest.mark.parametrize(("spec", "why"), [
-    (OTHER_WAY, "the replay differs from event "), (REFUSED, "this version cannot run it again: ")])
+    (OTHER_SEED, "the replay differs from event "), (REFUSED, "this version cannot run it again: ")])
 def test_after_the_model_has_changed_the_stored_run_is_shown(
     run_directory: Path, stored: Stored, command: Command, model: str, said: str, spec: dict[str, Any], why: str
 ) -> None:
@@ -93,11 +95,11 @@ def test_after_the_model_has_changed_the_stored_run_is_shown(
     data = json.loads(command("replay", directory, "--json")[1])
     assert (data["verdict"], data["identical"]) == ("unknown", False)
     assert data["violations"] == violations
-    assert (data["refused"] is None) == (spec == OTHER_WAY)
+    assert (data["refused"] is None) == (spec == OTHER_SEED)
 
 
-@pytest.mark.parametrize("spec", [OTHER_WAY, REFUSED])
-def test_a_moment_is_what_the_stored_history_tells_of_it(
+@pytest.mark.parametrize("spec", [OTHER_SEED, REFUSED])
+def test_a_moment_comes_from_the_stored_history_if_the_replay_differs(
     run_directory: Path, stored: Stored, command: Command, spec: dict[str, Any]
 ) -> None:
     as_run = json.loads(command("replay", run_directory, "--at", "violation", "--json")[1])
@@ -112,7 +114,7 @@ def test_a_moment_is_what_the_stored_history_tells_of_it(
 
 
 def _is_part(less: dict[str, Any], more: dict[str, Any]) -> None:
-    """What both tell is the same; a history's epochs may have another name than those of a node's own state."""
+    """Assert that both states agree. A history may name epochs differently from a node's own state."""
     for name in less.keys() & more.keys():
         if isinstance(less[name], dict):
             _is_part(less[name], more[name])
@@ -120,14 +122,14 @@ def _is_part(less: dict[str, Any], more: dict[str, Any]) -> None:
             assert less[name] == more[name], name
 
 
-def test_what_was_changed_by_hand_is_refused_while_the_model_is_the_same(stored: Stored, command: Command) -> None:
+def test_an_edited_spec_is_refused_if_the_model_is_the_same(stored: Stored, command: Command) -> None:
     code, _, err = command("replay", stored(PRESENT, **REFUSED))
     assert (code, "GONE-1" in err) == (254, True)
 
 
 @pytest.mark.parametrize(("spec", "why"), [
     ({"faults": []}, "the replay does not break"), (REFUSED, "GONE-1")])
-def test_what_can_no_longer_be_shrunk_is_told_in_one_line(
+def test_a_run_that_no_longer_fails_is_reported_in_one_line(
     stored: Stored, command: Command, spec: dict[str, Any], why: str
 ) -> None:
     code, _, err = command("shrink", stored("0123456789abcdef", **spec), "--jobs", 1)
@@ -151,13 +153,13 @@ def test_the_fingerprint_is_the_same_in_other_checkouts(tmp_path: Path) -> None:
     assert fingerprint(tmp_path) != PRESENT
 
 
-def test_the_fingerprint_is_of_all_that_a_run_goes_through() -> None:
+def test_the_fingerprint_covers_every_module_that_a_run_uses() -> None:
     code = ("import sys, fencepost.harness.simulation.execution; "
             "print(*(name for name in sys.modules if 'fencepost.' in name))")
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     paths = {name.removeprefix("fencepost.").replace(".", "/") for name in done.stdout.split()}
     covered = {path for path in paths if f"{path}.py" in SOURCES or path.startswith(SOURCES)}
-    # The rest of `histories` reads, writes and words; a watch is told how far a run is, and has no say in it.
+    # The rest of `histories` reads, writes and formats, and a progress listener cannot affect a run.
     others = {path for path in paths - covered if not path.startswith("histories")}
     assert others == {
         "harness", "harness/runtime", "harness/runtime/progress_listener", "harness/text", "harness/text/words"}

@@ -1,4 +1,4 @@
-"""The cycle collector is left as it was found, whatever happens in a run."""
+"""The cycle collector's threshold is restored, whatever happens in a run."""
 
 import gc
 
@@ -7,21 +7,21 @@ import pytest
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 
 
-def test_it_looks_less_often_inside_only() -> None:
+def test_the_threshold_is_raised_only_inside_the_block() -> None:
     before = gc.get_threshold()
     with infrequent_gc():
         assert gc.get_threshold()[0] > before[0]
     assert gc.get_threshold() == before
 
 
-def test_an_error_inside_leaves_it_as_it_was() -> None:
+def test_the_threshold_is_restored_after_an_error() -> None:
     before = gc.get_threshold()
     with pytest.raises(KeyError), infrequent_gc():
         raise KeyError
     assert gc.get_threshold() == before
 
 
-def test_who_is_even_less_in_a_hurry_is_left_alone() -> None:
+def test_a_higher_threshold_is_kept() -> None:
     before = gc.get_threshold()
     gc.set_threshold(1_000_000)
     try:

@@ -1,4 +1,4 @@
-"""Guided search: states told apart by what was done, schedules near to others, rare states that draw the search."""
+"""Guided search: protocol states, mutation of schedules, and the preference for rare states."""
 
 from collections import Counter
 from dataclasses import replace
@@ -44,11 +44,11 @@ def story(leader: int, follower: int, offset: int, isr: list[int]) -> Recorder:
     return recorder
 
 
-def test_states_are_the_same_whoever_was_in_them_and_when() -> None:
+def test_states_do_not_depend_on_node_or_time() -> None:
     assert states(story(1, 2, 0, [1]).events) == states(story(3, 1, 900, [3]).events)
 
 
-def test_states_tell_what_was_done() -> None:
+def test_states_depend_on_the_operation() -> None:
     reached = states(story(1, 2, 0, [1]).events)
     for state in ("pause at leader-start", "leader-start > isr-changed", "isr-changed > leader-start elsewhere",
                   "isr 1", "alter-partition FENCED_LEADER_EPOCH", "alter-partition behind in leader_epoch",
@@ -57,7 +57,7 @@ def test_states_tell_what_was_done() -> None:
     assert "isr 2 without its leader" in states(story(1, 2, 0, [2, 3]).events)
 
 
-def test_states_tell_how_many_believe_to_lead() -> None:
+def test_states_depend_on_the_number_of_leaders() -> None:
     recorder = Recorder()
     for node, state in ((101, "candidate"), (101, "leader"), (102, "candidate"), (102, "leader")):
         recorder.observe(1, "raft-state", node, None, {"state": state}, None, {"leader_epoch": 1})
@@ -72,7 +72,7 @@ def test_states_tell_how_many_believe_to_lead() -> None:
 
 @pytest.mark.parametrize("selection", [CORE, ALL])
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-def test_a_schedule_near_to_another_can_be_read_and_differs(mode: str, selection: str) -> None:
+def test_a_mutated_schedule_is_valid_and_differs(mode: str, selection: str) -> None:
     beats = rhythm(mode)
     changed = 0
     for seed in range(60):
@@ -88,7 +88,7 @@ def test_a_schedule_near_to_another_can_be_read_and_differs(mode: str, selection
     assert changed > 50
 
 
-def test_from_nothing_comes_something() -> None:
+def test_mutating_an_empty_schedule_adds_faults() -> None:
     assert mutated([], [], rhythm("kraft"), Stream(1, "mutation"), CORE)
 
 
@@ -108,11 +108,11 @@ def lone(kind: str) -> list[dict[str, object]]:
 
 
 def kinds_of_plans(guide: Guide) -> Counter[str]:
-    """In how many of 200 plans each kind of fault is."""
+    """Count in how many of 200 plans each kind of fault occurs."""
     return Counter(kind for seed in range(200) for kind in {str(fault["kind"]) for fault in guide.plan(seed)})
 
 
-def test_rare_states_draw_the_search() -> None:
+def test_rare_states_attract_the_search() -> None:
     guide = Guide(RunSpec(seed=0, draw_from="isolate"))
     assert kinds_of_plans(guide).keys() == {"isolate"}, "there is nothing to be near to yet"
     for _ in range(30):
@@ -126,10 +126,10 @@ def test_rare_states_draw_the_search() -> None:
 
 @pytest.fixture(scope="module")
 def guided(tmp_path_factory: pytest.TempPathFactory) -> Campaign:
-    """A few seeds more than a guide waits for, by one worker."""
+    """A guided campaign with one worker and a few more seeds than `LAG`."""
     spec = RunSpec(seed=0, duration_us=1_000_000, shape=Shape(1, 1, 1))
-    order = CampaignConfig(spec, 0, LAG + 4, 1, tmp_path_factory.mktemp("store"), keep="all", guided=True)
-    return run_campaign(order, lambda campaign: None)
+    config = CampaignConfig(spec, 0, LAG + 4, 1, tmp_path_factory.mktemp("store"), keep="all", guided=True)
+    return run_campaign(config, lambda campaign: None)
 
 
 @pytest.mark.soak
@@ -138,8 +138,8 @@ def test_a_guided_campaign_is_the_same_with_any_number_of_workers(guided: Campai
     assert other.digest == guided.digest
 
 
-def test_a_guided_seed_has_what_it_would_draw_and_more(guided: Campaign) -> None:
-    plan, drawn = Guide(guided.config.spec).plan(3), run(replace(guided.order.spec, seed=3)).spec.faults
+def test_a_guided_seed_has_its_generated_faults_and_more(guided: Campaign) -> None:
+    plan, drawn = Guide(guided.config.spec).plan(3), run(replace(guided.config.spec, seed=3)).spec.faults
     assert drawn is not None
     missing = [fault for fault in drawn if {**fault, "draws": None} not in [{**other, "draws": None} for other in plan]]
     assert not missing

@@ -1,4 +1,4 @@
-"""Hunting known bugs: found or not, what it took, and the table."""
+"""`bugs hunt`: whether a bug is found, after how many runs, and the table."""
 
 import json
 from dataclasses import replace
@@ -21,7 +21,7 @@ def fencepost(monkeypatch, capsys):
 
 @pytest.mark.soak
 def test_a_bug_is_found_and_its_failure_shrunk(fencepost, monkeypatch, tmp_path):
-    """As far as no time allows."""
+    """Shrinking gets almost no time here."""
     monkeypatch.setattr(hunts, "shrink_failures", lambda campaign, _, *more: shrink_failures(campaign, 0, *more))
     code, out, _ = fencepost(
         "bugs", "hunt", "KAFKA-15489", "--budget", "10m", "--jobs", 1, "--store", tmp_path, "--json")
@@ -34,7 +34,7 @@ def test_a_bug_is_found_and_its_failure_shrunk(fencepost, monkeypatch, tmp_path)
     assert data["medians"]["runs"] == found["runs"]
 
 
-def test_a_bug_that_the_time_did_not_suffice_for_is_not_found(fencepost, tmp_path):
+def test_a_bug_is_not_found_when_the_time_runs_out(fencepost, tmp_path):
     code, out, _ = fencepost("bugs", "hunt", "KAFKA-10661", "--budget", "0s", "--jobs", 1, "--store", tmp_path)
     assert code == 2
     assert "not found" in out
@@ -53,7 +53,7 @@ def test_options_of_the_list_are_refused_before_hunt(fencepost):
     assert "--json: put it after hunt" in err
 
 
-def test_without_a_find_there_is_no_median():
+def test_there_is_no_median_if_no_bug_is_found():
     bug = all_bugs()["KAFKA-15489"]
     assert hunts.medians([hunts.Hunted(bug, "kraft", 7, 1.0, None, None)]) is None
 
@@ -65,7 +65,7 @@ HUNTED = ("KAFKA-15489", "KAFKA-1211", "KAFKA-10661")
 
 @pytest.fixture
 def hunt(fencepost, monkeypatch, tmp_path):
-    """Hunts three bugs, each found by its first seed unless told otherwise; gives the exit code, output and error."""
+    """Hunt three bugs, each found by its first seed by default. Return the exit code, stdout and stderr."""
     def shrunk(campaign, *_):
         rule = campaign.config.sought[0]
         return {rule: Shrunk(rule, None, Size(9, 800, 6, 30), Size(1, 20, 4, 5), 50, 1.0, True)}
@@ -116,7 +116,7 @@ def test_ctrl_c_while_shrinking_ends_the_hunt(hunt):
         assert [(one["bug"], one["found"]) for one in data["bugs"]] == [(HUNTED[0], True)]
 
 
-def test_a_search_that_was_interrupted_is_not_told_as_vain(capsys):
+def test_an_interrupted_search_is_not_reported_as_not_found(capsys):
     bug = all_bugs()["KAFKA-15489"]
     hunted = hunts.Hunted(bug, "kraft", 7, 1.0, None, None, interrupted=True)
     hunt_output.print_hunted([hunted], 3, True, as_json=False)
@@ -133,7 +133,7 @@ def print_one(rule):
     hunt_output.print_hunted([hunts.Hunted(all_bugs()["KAFKA-15489"], "kraft", 7, 1.0, rule, shrunk)], 1, False, False)
 
 
-def test_the_table_is_whole_where_no_terminal_is(capsys, monkeypatch):
+def test_the_table_is_not_wrapped_in_a_pipe(capsys, monkeypatch):
     monkeypatch.delenv("COLUMNS", raising=False)
     print_one(RULE)
     head, row, *_ = capsys.readouterr().out.splitlines()
@@ -152,7 +152,7 @@ def test_a_table_that_is_too_wide_becomes_paragraphs(capsys, monkeypatch):
 
 @pytest.mark.soak
 def test_several_first_seeds_give_the_median_search(fencepost, tmp_path):
-    """The bug needs a kind of fault that strikes only where it is named."""
+    """The bug needs an opt-in kind of fault."""
     firsts = [word for first in ("0", "100", "200") for word in ("--first", first)]
     code, out, _ = fencepost(
         "bugs", "hunt", "KAFKA-13104", *firsts, "--no-shrink", "--jobs", "1", "--json", "--store", str(tmp_path))

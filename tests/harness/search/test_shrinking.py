@@ -34,7 +34,7 @@ def failing(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def shrunk(failing, tmp_path_factory):
-    """What is left of it."""
+    """The result of shrinking that run."""
     return shrink_run(failing, tmp_path_factory.mktemp("shrunk"), None, 600, lambda _: None)
 
 
@@ -47,7 +47,7 @@ def fencepost(monkeypatch, capsys):
 
 
 def minimised(items, holds):
-    """What is left of a list whose sublists are tried one by one."""
+    """Minimise a list, testing its sublists one by one."""
     return minimise(items, lambda lists: next((number for number, rest in enumerate(lists) if holds(rest)), None))
 
 
@@ -55,11 +55,11 @@ def minimised(items, holds):
     (range(100), {3, 50, 97}), (range(100), {0, 99}), (range(7), set(range(7))), (range(1), {0}), (range(64), set()),
     ((), set()),
 ])
-def test_what_is_needed_is_left(items, needed):
+def test_needed_items_remain(items, needed):
     assert minimised(list(items), lambda rest: needed <= set(rest)) == sorted(needed)
 
 
-def test_no_single_item_can_be_taken_from_what_is_left():
+def test_no_single_item_can_be_removed_from_the_result():
     def two_of_a_kind(rest):
         return sum(item % 2 for item in rest) >= 2 or sum(item % 3 == 0 for item in rest) >= 3
     left = minimised(list(range(30)), two_of_a_kind)
@@ -102,7 +102,7 @@ def test_more_processes_find_the_same(failing, shrunk, tmp_path):
     assert again.result.digest == shrunk.result.digest
 
 
-def test_what_came_long_before_the_violation_goes_with_its_time(failing):
+def test_the_beginning_of_a_run_is_removed(failing):
     spec = replace(stored_spec(failing), faults=[
         {"kind": "isolate", "at_us": 20_000_000, "duration_us": 3_000_000, "target": {"role": "active-controller"}}],
         duration_us=30_000_000)
@@ -117,7 +117,7 @@ def test_what_came_long_before_the_violation_goes_with_its_time(failing):
     assert shrinker.spec.workload[0] == first
 
 
-def test_a_fault_may_go_with_the_name_of_another():
+def test_removing_a_name_removes_the_faults_that_refer_to_it():
     faults = [
         {"kind": "one-way", "name": "deaf", "at_us": 500_000, "duration_us": 1_000_000, "direction": "in",
          "target": {"role": "active-controller"}},
@@ -131,7 +131,7 @@ def test_a_fault_may_go_with_the_name_of_another():
     assert "name" not in shrinker.spec.faults[0]
 
 
-def test_what_a_seed_has_drawn_goes_and_what_a_user_gave_stays():
+def test_generated_settings_are_removed_and_given_ones_stay():
     given, drawn = {"auto.leader.rebalance.enable": "false"}, {"replica.lag.time.max.ms": "1000"}
     faults = [{"kind": "one-way", "at_us": 500_000, "duration_us": 1_000_000, "direction": "in",
                "target": {"role": "active-controller"}}]
@@ -200,7 +200,7 @@ def test_an_interrupt_before_the_first_try_goes_on_to_the_next_failure(failing, 
 # --- the commands -----------------------------------------------------------------------------------------------------
 
 
-def test_the_command_prints_what_is_left(fencepost, shrunk, tmp_path):
+def test_the_command_prints_the_minimal_failure(fencepost, shrunk, tmp_path):
     code, out, _ = fencepost("shrink", shrunk.result.run_directory, "--store", tmp_path)
     assert code == 0
     assert out.startswith("shrunk   ")

@@ -1,4 +1,4 @@
-"""Soaks: a ledger that later sittings go on from."""
+"""Soaks and the log from which they resume."""
 
 import json
 import re
@@ -17,8 +17,8 @@ from fencepost.histories.errors import InputError, StoreError
 
 
 @pytest.fixture
-def sitting(tmp_path, monkeypatch):
-    """Soaks so many seeds of fake runs; gives the stretches."""
+def session(tmp_path, monkeypatch):
+    """Return a function that soaks a number of fake seeds and returns the batches."""
     monkeypatch.setattr(campaigns, "run_seed", pool_tasks.fake_seed)
     monkeypatch.setattr(soaks, "BATCH_SEEDS", 2)
     monkeypatch.setattr(soaks, "FIRST_SEED", 1)
@@ -32,16 +32,16 @@ def sitting(tmp_path, monkeypatch):
     return soak
 
 
-def test_a_later_sitting_goes_on_where_the_last_one_ended(sitting):
-    assert [(batch.first, batch.seeds) for batch in sitting(3)] == [(1, 2), (3, 1)]
-    assert [(batch.first, batch.seeds) for batch in sitting(2)] == [(4, 2)]
-    assert [(batch.first, batch.seeds) for batch in sitting(1, "zk")] == [(1, 1)]
-    assert soaks.next_seed(soaks.read_ledger(sitting.ledger), "kraft") == 6
+def test_a_later_soak_continues_after_the_last_seed(session):
+    assert [(batch.first, batch.seeds) for batch in session(3)] == [(1, 2), (3, 1)]
+    assert [(batch.first, batch.seeds) for batch in session(2)] == [(4, 2)]
+    assert [(batch.first, batch.seeds) for batch in session(1, "zk")] == [(1, 1)]
+    assert soaks.next_seed(soaks.read_ledger(session.ledger), "kraft") == 6
 
 
-def test_verdicts_are_summed_by_mode_commit_and_duration(sitting):
-    sitting(8)
-    batches = soaks.read_ledger(sitting.ledger).batches
+def test_verdicts_are_summed_by_mode_commit_and_duration(session):
+    session(8)
+    batches = soaks.read_ledger(session.ledger).batches
     ((mode, commit, duration_us), total), = soaks.totals(batches).items()
     assert (mode, commit, duration_us) == ("kraft", soaks.current_commit(), 30_000_000)
     assert sum(total.verdicts.values()) == 8
@@ -50,33 +50,33 @@ def test_verdicts_are_summed_by_mode_commit_and_duration(sitting):
     assert (total.excused, total.unnoted) == ({"last-replica-standing": 1}, 0)
 
 
-def test_the_ledger_says_how_long_the_runs_were(sitting, tmp_path):
-    sitting(2)
-    list(soaks.soak(sitting.ledger, "kraft", 2, 1, tmp_path / "store", lambda campaign: None, 5_000_000))
-    lines = [json.loads(line) for line in sitting.ledger.read_text().splitlines()]
+def test_the_log_records_the_duration(session, tmp_path):
+    session(2)
+    list(soaks.soak(session.ledger, "kraft", 2, 1, tmp_path / "store", lambda campaign: None, 5_000_000))
+    lines = [json.loads(line) for line in session.ledger.read_text().splitlines()]
     assert [line["duration_us"] for line in lines] == [30_000_000, 5_000_000]
     del lines[0]["duration_us"]
-    sitting.ledger.write_text("".join(json.dumps(line) + "\n" for line in lines))
-    sums = soaks.totals(soaks.read_ledger(sitting.ledger).batches)
+    session.ledger.write_text("".join(json.dumps(line) + "\n" for line in lines))
+    sums = soaks.totals(soaks.read_ledger(session.ledger).batches)
     assert [duration_us for _, _, duration_us in sums] == [30_000_000, 5_000_000]
 
 
-def test_a_ledger_from_before_excused_losses_were_noted_is_read(sitting, capsys):
-    sitting(4)
-    lines = [json.loads(line) for line in sitting.ledger.read_text().splitlines()]
+def test_a_log_without_expected_losses_is_read(session, capsys):
+    session(4)
+    lines = [json.loads(line) for line in session.ledger.read_text().splitlines()]
     del lines[0]["excused"]
-    sitting.ledger.write_text("".join(json.dumps(line) + "\n" for line in lines))
-    sums = soaks.totals(soaks.read_ledger(sitting.ledger).batches)
+    session.ledger.write_text("".join(json.dumps(line) + "\n" for line in lines))
+    sums = soaks.totals(soaks.read_ledger(session.ledger).batches)
     soak_output.print_totals(sums)
     assert "expected losses 1 (1 x last-replica-standing; not recorded for 2 seeds)\n" in capsys.readouterr().out
 
 
-def test_an_interrupted_stretch_is_run_again(sitting):
+def test_an_interrupted_batch_is_run_again(session):
     def interrupt(campaign):
         if 4 in campaign.outcomes:
             raise KeyboardInterrupt
-    assert [batch.first for batch in sitting(6, progress=interrupt)] == [1]
-    assert [batch.first for batch in sitting(2)] == [3]
+    assert [batch.first for batch in session(6, progress=interrupt)] == [1]
+    assert [batch.first for batch in session(2)] == [3]
 
 
 def line(**changes):
@@ -87,49 +87,49 @@ def line(**changes):
     "{", "[]", "", '{"commit": "x"}', line(first="1"), line(first=True), line(seeds=-1), line(verdicts={"valid": "x"}),
     line(verdicts=[]), line(mode=["kraft"]), line(mode="raft"), line(commit=3), line(failing=["7"]), line(failing=7),
     line(digest=None), line(excused=[1]), line(excused={"why": 0.5}), line(format=2)])
-def test_a_file_that_is_no_ledger_is_refused(sitting, line):
-    sitting(2)
-    with sitting.ledger.open("a") as file:
+def test_a_file_that_is_not_a_soak_log_is_refused(session, line):
+    session(2)
+    with session.ledger.open("a") as file:
         file.write(line + "\n")
     with pytest.raises(InputError, match=r"soak\.jsonl line 2: "):
-        sitting(2)
+        session(2)
 
 
 @pytest.mark.parametrize("later", [{}, {"format": 1}, {"a_later_field": [1]}])
-def test_such_a_line_is_none_of_them(sitting, later):
-    sitting.ledger.parent.mkdir()
-    sitting.ledger.write_text(line(**later) + "\n")
-    assert [batch.first for batch in sitting(1)] == [3]
+def test_a_line_with_an_invalid_field_is_refused(session, later):
+    session.ledger.parent.mkdir()
+    session.ledger.write_text(line(**later) + "\n")
+    assert [batch.first for batch in session(1)] == [3]
 
 
-def test_a_last_line_without_its_end_is_kept_whole(sitting):
-    sitting(2)
-    sitting.ledger.write_text(sitting.ledger.read_text().rstrip("\n"))
-    assert [batch.first for batch in sitting(2)] == [3]
-    ledger = soaks.read_ledger(sitting.ledger)
+def test_a_complete_last_line_without_a_newline_is_kept(session):
+    session(2)
+    session.ledger.write_text(session.ledger.read_text().rstrip("\n"))
+    assert [batch.first for batch in session(2)] == [3]
+    ledger = soaks.read_ledger(session.ledger)
     assert ([batch.first for batch in ledger.batches], ledger.torn) == ([1, 3], None)
 
 
 @pytest.mark.parametrize("left", [1, 40, -2])
-def test_a_torn_last_line_is_left_out_and_its_seeds_are_run_again(sitting, left):
-    sitting(4)
-    first, second = sitting.ledger.read_text().splitlines(keepends=True)
-    sitting.ledger.write_text(first + second[:left])
-    ledger = soaks.read_ledger(sitting.ledger)
-    assert ([batch.first for batch in ledger.batches], ledger.torn) == ([1], f"{sitting.ledger} line 2")
-    assert [batch.first for batch in sitting(2)] == [3]
-    assert sitting.ledger.read_text() == first + second
+def test_a_torn_last_line_is_left_out_and_its_seeds_are_run_again(session, left):
+    session(4)
+    first, second = session.ledger.read_text().splitlines(keepends=True)
+    session.ledger.write_text(first + second[:left])
+    ledger = soaks.read_ledger(session.ledger)
+    assert ([batch.first for batch in ledger.batches], ledger.torn) == ([1], f"{session.ledger} line 2")
+    assert [batch.first for batch in session(2)] == [3]
+    assert session.ledger.read_text() == first + second
 
 
-def test_a_ledger_that_cannot_be_written_is_told(sitting):
-    sitting.ledger.parent.write_text("")
+def test_an_unwritable_log_is_reported(session):
+    session.ledger.parent.write_text("")
     with pytest.raises((StoreError, InputError), match="ledger"):
-        sitting(1)
+        session(1)
 
 
-def test_the_command_says_what_was_gathered(sitting, monkeypatch, capsys, tmp_path):
+def test_the_command_prints_the_totals(session, monkeypatch, capsys, tmp_path):
     fencepost = in_process(monkeypatch, capsys)
-    arguments = ("soak", "--seeds", 2, "--jobs", 1, "--ledger", sitting.ledger, "--store", tmp_path / "store")
+    arguments = ("soak", "--seeds", 2, "--jobs", 1, "--ledger", session.ledger, "--store", tmp_path / "store")
     code, out, _ = fencepost(*arguments, "--json")
     assert code == 0
     data = json.loads(out)
@@ -139,9 +139,9 @@ def test_the_command_says_what_was_gathered(sitting, monkeypatch, capsys, tmp_pa
     assert data["ledger"] == [{
         "mode": "kraft", "commit": commit, "duration_us": 30_000_000, "valid": 2, "invalid": 0, "unknown": 0,
         "excused": {}, "unnoted": 0}]
-    sitting.ledger.write_text(sitting.ledger.read_text() + '{"comm')
+    session.ledger.write_text(session.ledger.read_text() + '{"comm')
     _, out, err = fencepost(*arguments)
-    assert err == (f"fencepost: {sitting.ledger} line 2: this line is incomplete and is ignored; its seeds are run "
+    assert err == (f"fencepost: {session.ledger} line 2: this line is incomplete and is ignored; its seeds are run "
                    "again\n")
     assert out == (f"kraft  {commit:<14} 30 s   4 seeds   valid 4   invalid 0   unknown 0   expected losses 1 "
                    "(1 x last-replica-standing)\n")
@@ -149,7 +149,7 @@ def test_the_command_says_what_was_gathered(sitting, monkeypatch, capsys, tmp_pa
 
 @pytest.mark.parametrize(("last", "code", "words"), [
     (4, 2, "tolerated  1 expected loss: last-replica-standing"), (7, 1, "INVALID  ElectionSafety  1 seed")])
-def test_what_was_seen_of_an_interrupted_stretch_is_told(sitting, monkeypatch, capsys, tmp_path, last, code, words):
+def test_the_results_of_an_interrupted_batch_are_printed(session, monkeypatch, capsys, tmp_path, last, code, words):
     def interrupting(*_):
         def show(campaign):
             if last in campaign.outcomes:
@@ -158,13 +158,13 @@ def test_what_was_seen_of_an_interrupted_stretch_is_told(sitting, monkeypatch, c
     monkeypatch.setattr(campaign_output, "progress_callback", interrupting)
     monkeypatch.setattr(soaks, "BATCH_SEEDS", 100)
     fencepost = in_process(monkeypatch, capsys)
-    arguments = ("soak", "--seeds", 100, "--jobs", 1, "--ledger", sitting.ledger, "--store", tmp_path / "store")
+    arguments = ("soak", "--seeds", 100, "--jobs", 1, "--ledger", session.ledger, "--store", tmp_path / "store")
     exit_code, out, _ = fencepost(*arguments)
     assert exit_code == code
     assert words in out
     assert f"ended early: interrupted after {last} of 100 seeds" in out
     assert "interrupted: 0 of 100 seeds are in the log" in out
-    assert not sitting.ledger.exists()
+    assert not session.ledger.exists()
     exit_code, out, _ = fencepost(*arguments, "--json")
     data = json.loads(out)
     assert (exit_code, data["done"], data["interrupted"]["seeds"]) == (code, 0, last)
@@ -172,20 +172,20 @@ def test_what_was_seen_of_an_interrupted_stretch_is_told(sitting, monkeypatch, c
 
 
 @pytest.mark.parametrize(("seeds", "code"), [(2, 0), (4, 2), (8, 2)])
-def test_a_ledger_that_can_no_longer_be_written_costs_its_line_only(
-    sitting, monkeypatch, capsys, tmp_path, seeds, code
+def test_a_log_that_becomes_unwritable_loses_only_one_line(
+    session, monkeypatch, capsys, tmp_path, seeds, code
 ):
     def full(*_):
         raise StoreError("soak.jsonl: the soak log cannot be written: No space left on device")
 
     monkeypatch.setattr(soaks, "_append", full)
-    arguments = ("soak", "--seeds", seeds, "--jobs", 1, "--ledger", sitting.ledger, "--store", tmp_path / "store")
+    arguments = ("soak", "--seeds", seeds, "--jobs", 1, "--ledger", session.ledger, "--store", tmp_path / "store")
     exit_code, out, err = in_process(monkeypatch, capsys)(*arguments)
     assert exit_code == code
     assert re.search(r"2/2 seeds in 0:\d\d; kraft, 3 to 6 brokers, 30 s each", out)
     assert f"ended early: 0 of {seeds} seeds are in the log" in out
     assert err == "fencepost: soak.jsonl: the soak log cannot be written: No space left on device\n"
-    assert [batch.first for batch in soaks.read_ledger(sitting.ledger).batches] == []
+    assert [batch.first for batch in soaks.read_ledger(session.ledger).batches] == []
 
 
 @pytest.mark.skipif(shutil.which("git") is None, reason="needs git")

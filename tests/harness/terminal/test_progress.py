@@ -1,4 +1,4 @@
-"""Progress: how far work is, how fast, and how much time is left, as far as that can be known."""
+"""The progress line: the amount done, the rate, and the remaining time."""
 
 import contextlib
 import os
@@ -8,20 +8,20 @@ import sys
 import pytest
 
 from fencepost.harness.terminal import progress
-from fencepost.harness.terminal.progress import Done, Part, Progress, line
+from fencepost.harness.terminal.progress import Done, Phase, Progress, line
 
 
-@pytest.mark.parametrize(("part", "done", "elapsed_s", "words"), [
-    (Part("campaign", "runs", 60, None, 0), Done(0, "", 0), 3, "campaign   0 of 60 runs   0:03"),
-    (Part("campaign", "runs", 60, None, 0), Done(20, "invalid 1", 10), 15,
+@pytest.mark.parametrize(("phase", "done", "elapsed_s", "words"), [
+    (Phase("campaign", "runs", 60, None, 0), Done(0, "", 0), 3, "campaign   0 of 60 runs   0:03"),
+    (Phase("campaign", "runs", 60, None, 0), Done(20, "invalid 1", 10), 15,
      "campaign   20 of 60 runs   2.0/s   0:15 left   invalid 1"),
-    (Part("campaign", "runs", 60, None, 0), Done(1, "", 20), 20, "campaign   1 of 60 runs   3.0/min   19:40 left"),
-    (Part("searching", "configurations", None, 60, 0), Done(12_000, "", 10), 10,
+    (Phase("campaign", "runs", 60, None, 0), Done(1, "", 20), 20, "campaign   1 of 60 runs   3.0/min   19:40 left"),
+    (Phase("searching", "configurations", None, 60, 0), Done(12_000, "", 10), 10,
      "searching   12,000 configurations   1,200/s   at most 0:50 left"),
-    (Part("comparing", "", None, None, 0), Done(0, "", 0), 61, "comparing   1:01"),
+    (Phase("comparing", "", None, None, 0), Done(0, "", 0), 61, "comparing   1:01"),
 ])
-def test_what_is_told(part, done, elapsed_s, words):
-    assert line(part, done, elapsed_s) == words
+def test_the_progress_line(phase, done, elapsed_s, words):
+    assert line(phase, done, elapsed_s) == words
 
 
 def test_without_a_terminal_it_is_a_plain_line(capsys):
@@ -35,7 +35,7 @@ def test_without_a_terminal_it_is_a_plain_line(capsys):
     assert "\x1b" not in captured.err
 
 
-def test_what_is_quick_shows_nothing(capsys):
+def test_quick_work_shows_no_progress(capsys):
     with Progress() as watch:
         watch.begin("judging", "events", 3)
     assert capsys.readouterr() == ("", "")
