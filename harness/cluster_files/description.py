@@ -21,7 +21,7 @@ ASSUMED = "assumed"
 MOST_PARTITIONS = 10_000_000
 #: The number of zones to assume if a file enables rack awareness without naming the racks.
 ASSUMED_ZONES = 3
-#: How a node is reached. Images, charts and operators complete these when they start a node, and no answer depends on
+#: Listener settings. Images, charts and operators complete these when they start a node, and no answer depends on
 #: them, so they are replaced instead of checked.
 _OF_LISTENERS = frozenset((
     "listeners", "advertised.listeners", "listener.security.protocol.map", "inter.broker.listener.name",

@@ -85,8 +85,8 @@ def make_steady(shrinker: Shrinker) -> None:
 
 def drop_generated_settings(shrinker: Shrinker) -> None:
     """Remove the generated cluster settings that the failure does not need."""
-    drawn = [name for name, source in shrinker.spec.sources.items() if source == GENERATED]
-    for name in drawn:
+    generated = [name for name, source in shrinker.spec.sources.items() if source == GENERATED]
+    for name in generated:
         spec = shrinker.spec
         shrinker.accepts(
             properties={other: value for other, value in spec.properties.items() if other != name},
