@@ -7,7 +7,7 @@ import java.util.Properties;
 import org.apache.kafka.common.config.ConfigDef;
 
 /**
- * What a release of Kafka says of its own properties, read from its jars.
+ * Prints the definitions of a Kafka release's properties, from its jars.
  *
  * <p>Without arguments: every property as scope, name, type, default and valid values, with tabs between. With files: for
  * each, a line with "starts", or with the reason for which Kafka refuses it.

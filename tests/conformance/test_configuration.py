@@ -1,4 +1,4 @@
-"""Fencepost's reading of configuration files beside Kafka's own: its ConfigDef, and what it refuses to start with."""
+"""Fencepost and Kafka must agree on the definitions of properties, and on which files are refused."""
 
 from pathlib import Path
 
@@ -17,7 +17,7 @@ BASES = {
     "kraft": "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@a:9093\n"
              "controller.listener.names=CONTROLLER\nlisteners=plaintext://:9092,Controller://:9093\n"}
 _CONTROLLER = "process.roles=controller\nlisteners=CONTROLLER://0.0.0.0:9093"
-#: Each is added to a file that starts; Kafka and Fencepost must say the same of it.
+#: Each is appended to a valid file. Kafka and Fencepost must both accept the result, or both refuse it.
 LINES = (
     _CONTROLLER, f"{_CONTROLLER}\ninter.broker.listener.name=OTHER",
     f"{_CONTROLLER}\nsecurity.inter.broker.protocol=SASL_SSL\nsasl.enabled.mechanisms=PLAIN",
@@ -47,7 +47,7 @@ LINES = (
 
 
 def real(version: str, files: list[Path] | None = None) -> list:
-    """What Kafka says; skips where it cannot be had."""
+    """Return Kafka's definitions, or its verdicts on the files. Skips the test if Kafka is not available."""
     try:
         return definitions(version) if files is None else answers(version, files)
     except (InputError, RuntimeError) as error:
@@ -64,7 +64,7 @@ def test_no_name_is_unknown_and_no_default_differs(release):
         assert (known.kind, known.default, known.valid) == (kind, default, valid)
         if scope == "broker" and name in server_fields() and release in RELEASE_OF_MODE.values():
             ours = field_text(modelled_fields()[name], modelled_fields()[name].default)
-            # A version without its -IV is the last one; no default is what another property says.
+            # Kafka may spell a version with -IV0. An empty default means that another property decides.
             assert default in ("", ours, f"{ours}-IV0")
 
 
@@ -75,8 +75,8 @@ def test_the_same_files_are_refused(mode, tmp_path):
     for index, line in enumerate(LINES):
         files.append(tmp_path / f"{index}.properties")
         files[-1].write_text(f"{BASES[mode]}{line}\n")
-    said = real(RELEASES[RELEASE_OF_MODE[mode]], files)
-    for line, file, answer in zip(LINES, files, said, strict=True):
+    verdicts = real(RELEASES[RELEASE_OF_MODE[mode]], files)
+    for line, file, answer in zip(LINES, files, verdicts, strict=True):
         try:
             read_as(read_properties_file(file), mode, RELEASE_OF_MODE[mode])
             refusal = ""

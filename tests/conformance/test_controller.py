@@ -1,20 +1,20 @@
-"""The model's controller against Kafka's own: the same requests, the same answers, the same metadata records."""
+"""The model's controller and Kafka's must give the same answers and write the same metadata records."""
 
 from collections.abc import Iterator
 
 import pytest
 from hypothesis import given
 
-pytest.importorskip("kio", reason="kio is not installed, so nothing can be asked of a real Kafka")
+pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")
 
-from controller_difference import PATIENT, difference
+from comparisons.controller import PATIENT, difference
 from controller_node import ControllerWorld
-from drawing import PREPARATION, SEQUENCES
-from model_controller import ModelController
-from real_controller import RealController, real_controller
-from real_kafka import VERSIONS
-from sequences import LONG, drawn, jars_or_skip
-from steps import AddAcl, AlterPartition, Heartbeat, Register, Step
+from model_side.controller import ModelController
+from real_side.controller import RealController, real_controller
+from real_side.node import VERSIONS
+from sequences.controller import PREPARATION, SEQUENCES
+from sequences.settings import LONG, few_or_all, jars_or_skip
+from steps.controller import AddAcl, AlterPartition, Heartbeat, Register, Step
 
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.controller.acl_control import AclControl
@@ -28,7 +28,7 @@ def real(request: pytest.FixtureRequest) -> Iterator[RealController]:
 
 
 @pytest.mark.conformance
-@drawn(25)
+@few_or_all(25)
 @given(steps=SEQUENCES)
 def test_the_model_answers_as_kafka_does(real: RealController, steps: tuple[Step, ...]) -> None:
     found = difference(real, ModelController(ControllerWorld(PATIENT)), steps)
@@ -36,30 +36,29 @@ def test_the_model_answers_as_kafka_does(real: RealController, steps: tuple[Step
 
 
 class ForgetsItsEntries(AclControl):
-    """Every access control entry is taken for a new one."""
+    """A bug: every ACL is treated as new."""
 
     def exists(self, entry: tuple[str, ...]) -> bool:
-        """Never."""
         return False
 
 
 _ENTRY = ("User:a", "READ", "ALLOW", "topic", "orders")
-#: A guard that is missing, and a sequence that shows it.
-MISSING_GUARDS: dict[str, tuple[Step, ...]] = {
+#: A bug -> a sequence that exposes it.
+BUGS: dict[str, tuple[Step, ...]] = {
     "KIP-903": (AlterPartition(1, "orders", ((1, 0), (2, 0))), AlterPartition(1, "orders", ((1, 0), (2, 0), (3, -1)))),
     "KIP-841": (Heartbeat(3, want_fence=True), AlterPartition(1, "orders", ((1, 0), (2, 0), (3, 0)))),
     "KAFKA-14154": (AlterPartition(1, "orders", ((1, 0), (2, 0)), leader_epoch=1),),
     "KAFKA-16952": (Register(1, "a"),),
     "an entry is written once": (AddAcl(*_ENTRY), AddAcl(*_ENTRY)),
 }
-#: Those that no known bug removes.
+#: The patches of the bugs that are not in the catalogue.
 PATCHES: dict[str, tuple[type, ...]] = {"an entry is written once": (ForgetsItsEntries,)}
 
 
 @pytest.mark.conformance
-@pytest.mark.parametrize("bug", MISSING_GUARDS)
-def test_a_missing_guard_is_found(real: RealController, bug: str) -> None:
-    steps = MISSING_GUARDS[bug]
+@pytest.mark.parametrize("bug", BUGS)
+def test_a_bug_is_noticed(real: RealController, bug: str) -> None:
+    steps = BUGS[bug]
     assert difference(real, ModelController(ControllerWorld(PATIENT)), steps) is None
     worlds = ControllerWorld(PATIENT), ControllerWorld(PATIENT, PATCHES.get(bug) or all_bugs()[bug].patches)
     answers = [[model.ask(step) for step in (*PREPARATION, *steps)] for model in map(ModelController, worlds)]

@@ -1,20 +1,20 @@
-"""The model's controller, with what 3.9 does otherwise, against Kafka 3.9's."""
+"""The model's controller, with the patches for 3.9, compared with that of Kafka 3.9."""
 
 from collections.abc import Iterator
 
 import pytest
 from hypothesis import given
 
-pytest.importorskip("kio", reason="kio is not installed, so nothing can be asked of a real Kafka")
+pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")
 
-from controller_difference import PATIENT, difference
+from comparisons.controller import PATIENT, difference
 from controller_node import ControllerWorld
-from drawing import SEQUENCES
-from model_controller import ModelController
-from real_controller import RealController, real_controller
-from release_39 import PATCHES, VERSION
-from sequences import drawn, jars_or_skip
-from steps import Heartbeat, Register, Step
+from model_side.controller import ModelController
+from model_side.release_39 import PATCHES, VERSION
+from real_side.controller import RealController, real_controller
+from sequences.controller import SEQUENCES
+from sequences.settings import few_or_all, jars_or_skip
+from steps.controller import Heartbeat, Register, Step
 
 
 @pytest.fixture(scope="module")
@@ -29,14 +29,14 @@ def model(patches: tuple[type, ...]) -> ModelController:
 
 
 @pytest.mark.conformance
-@drawn(15)
+@few_or_all(15)
 @given(steps=SEQUENCES)
 def test_the_model_answers_as_kafka_does(real: RealController, steps: tuple[Step, ...]) -> None:
     found = difference(real, model(PATCHES), steps)
     assert found is None, found
 
 
-#: What 4.0 does otherwise, and a sequence that shows it.
+#: A behaviour that 4.0 has changed -> a sequence that shows it.
 CHANGES: dict[str, tuple[Step, ...]] = {
     "a fenced broker may be replaced": (Heartbeat(3, want_fence=True), Register(3, "b")),
 }
@@ -44,6 +44,6 @@ CHANGES: dict[str, tuple[Step, ...]] = {
 
 @pytest.mark.conformance
 @pytest.mark.parametrize("change", CHANGES)
-def test_the_two_releases_can_be_told_apart(real: RealController, change: str) -> None:
+def test_the_two_releases_differ(real: RealController, change: str) -> None:
     assert difference(real, model(PATCHES), CHANGES[change]) is None
     assert difference(real, model(()), CHANGES[change]) is not None

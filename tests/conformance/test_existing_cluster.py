@@ -1,4 +1,4 @@
-"""`fencepost real kafka --bootstrap-server` against one real node: logins, rights, codecs, signals, and what stays."""
+"""`fencepost real kafka --bootstrap-server` on one real node: logins, rights, codecs, signals and cleanup."""
 
 import gc
 import json
@@ -24,8 +24,8 @@ from kafka.admin import (
     ResourcePatternFilter,
     ResourceType,
 )
-from secured_node import KEY_PASSWORD, MODULE, PASSWORD, VERSION, SecuredNode, secured_node
-from sequences import jars_or_skip
+from real_side.secured_node import KEY_PASSWORD, MODULE, PASSWORD, VERSION, SecuredNode, secured_node
+from sequences.settings import jars_or_skip
 
 from fencepost.harness.real.kafka.clients.admin import AdminOperations
 from fencepost.harness.real.kafka.connection.bootstrap import LoginRefused, connect
@@ -38,13 +38,13 @@ from fencepost.model.configuration.properties_file import parse_properties
 
 pytestmark = pytest.mark.conformance
 
-#: Longer than anything takes on a machine that is busy with something else.
+#: Long enough for a busy machine.
 _PATIENCE_S = 400
 _FOREIGN = "payroll-of-others"
 _TOPIC_RIGHTS = ("CREATE", "WRITE", "READ", "DESCRIBE_CONFIGS", "DELETE")
-#: user -> the rights on topics and on groups. Those of `prefixed` are the least that the manual names.
+#: User -> rights on topics and on groups. `prefixed` has the minimum that the manual names.
 _RIGHTS = {
-    "prefixed": (_TOPIC_RIGHTS, ("READ", "DELETE")), "keeper": (_TOPIC_RIGHTS[:-1], ("READ",)),
+    "prefixed": (_TOPIC_RIGHTS, ("READ", "DELETE")), "nodelete": (_TOPIC_RIGHTS[:-1], ("READ",)),
     "groupless": (("ALL",), ())}
 
 
@@ -98,7 +98,7 @@ def _run(folder: Path, kafka: SecuredNode, user: str, code: int, *arguments: str
 
 
 def _names(admin: KafkaAdminClient) -> list[str]:
-    """The topics, groups and ACLs of runs."""
+    """Return the names of the topics, groups and ACLs that runs have left."""
     acls, _ = admin.describe_acls(ACLFilter(
         None, None, ACLOperation.ANY, ACLPermissionType.ANY,
         ResourcePatternFilter(ResourceType.ANY, None, ACLResourcePatternType.LITERAL)))
@@ -116,15 +116,15 @@ def _until(condition: Callable[[], Any], process: subprocess.Popen[str]) -> None
 
 
 @pytest.mark.parametrize(("user", "codec"), [("admin", "lz4"), ("prefixed", "snappy")])
-def test_a_node_that_runs_already_is_valid_and_as_it_was(
+def test_an_existing_node_is_valid_and_left_unchanged(
     kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path, user: str, codec: str
 ) -> None:
     (tmp_path / "producer.properties").write_text(f"compression.type={codec}\n")
-    told, _ = _run(tmp_path, kafka, user, 0, "--producer-properties", "producer.properties")
-    assert (told["mode"], told["left_behind"], _names(admin)) == ("kraft", [], [])
-    assert {"produce ok", "commit-offsets ok", "final-read ok"} < set(told["coverage"]["operations"])
-    assert ("create-acl ok" in told["coverage"]["operations"]) == (user == "admin")
-    stored = "".join(file.read_text() for file in (tmp_path / told["run_directory"]).iterdir() if file.is_file())
+    report, _ = _run(tmp_path, kafka, user, 0, "--producer-properties", "producer.properties")
+    assert (report["mode"], report["left_behind"], _names(admin)) == ("kraft", [], [])
+    assert {"produce ok", "commit-offsets ok", "final-read ok"} < set(report["coverage"]["operations"])
+    assert ("create-acl ok" in report["coverage"]["operations"]) == (user == "admin")
+    stored = "".join(file.read_text() for file in (tmp_path / report["run_directory"]).iterdir() if file.is_file())
     assert PASSWORD not in stored
     assert _FOREIGN not in stored
 
@@ -140,11 +140,11 @@ def test_nothing_stays_after_an_interruption(
         try:
             _until((tmp_path / "paused-1").exists, process)
             process.send_signal(how)
-            told, err = _ended(process, 2)
+            report, err = _ended(process, 2)
         finally:
             os.kill(kafka.pid, signal.SIGCONT)
-    assert "create-topic ok" in told["coverage"]["operations"]
-    assert (told["verdict"], err.splitlines()[-1]) == ("unknown", "fencepost: interrupted")
+    assert "create-topic ok" in report["coverage"]["operations"]
+    assert (report["verdict"], err.splitlines()[-1]) == ("unknown", "fencepost: interrupted")
     assert (_names(admin), (tmp_path / "paused-1").exists()) == ([], False)
 
 
@@ -158,21 +158,21 @@ def test_a_log_that_loses_its_head_is_not_valid(kafka: SecuredNode, admin: Kafka
 
     with _started(tmp_path, kafka, "admin", "--duration", "15s") as process:
         _until(truncated, process)
-        told, _ = _ended(process, 2)
-    assert "missing below the log start offset" in " ".join(told["evidence"]["gaps"])
+        report, _ = _ended(process, 2)
+    assert "missing below the log start offset" in " ".join(report["evidence"]["gaps"])
 
 
 def test_a_missing_right_is_named(kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path) -> None:
     assert "lacks the right Create on topics" in _run(tmp_path, kafka, "nobody", 254)[1]
-    told, _ = _run(tmp_path, kafka, "groupless", 2)
-    assert "GROUP_AUTHORIZATION_FAILED: the user lacks the right Read on the group" in str(told["evidence"]["gaps"])
+    report, _ = _run(tmp_path, kafka, "groupless", 2)
+    assert "GROUP_AUTHORIZATION_FAILED: the user lacks the right Read on the group" in str(report["evidence"]["gaps"])
     assert _names(admin) == []
 
 
 def test_the_verdict_stands_where_the_user_may_not_delete(
     kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path
 ) -> None:
-    _, err = _run(tmp_path, kafka, "keeper", 0)
+    _, err = _run(tmp_path, kafka, "nodelete", 0)
     left = _names(admin)
     admin.delete_topics([topic for topic in admin.list_topics() if topic in left])
     admin.delete_groups([group["group_id"] for group in admin.list_groups()])
@@ -217,7 +217,7 @@ def test_javas_stores_are_read_and_the_version_of_tls_is_obeyed(
 
 
 @pytest.mark.usefixtures("admin")
-def test_a_setting_can_be_deleted_again_and_an_error_of_describing_is_an_error(kafka: SecuredNode) -> None:
+def test_a_setting_can_be_deleted_again_and_a_failed_describe_raises(kafka: SecuredNode) -> None:
     with closing(AdminOperations(_connector(kafka.plain))) as administering:
         for value in ("2", None):
             administering.run({"f": "alter-config", "key": _FOREIGN, "name": "min.insync.replicas", "value": value})

@@ -12,7 +12,7 @@ from command_line import spec_of
 from kafka import KafkaAdminClient
 from kafka.net.connection import KafkaConnection
 from kafka.protocol.metadata import MetadataRequest
-from real_kafka import free_ports, java, node
+from real_side.node import free_ports, java, node
 
 from fencepost.harness.real.kafka.connection.connector import send
 from fencepost.histories.errors import InputError

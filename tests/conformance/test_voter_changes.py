@@ -1,17 +1,19 @@
-"""Changes of a quorum's voters, on two real controllers and in the model: the same answers, leaders, voters and control
-records; and how Kafka's quorum of two locks itself out."""
+"""Changes of a quorum's voters must give the same answers, leaders, voters and control records on both sides.
+
+This also shows how Kafka's quorum of two locks itself out.
+"""
 
 from typing import Any
 
 import pytest
 
-pytest.importorskip("kio", reason="kio is not installed, so nothing can be asked of a real Kafka")
+pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")
 
-from real_kafka import VERSIONS
-from real_voters import RealVoters
-from scenarios.processes import Processes
-from sequences import jars_or_skip
-from voter_steps import FETCH_TIMEOUT_S, FIRST, SECOND, STORY, Change, Standing
+from real_side.node import VERSIONS
+from real_side.processes import Processes
+from real_side.voters import RealVoters
+from sequences.settings import jars_or_skip
+from steps.voters import CHANGES, FETCH_TIMEOUT_S, FIRST, SECOND, Change, VotersStatus
 
 from fencepost.harness.simulation.timing import physics
 from fencepost.histories.recorder import Recorder
@@ -24,12 +26,12 @@ from fencepost.model.protocol.controller import AdminRequest
 from fencepost.model.protocol.raft import CONTROL_RECORDS
 
 _PATIENCE_S = 120.0
-#: A leader without followers gives up after 1.5 times as long, and who hears of none wants an election before.
+#: Longer than any timeout: a leader without followers resigns after 1.5 fetch timeouts.
 _LONG_S = FETCH_TIMEOUT_S * 2.5
 
 
 class Asker(Node):
-    """Asks one question at a time."""
+    """Sends one request at a time."""
 
     def on_start(self) -> None:
         self.answers: list[Any] = []
@@ -39,7 +41,7 @@ class Asker(Node):
 
 
 class ModelVoters:
-    """The same two controllers; there is a broker, too, of whom nobody hears."""
+    """The model's two controllers. There is also a broker, which plays no part."""
 
     def __init__(self, *bugs: str) -> None:
         config = effective_config("kafka-defaults", {
@@ -76,9 +78,9 @@ class ModelVoters:
             self.let_time_pass()
         return asker.answers[0].error or "ok"
 
-    def standing(self) -> Standing | None:
+    def status(self) -> VotersStatus | None:
         leaders = self._cluster.roles()["raft-leader"]
-        return Standing(leaders[0], tuple(sorted(self._cluster.voters()))) if leaders else None
+        return VotersStatus(leaders[0], tuple(sorted(self._cluster.voters()))) if leaders else None
 
     def control_records(self, leader: int) -> list[str]:
         raft = self._cluster.nodes[leader].raft
@@ -91,54 +93,56 @@ class ModelVoters:
 Voters = ModelVoters | RealVoters
 
 
-def until(quorum: Voters, standing: Standing) -> None:
-    """Until the quorum stands so."""
+def until(quorum: Voters, status: VotersStatus) -> None:
+    """Wait until the quorum has that status."""
     deadline_s = quorum.now_s() + _PATIENCE_S
-    while quorum.standing() != standing:
-        assert quorum.now_s() < deadline_s, f"{quorum.standing()} instead of {standing}"
+    while quorum.status() != status:
+        assert quorum.now_s() < deadline_s, f"{quorum.status()} instead of {status}"
         quorum.let_time_pass()
 
 
-def lasts(quorum: Voters, standing: Standing | None) -> bool:
-    """Whether the quorum stands so for much longer than any time-out of its."""
+def lasts(quorum: Voters, status: VotersStatus | None) -> bool:
+    """Return whether the quorum keeps that status for longer than any of its timeouts."""
     end_s = quorum.now_s() + _LONG_S
     while quorum.now_s() < end_s:
-        if quorum.standing() != standing:
+        if quorum.status() != status:
             return False
         quorum.let_time_pass()
     return True
 
 
-def come_and_go(quorum: Voters) -> list[object]:
-    """What comes of each step. Kafka asks for patience where a new voter has not caught up: then it is asked again."""
+def apply_changes(quorum: Voters) -> list[object]:
+    """Run `CHANGES` and return the outcomes. An addition that times out is retried, because the voter may still lag."""
     lines: list[object] = []
-    until(quorum, Standing(FIRST, (FIRST,)))
-    for change, standing in STORY:
+    until(quorum, VotersStatus(FIRST, (FIRST,)))
+    for change, status in CHANGES:
         error = quorum.ask(change)
         while error == "REQUEST_TIMED_OUT" and change.node in (FIRST, SECOND):
             quorum.let_time_pass()
             error = quorum.ask(change)
-        until(quorum, standing)
+        until(quorum, status)
         lines.append((change, error))
     return [*lines, quorum.control_records(SECOND)]
 
 
 def remove_leader(quorum: Voters) -> list[object]:
-    """The leader of two voters is removed while the other is down, which comes back after that request: the answer, and
-    whether the leader goes on without followers, and as no voter."""
+    """Remove the leader of two voters while the other is down, then start the other.
+
+    Return the error, whether the leader stays without followers, and whether it stays although it is not a voter.
+    """
     quorum.ask(Change(SECOND, True, FIRST))
-    until(quorum, Standing(SECOND, (FIRST, SECOND)))
+    until(quorum, VotersStatus(SECOND, (FIRST, SECOND)))
     quorum.kill(FIRST)
     error = quorum.ask(Change(SECOND, False, SECOND))
-    alone = lasts(quorum, Standing(SECOND, (FIRST,)))
+    alone = lasts(quorum, VotersStatus(SECOND, (FIRST,)))
     quorum.start_both()
-    return [error, alone, lasts(quorum, Standing(SECOND, (FIRST,)))]
+    return [error, alone, lasts(quorum, VotersStatus(SECOND, (FIRST,)))]
 
 
 def lock_out(quorum: Voters) -> bool:
-    """The same, but the leader is started anew before the other one has heard of it: whether nobody leads any more."""
+    """Remove the leader and restart it before the other voter learns of it. Return whether no leader is elected."""
     quorum.kill(SECOND)
-    until(quorum, Standing(FIRST, (FIRST,)))
+    until(quorum, VotersStatus(FIRST, (FIRST,)))
     quorum.start_both()
     while quorum.ask(Change(FIRST, True, SECOND)) != "DUPLICATE_VOTER":
         quorum.let_time_pass()
@@ -149,7 +153,7 @@ def lock_out(quorum: Voters) -> bool:
     return lasts(quorum, None)
 
 
-#: What Kafka does, and the clean model does not.
+#: The flaws that Kafka has and the clean model does not.
 FLAWS = ("ONLY-VOTER-AWAY", "REMOVED-LEADER-STAYS", "REMOVED-LEADER-NEEDED")
 
 
@@ -158,16 +162,16 @@ FLAWS = ("ONLY-VOTER-AWAY", "REMOVED-LEADER-STAYS", "REMOVED-LEADER-NEEDED")
 def test_voters_come_and_go_alike(version: str) -> None:
     jars_or_skip(version)
     model = ModelVoters(*FLAWS)
-    expected = come_and_go(model), remove_leader(model), lock_out(model)
+    expected = apply_changes(model), remove_leader(model), lock_out(model)
     assert expected[1:] == (["REQUEST_TIMED_OUT", True, True], True)
     with Processes() as processes:
         real = RealVoters(version, processes)
-        assert (come_and_go(real), remove_leader(real), lock_out(real)) == expected
+        assert (apply_changes(real), remove_leader(real), lock_out(real)) == expected
 
 
 def test_the_clean_model_has_none_of_these_flaws() -> None:
     model = ModelVoters()
-    come_and_go(model)
+    apply_changes(model)
     assert remove_leader(model)[1:] == [False, False]
-    until(model, Standing(FIRST, (FIRST,)))
+    until(model, VotersStatus(FIRST, (FIRST,)))
     assert not lock_out(model)

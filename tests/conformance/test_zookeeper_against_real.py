@@ -1,8 +1,8 @@
-"""The model of ZooKeeper beside real ZooKeeper: the same operations get the same answers, error for error.
+"""The model of ZooKeeper and real ZooKeeper must give the same answers to the same operations.
 
-Two sessions work below one root. Versions, the order and the count of transactions, the owners of ephemerals, sequence
-numbers, what watches tell and in which order must be alike. Every operation comes after a sync, so that both are asked
-about the same state. `make conformance` draws more.
+Two sessions work below one root. Versions, transaction counts and order, owners of ephemerals, sequence numbers and
+watch events must match. Every operation follows a sync, so that both sides see the same state. `make conformance` draws
+more examples.
 """
 
 import os
@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from hypothesis import HealthCheck, Phase, example, given, settings
 from hypothesis import strategies as st
-from real_zookeeper import RealEnsemble, why_not
+from real_side.zookeeper import real_ensemble, why_not
 
 from fencepost.model.protocol.zookeeper import (
     ALL,
@@ -29,7 +29,7 @@ from fencepost.model.protocol.zookeeper import (
 _reason = why_not()
 pytestmark = pytest.mark.skipif(_reason is not None, reason=_reason or "")
 
-#: Below the root; `/s` may be closed to others, and `exists` of 3.8.0 would not mind.
+#: Paths below the root without ACLs. `exists` is tested only on these, because 3.8.0 ignores ACLs for it.
 OPEN_PATHS = ("/a", "/b", "/a/a", "/a/b", "/b/x")
 PATHS = (*OPEN_PATHS, "/s", "/s/x")
 ACLS = (
@@ -69,7 +69,7 @@ steps = st.tuples(st.sampled_from([0, 1]), st.one_of(
 
 
 def call(twin: Any, root: str, index: int, step: Any) -> Any:
-    """Do a step with one of the twins."""
+    """Run a step on one of the twins."""
     if isinstance(step, CreateOp):
         return twin.do(
             index, "create", root + step.path, step.data, ephemeral=step.ephemeral, sequential=step.sequential,
@@ -91,7 +91,7 @@ def call(twin: Any, root: str, index: int, step: Any) -> Any:
 
 
 def normal(outcome: Any, root: str) -> Any:
-    """An outcome with paths below the root, and without what only one of the two gives."""
+    """Return the outcome with paths relative to the root."""
     if isinstance(outcome, str):
         return outcome.removeprefix(root)
     if isinstance(outcome, tuple):
@@ -101,10 +101,10 @@ def normal(outcome: Any, root: str) -> Any:
 
 @pytest.fixture(scope="module")
 def real():
-    from zookeeper_twins import RealTwin
+    from comparisons.zookeeper_twins import RealTwin
 
-    with RealEnsemble(3) as ensemble:
-        twin = RealTwin(ensemble.hosts)
+    with real_ensemble(3) as hosts:
+        twin = RealTwin(hosts)
         try:
             yield twin
         finally:
@@ -116,7 +116,7 @@ def roots():
     return (f"/t{number}" for number in range(1_000_000))
 
 
-#: Something to work on: each is created at the start, or not.
+#: Initial znodes. Each example creates a random subset.
 BEGINNINGS = (
     (0, CreateOp("/a", "")), (1, CreateOp("/b", "", ephemeral=True)), (0, CreateOp("/a/a", "")),
     (0, CreateOp("/s", "", acl=CREATOR_ALL_ACL)), (1, CreateOp("/a/b", "", ephemeral=True)),
@@ -126,8 +126,8 @@ scripts = st.builds(
     st.tuples(*[st.sampled_from([True, True, False])] * len(BEGINNINGS)), st.lists(steps, min_size=8, max_size=30))
 
 
-#: What must always be tried: deleted and created again between a watch and its event; ephemerals whose session ends;
-#: a failed multi; access control lists.
+#: Examples that always run: a znode that is deleted and created again under a watch; ephemerals whose session ends; a
+#: failed multi; ACLs.
 ALWAYS = (
     [(0, CreateOp("/a", "x")), (1, ("get_data", "/a", True)), (1, ("get_children", "/a", True)), (0, DeleteOp("/a")),
      (0, CreateOp("/a", "y")), (1, ("get_data", "/a", False))],
@@ -155,7 +155,7 @@ ALWAYS = (
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow, HealthCheck.data_too_large])
 @given(scripts)
 def test_the_model_answers_as_zookeeper_does(real, roots, script):
-    from zookeeper_twins import ModelTwin
+    from comparisons.zookeeper_twins import ModelTwin
 
     root = next(roots)
     model = ModelTwin(root)
@@ -164,13 +164,13 @@ def test_the_model_answers_as_zookeeper_does(real, roots, script):
         expected = normal(call(real, root, index, step), root)
         found = normal(call(model, root, index, step), root)
         if not isinstance(step, CreateOp | DeleteOp | SetDataOp) and step and not isinstance(step[0], str):
-            # A multi of kazoo creates without asking for the stat.
+            # In a multi, kazoo's create returns no stat.
             found = tuple((error, path, None if path else stat) for error, path, stat in found)
         assert found == expected, f"step {number}: {step} of session {index}"
         expected_events = real.events()
-        found_events = [[(kind, path.removeprefix(root)) for kind, path in told] for told in model.events()]
-        if step == ("end",):  # the ephemerals of a session go in no given order
-            expected_events, found_events = [[sorted(told) for told in each] for each in (
+        found_events = [[(kind, path.removeprefix(root)) for kind, path in seen] for seen in model.events()]
+        if step == ("end",):  # a session's ephemerals are deleted in any order
+            expected_events, found_events = [[sorted(seen) for seen in each] for each in (
                 expected_events, found_events)]
         assert found_events == expected_events, f"events of step {number}: {step} of session {index}"
     assert model.ensemble.violations() == []

@@ -1,26 +1,26 @@
-"""A broker that leads is paused. Its session runs out, the controller fences it, and the other replica leads alone. A
-client that does not know writes to the paused one. When it wakes up, it cannot have the record replicated: in the end
-it learns that it does not lead, and the record is gone. Its next heartbeat, still of the same incarnation, brings it
-back; it catches up and returns to the ISR, but nobody gives it back its leadership.
+"""A partition leader is paused until it is fenced, and the other replica leads alone.
+
+A client writes to the paused broker. After resuming, it cannot replicate the record, and the write fails. Its next
+heartbeat unfences the same incarnation. It returns to the ISR, but not to the leadership.
 """
 
-from scenarios.kraft_stage import SESSION_S, KRaftStage
+from testbeds.kraft import SESSION_S, KRaftTestbed
 
 
-def play(stage: KRaftStage) -> None:
-    stage.create_topic("fenced", 1, 2)
-    stage.tell(f"the leader writes: {stage.answered(stage.produce(1, 'fenced', 'a'))}")
+def run(bed: KRaftTestbed) -> None:
+    bed.create_topic("fenced", 1, 2)
+    bed.note(f"the leader writes: {bed.answered(bed.produce(1, 'fenced', 'a'))}")
 
-    stage.pause(1)
-    stage.timed("the other replica leads alone", lambda: stage.view(2, "fenced-0")[::2] == (2, (2,)), SESSION_S)
-    stage.tell(f"the other one writes: {stage.answered(stage.produce(2, 'fenced', 'b'))}")
-    stage.tell(f"it tells of brokers {stage.metadata(2).brokers}")
+    bed.pause(1)
+    bed.timed("the other replica leads alone", lambda: bed.view(2, "fenced-0")[::2] == (2, (2,)), SESSION_S)
+    bed.note(f"the other one writes: {bed.answered(bed.produce(2, 'fenced', 'b'))}")
+    bed.note(f"it reports brokers {bed.metadata(2).brokers}")
 
-    late = stage.produce(1, "fenced", "lost")
-    stage.resume(1)
-    stage.tell(f"the paused one answers: {stage.answered(late)}")
-    stage.until("it is back in the ISR", lambda: stage.view(2, "fenced-0").isr == (1, 2))
-    stage.await_brokers()
-    stage.until("both tell the same", lambda: stage.view(1, "fenced-0") == stage.view(2, "fenced-0"))
-    stage.until("the log holds what was acknowledged", lambda: stage.values(2, "fenced") == ("a", "b"))
-    stage.tell_log()
+    late = bed.produce(1, "fenced", "lost")
+    bed.resume(1)
+    bed.note(f"the paused one answers: {bed.answered(late)}")
+    bed.until("it is back in the ISR", lambda: bed.view(2, "fenced-0").isr == (1, 2))
+    bed.await_brokers()
+    bed.until("both brokers agree", lambda: bed.view(1, "fenced-0") == bed.view(2, "fenced-0"))
+    bed.until("the log holds what was acknowledged", lambda: bed.values(2, "fenced") == ("a", "b"))
+    bed.note_log()

@@ -1,26 +1,26 @@
-"""One of three nodes that are controller and broker in one is asked to end: the active controller, which leads a
-partition besides. First it moves the partition's leadership away, for it is the controller that its own broker asks;
-then it resigns, and another one is elected without anybody waiting for a time-out. The node comes back as another
-incarnation, follows, and returns to the ISR.
+"""Of three combined nodes, the active controller shuts down gracefully. It also leads a partition.
+
+It first moves the partition's leadership, then resigns. Another controller is elected before any timeout. The node
+returns as a new incarnation and rejoins the ISR.
 """
 
-from scenarios.kraft_stage import FETCH_TIMEOUT_S, KRaftStage
+from testbeds.kraft import FETCH_TIMEOUT_S, KRaftTestbed
 
 
-def play(stage: KRaftStage) -> None:
-    leaving = stage.leader_of_quorum()
-    second, third = (node for node in stage.brokers if node != leaving)
-    stage.cast({leaving: "A", second: "B", third: "C"})
-    stage.create_topic("left", leaving, second, third)
-    stage.tell(f"the leader writes: {stage.answered(stage.produce(leaving, 'left', 'a'))}")
+def run(bed: KRaftTestbed) -> None:
+    leaving = bed.leader_of_quorum()
+    second, third = (node for node in bed.brokers if node != leaving)
+    bed.set_labels({leaving: "A", second: "B", third: "C"})
+    bed.create_topic("left", leaving, second, third)
+    bed.note(f"the leader writes: {bed.answered(bed.produce(leaving, 'left', 'a'))}")
 
-    stage.shut_down(leaving)
-    stage.until("another controller is active", lambda: stage.active_controller() is not None)
-    stage.tell(f"nobody has waited for a time-out: {stage.since_act_s() < FETCH_TIMEOUT_S * 3 / 4}")
-    stage.until("the next replica leads", lambda: stage.view(second, "left-0").leader == second)
-    stage.tell(f"it writes: {stage.answered(stage.produce(second, 'left', 'b'))}")
+    bed.shut_down(leaving)
+    bed.until("another controller is active", lambda: bed.active_controller() is not None)
+    bed.note(f"no timeout has fired: {bed.since_act_s() < FETCH_TIMEOUT_S * 3 / 4}")
+    bed.until("the next replica leads", lambda: bed.view(second, "left-0").leader == second)
+    bed.note(f"it writes: {bed.answered(bed.produce(second, 'left', 'b'))}")
 
-    stage.start(leaving)
-    stage.until("the node is back in the ISR", lambda: stage.recorded("left-0").isr == stage.brokers)
-    stage.await_brokers()
-    stage.until("the log holds everything", lambda: stage.values(second, "left") == ("a", "b"))
+    bed.start(leaving)
+    bed.until("the node is back in the ISR", lambda: bed.recorded("left-0").isr == bed.brokers)
+    bed.await_brokers()
+    bed.until("the log holds everything", lambda: bed.values(second, "left") == ("a", "b"))

@@ -1,35 +1,35 @@
-"""A generation of a group is written down only when its leader has assigned the partitions. A member joins again, and
-is told the next generation; before it assigns anything, the coordinator is paused, and the other broker takes the group
-over. There the generation has not been: it is refused, the one before it counts, and the next join gives its number
-once more.
+"""A group's generation is written to the log only at SyncGroup, so its number can recur after a failover.
+
+A member rejoins and gets the next generation. Before it syncs, the coordinator is paused. The new coordinator refuses
+that generation, accepts the previous one, and hands out the same number again at the next join.
 """
 
-from scenarios.groups import Heartbeat, Join, Sync
-from scenarios.kraft_stage import SESSION_S, KRaftStage
+from testbeds.groups import Heartbeat, Join, Sync
+from testbeds.kraft import SESSION_S, KRaftTestbed
 
 OFFSETS = "__consumer_offsets-0"
 
 
-def play(stage: KRaftStage) -> None:
-    stage.group = "renumbered"
-    stage.provide_offsets_topic()
-    old = stage.view(1, OFFSETS).leader
-    (new,) = (broker for broker in stage.brokers if broker != old)
-    stage.until("a broker coordinates", lambda: stage.coordinates(old))
-    first = stage.answered(stage.ask_group(old, Join("", ("consumed",))))
-    stage.tell(f"a consumer joins: {first.error}, in generation {first.generation}")
-    stage.tell(f"it assigns: {stage.group_error(old, Sync(first.member, first.generation))}")
-    second = stage.answered(stage.ask_group(old, Join(first.member, ("consumed", "more"))))
-    stage.tell(f"it joins again: {second.error}, in generation {second.generation}")
+def run(bed: KRaftTestbed) -> None:
+    bed.group = "renumbered"
+    bed.provide_offsets_topic()
+    old = bed.view(1, OFFSETS).leader
+    (new,) = (broker for broker in bed.brokers if broker != old)
+    bed.until("a broker coordinates", lambda: bed.coordinates(old))
+    first = bed.answered(bed.ask_group(old, Join("", ("consumed",))))
+    bed.note(f"a consumer joins: {first.error}, in generation {first.generation}")
+    bed.note(f"it assigns: {bed.group_error(old, Sync(first.member, first.generation))}")
+    second = bed.answered(bed.ask_group(old, Join(first.member, ("consumed", "more"))))
+    bed.note(f"it joins again: {second.error}, in generation {second.generation}")
 
-    stage.pause(old)
-    stage.timed("the other broker coordinates", lambda: stage.coordinates(new), SESSION_S)
+    bed.pause(old)
+    bed.timed("the other broker coordinates", lambda: bed.coordinates(new), SESSION_S)
     for generation in (second.generation, first.generation):
-        stage.tell(f"generation {generation} there: {stage.group_error(new, Heartbeat(first.member, generation))}")
-    third = stage.answered(stage.ask_group(new, Join(first.member, ("consumed", "most"))))
-    stage.tell(f"it joins once more: {third.error}, in generation {third.generation}")
-    stage.tell(f"it assigns: {stage.group_error(new, Sync(first.member, third.generation))}")
+        bed.note(f"generation {generation} there: {bed.group_error(new, Heartbeat(first.member, generation))}")
+    third = bed.answered(bed.ask_group(new, Join(first.member, ("consumed", "most"))))
+    bed.note(f"it joins once more: {third.error}, in generation {third.generation}")
+    bed.note(f"it assigns: {bed.group_error(new, Sync(first.member, third.generation))}")
 
-    stage.resume(old)
-    stage.until("the first broker is back in the ISR", lambda: stage.view(new, OFFSETS).isr == stage.brokers)
-    stage.await_brokers()
+    bed.resume(old)
+    bed.until("the first broker is back in the ISR", lambda: bed.view(new, OFFSETS).isr == bed.brokers)
+    bed.await_brokers()

@@ -1,17 +1,17 @@
-"""Each story of KRaft mode comes out alike on a real cluster and on the model's.
+"""Each scenario of KRaft mode must give the same transcript on a real cluster and on the model.
 
-`make test` plays some on 4.0, which the model follows; `make conformance` all of them on every version.
+`pytest -m conformance` runs some of them; `make conformance` runs all, on every version.
 """
 
 from collections.abc import Callable
 
 import pytest
 
-pytest.importorskip("kio", reason="kio is not installed, so nothing can be asked of a real Kafka")
+pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")
 
-import release_39
-from real_kafka import VERSIONS
-from releases import patches_of
+from model_side import release_39
+from model_side.releases import patches_of
+from real_side.node import VERSIONS
 from scenarios import (
     broker_fenced,
     combined_node_killed,
@@ -22,11 +22,11 @@ from scenarios import (
     last_isr_member,
     registration_late,
 )
-from scenarios.kraft_stage import KRaftStage
-from scenarios.model_stage import ModelKRaftStage
-from scenarios.real_nodes import kraft_nodes
-from scenarios.real_stage import RealKRaftStage
-from sequences import LONG, jars_or_skip
+from sequences.settings import LONG, jars_or_skip
+from testbeds.kraft import KRaftTestbed
+from testbeds.kraft_nodes import kraft_nodes
+from testbeds.model_kraft import ModelKRaftTestbed
+from testbeds.real_kraft import RealKRaftTestbed
 
 from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from fencepost.model.bugs.catalogue import all_bugs
@@ -38,25 +38,25 @@ COMBINED = Shape(controllers=3, brokers=3, combined=True)
 TRIO = {"min.insync.replicas": "2", "offsets.topic.replication.factor": "3"}
 EVERY_VERSION = (*VERSIONS, release_39.VERSION)
 
-Story = Callable[[KRaftStage], None]
-FEW: tuple[Story, ...] = (controller_paused.play, coordinator_moved.play)
-ALL: tuple[Story, ...] = (
-    *FEW, generation_recurs.play, broker_fenced.play, last_isr_member.play, registration_late.play)
+Scenario = Callable[[KRaftTestbed], None]
+FEW: tuple[Scenario, ...] = (controller_paused.run, coordinator_moved.run)
+ALL: tuple[Scenario, ...] = (
+    *FEW, generation_recurs.run, broker_fenced.run, last_isr_member.run, registration_late.run)
 
 #: 3.9 has no PreVote (KIP-996).
 WITHOUT_PREVOTE = {"fencepost.raft.prevote": "false"}
 
 
-def model(version: str, shape: Shape, properties: dict[str, str]) -> KRaftStage:
-    """The model's cluster as that version has it."""
+def model(version: str, shape: Shape, properties: dict[str, str]) -> KRaftTestbed:
+    """Return the model's testbed, patched to behave like that version."""
     older = WITHOUT_PREVOTE if version == release_39.VERSION else {}
-    return ModelKRaftStage(shape, {**properties, **older}, patches_of(version))
+    return ModelKRaftTestbed(shape, {**properties, **older}, patches_of(version))
 
 
-def told(story: Story, stage: KRaftStage) -> list[str]:
-    """What is told of a story on that stage."""
-    story(stage)
-    return stage.told
+def transcript_of(scenario: Scenario, bed: KRaftTestbed) -> list[str]:
+    """Run the scenario and return its transcript."""
+    scenario(bed)
+    return bed.transcript
 
 
 @pytest.mark.conformance
@@ -64,8 +64,9 @@ def told(story: Story, stage: KRaftStage) -> list[str]:
 def test_controllers_and_brokers_act_alike(version: str) -> None:
     schemas = MetadataSchemas(jars_or_skip(version))
     with kraft_nodes(version, ISOLATED, PAIR) as nodes:
-        for story in ALL if LONG else FEW:
-            assert told(story, RealKRaftStage(nodes, schemas)) == told(story, model(version, ISOLATED, PAIR))
+        for scenario in ALL if LONG else FEW:
+            real = transcript_of(scenario, RealKRaftTestbed(nodes, schemas))
+            assert real == transcript_of(scenario, model(version, ISOLATED, PAIR))
 
 
 @pytest.mark.conformance
@@ -73,20 +74,21 @@ def test_controllers_and_brokers_act_alike(version: str) -> None:
 def test_combined_nodes_act_alike(version: str) -> None:
     schemas = MetadataSchemas(jars_or_skip(version))
     with kraft_nodes(version, COMBINED, TRIO) as nodes:
-        for story in (combined_node_killed.play, combined_node_shut_down.play):
-            assert told(story, RealKRaftStage(nodes, schemas)) == told(story, model(version, COMBINED, TRIO))
+        for scenario in (combined_node_killed.run, combined_node_shut_down.run):
+            real = transcript_of(scenario, RealKRaftTestbed(nodes, schemas))
+            assert real == transcript_of(scenario, model(version, COMBINED, TRIO))
 
 
-#: A guard that is missing, and a story that shows it.
-MISSING_GUARDS: dict[str, Story] = {
-    "KAFKA-20634": coordinator_moved.play,
-    "OFFSET-COMMIT-FENCING-GENERATION": coordinator_moved.play,
-    "LATE-REGISTRATION": registration_late.play,
+#: A known bug -> a scenario that exposes it.
+BUGS: dict[str, Scenario] = {
+    "KAFKA-20634": coordinator_moved.run,
+    "OFFSET-COMMIT-FENCING-GENERATION": coordinator_moved.run,
+    "LATE-REGISTRATION": registration_late.run,
 }
 
 
-@pytest.mark.parametrize("bug", MISSING_GUARDS)
-def test_a_missing_guard_is_told(bug: str) -> None:
-    story = MISSING_GUARDS[bug]
-    broken = ModelKRaftStage(ISOLATED, PAIR, all_bugs()[bug].patches)
-    assert told(story, broken) != told(story, ModelKRaftStage(ISOLATED, PAIR))
+@pytest.mark.parametrize("bug", BUGS)
+def test_a_bug_changes_the_transcript(bug: str) -> None:
+    scenario = BUGS[bug]
+    broken = ModelKRaftTestbed(ISOLATED, PAIR, all_bugs()[bug].patches)
+    assert transcript_of(scenario, broken) != transcript_of(scenario, ModelKRaftTestbed(ISOLATED, PAIR))

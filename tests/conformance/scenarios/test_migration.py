@@ -1,40 +1,40 @@
-"""The move from ZooKeeper to KRaft comes out alike on real nodes of 3.9 and on the model's.
+"""The migration from ZooKeeper to KRaft must give the same transcript on real nodes of 3.9 and on the model.
 
-`make conformance` plays it on real nodes, which takes minutes; `make test` on the model alone, with and without bugs.
+`make conformance` runs it on real nodes, which takes minutes. `make test` runs only the model, with and without bugs.
 """
 
 
 import pytest
 
-pytest.importorskip("kio", reason="kio is not installed, so nothing can be asked of a real Kafka")
-pytest.importorskip("kazoo", reason="kazoo is not installed, so nothing can be asked of a real ZooKeeper")
+pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")
+pytest.importorskip("kazoo", reason="kazoo is not installed, so real ZooKeeper cannot be tested")
 
-from release_39 import VERSION
+from model_side.release_39 import VERSION
 from scenarios import migration
-from scenarios.migration_nodes import migration_nodes
-from scenarios.migration_stage import MigrationStage
-from scenarios.model_migration_stage import ModelMigrationStage
-from scenarios.real_migration_stage import RealMigrationStage
-from sequences import jars_or_skip
+from sequences.settings import jars_or_skip
+from testbeds.migration import MigrationTestbed
+from testbeds.migration_nodes import migration_nodes
+from testbeds.model_migration import ModelMigrationTestbed
+from testbeds.real_migration import RealMigrationTestbed
 
 from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from fencepost.model.bugs.catalogue import all_bugs
 
 
-def told(stage: MigrationStage) -> list[str]:
-    """What is told of the migration on that stage."""
-    migration.play(stage)
-    return stage.told
+def transcript_of(bed: MigrationTestbed) -> list[str]:
+    """Run the migration and return its transcript."""
+    migration.run(bed)
+    return bed.transcript
 
 
 @pytest.mark.conformance
 def test_the_migration_goes_alike() -> None:
     schemas = MetadataSchemas(jars_or_skip(VERSION))
     with migration_nodes() as nodes:
-        real = told(RealMigrationStage(nodes, schemas))
-        assert real == told(ModelMigrationStage(all_bugs()["MIG-QUOTA-REMOVAL"].patches))
+        real = transcript_of(RealMigrationTestbed(nodes, schemas))
+        assert real == transcript_of(ModelMigrationTestbed(all_bugs()["MIG-QUOTA-REMOVAL"].patches))
 
 
 @pytest.mark.parametrize("bug", ["KAFKA-15552", "MIG-QUOTA-REMOVAL"])
-def test_a_missing_guard_is_told(bug: str) -> None:
-    assert told(ModelMigrationStage(all_bugs()[bug].patches)) != told(ModelMigrationStage())
+def test_a_bug_changes_the_transcript(bug: str) -> None:
+    assert transcript_of(ModelMigrationTestbed(all_bugs()[bug].patches)) != transcript_of(ModelMigrationTestbed())

@@ -1,24 +1,24 @@
-"""In ZooKeeper mode a broker dies and its successor starts at once, while ZooKeeper still takes the dead one's session
-for alive: the registration is not the successor's to take, and its process ends. When the session has run out, another
-successor registers.
+"""In ZooKeeper mode, a broker is killed and restarted while its old session is still alive.
+
+The new process cannot register, and exits. After the session has expired, the next process registers.
 """
 
-from scenarios.zk_stage import ZkStage
+from testbeds.zk import ZkTestbed
 
 
-def play(stage: ZkStage) -> None:
-    stage.await_brokers()
-    controller = stage.await_controller()
-    (other,) = stage.others(controller)
-    stage.cast({controller: "A", other: "B"})
-    stage.create_topic("bounced", other, controller)
-    release = stage.outlive(other)
-    stage.kill(other)
-    stage.start(other)
-    stage.until("its successor ends by itself", lambda: not stage.runs(other))
+def run(bed: ZkTestbed) -> None:
+    bed.await_brokers()
+    controller = bed.await_controller()
+    (other,) = bed.others(controller)
+    bed.set_labels({controller: "A", other: "B"})
+    bed.create_topic("bounced", other, controller)
+    release = bed.keep_session_alive(other)
+    bed.kill(other)
+    bed.start(other)
+    bed.until("its successor ends by itself", lambda: not bed.runs(other))
     release()
-    stage.until("A leads alone", lambda: stage.recorded("bounced-0")[::2] == (controller, (controller,)))
-    stage.start(other)
-    stage.until("B is back in the ISR", lambda: stage.recorded("bounced-0").isr == stage.brokers)
-    stage.await_brokers()
-    stage.tell_log()
+    bed.until("A leads alone", lambda: bed.recorded("bounced-0")[::2] == (controller, (controller,)))
+    bed.start(other)
+    bed.until("B is back in the ISR", lambda: bed.recorded("bounced-0").isr == bed.brokers)
+    bed.await_brokers()
+    bed.note_log()

@@ -1,32 +1,33 @@
-"""In ZooKeeper mode a broker that leads, but does not control, is paused. When its session has run out, the controller
-elects the other replica, and the leader epoch rises once. The paused one wakes up, registers anew in a new session, is
-told that it follows, and returns to the ISR by the new leader's word. What it was asked to write meanwhile is refused.
+"""In ZooKeeper mode, a partition leader that is not the controller is paused until its session expires.
+
+The controller elects the other replica, and the leader epoch rises once. After resuming, the broker registers in a new
+session, follows, and rejoins the ISR. A write that it got during the pause is refused.
 """
 
-from scenarios.zk_stage import SESSION_S, ZkStage
+from testbeds.zk import SESSION_S, ZkTestbed
 
 
-def play(stage: ZkStage) -> None:
-    stage.await_brokers()
-    controller = stage.await_controller()
-    (other,) = stage.others(controller)
-    stage.cast({controller: "A", other: "B"})
-    stage.create_topic("expired", other, controller)
-    stage.tell(f"the leader writes: {stage.answered(stage.produce(other, 'expired', 'a'))}")
+def run(bed: ZkTestbed) -> None:
+    bed.await_brokers()
+    controller = bed.await_controller()
+    (other,) = bed.others(controller)
+    bed.set_labels({controller: "A", other: "B"})
+    bed.create_topic("expired", other, controller)
+    bed.note(f"the leader writes: {bed.answered(bed.produce(other, 'expired', 'a'))}")
 
-    stage.pause(other)
-    stage.timed(
-        "the controller leads alone", lambda: stage.recorded("expired-0")[::2] == (controller, (controller,)),
+    bed.pause(other)
+    bed.timed(
+        "the controller leads alone", lambda: bed.recorded("expired-0")[::2] == (controller, (controller,)),
         SESSION_S)
-    stage.until("it knows", lambda: stage.view(controller, "expired-0").leader == controller)
-    stage.tell(f"it writes: {stage.answered(stage.produce(controller, 'expired', 'b'))}")
-    stage.tell(f"it tells of {len(stage.metadata(controller).brokers)} brokers")
+    bed.until("it knows", lambda: bed.view(controller, "expired-0").leader == controller)
+    bed.note(f"it writes: {bed.answered(bed.produce(controller, 'expired', 'b'))}")
+    bed.note(f"it reports {len(bed.metadata(controller).brokers)} brokers")
 
-    late = stage.produce(other, "expired", "lost")
-    stage.resume(other)
-    stage.tell(f"the paused one answers: {stage.answered(late)}")
-    stage.until("it is back in the ISR", lambda: stage.recorded("expired-0").isr == stage.brokers)
-    stage.await_brokers()
-    stage.until("both tell the same", lambda: stage.view(1, "expired-0") == stage.view(2, "expired-0"))
-    stage.until("the log holds what was acknowledged", lambda: stage.values(controller, "expired") == ("a", "b"))
-    stage.tell_log()
+    late = bed.produce(other, "expired", "lost")
+    bed.resume(other)
+    bed.note(f"the paused one answers: {bed.answered(late)}")
+    bed.until("it is back in the ISR", lambda: bed.recorded("expired-0").isr == bed.brokers)
+    bed.await_brokers()
+    bed.until("both brokers agree", lambda: bed.view(1, "expired-0") == bed.view(2, "expired-0"))
+    bed.until("the log holds what was acknowledged", lambda: bed.values(controller, "expired") == ("a", "b"))
+    bed.note_log()

@@ -1,18 +1,19 @@
-"""An operator deletes /controller, while the session of whoever holds it lives on. Both brokers race for it, and one of
-them - perhaps the same - claims the next controller epoch. Nobody was away: no partition changes, and the new one does
-what it is asked.
+"""An operator deletes /controller while its owner's session is alive.
+
+Both brokers race for it, and one of them claims the next controller epoch. No partition changes, and the new controller
+serves requests.
 """
 
-from scenarios.zk_stage import ZkStage
+from testbeds.zk import ZkTestbed
 
 
-def play(stage: ZkStage) -> None:
-    stage.create_topic("untouched", 1, 2)
-    before = stage.controller_epoch()
-    stage.delete_controller()
-    stage.until("the controller epoch rises", lambda: stage.controller_epoch() > before)
-    stage.tell(f"the new controller creates a topic: {stage.ordered('more', 2, 1)}")
-    stage.until("every broker knows it", lambda: all(
-        stage.view(broker, "more-0")[::2] == (2, (1, 2)) for broker in stage.brokers))
-    stage.tell(f"the old topic is as it was: {stage.view(1, 'untouched-0')[:2]}")
-    stage.tell(f"the epoch has risen by {stage.controller_epoch() - before}")
+def run(bed: ZkTestbed) -> None:
+    bed.create_topic("untouched", 1, 2)
+    before = bed.controller_epoch()
+    bed.delete_controller()
+    bed.until("the controller epoch rises", lambda: bed.controller_epoch() > before)
+    bed.note(f"the new controller creates a topic: {bed.create_at_controller('more', 2, 1)}")
+    bed.until("every broker knows it", lambda: all(
+        bed.view(broker, "more-0")[::2] == (2, (1, 2)) for broker in bed.brokers))
+    bed.note(f"the old topic is as it was: {bed.view(1, 'untouched-0')[:2]}")
+    bed.note(f"the epoch has risen by {bed.controller_epoch() - before}")

@@ -1,31 +1,31 @@
-"""In ZooKeeper mode the controller is paused; it leads a partition besides. Its session runs out, and with it go
-/controller and its registration; the other broker claims the next controller epoch. As it begins, it first takes the
-dead broker's replica out of the ISR, which leaves the partition without a leader, and then elects one: the leader epoch
-rises twice. The paused one wakes up, finds its session gone, registers anew and does as it is told: what it was asked
-to write meanwhile is refused and lost.
+"""In ZooKeeper mode, the controller is paused until its session expires. It also leads a partition.
+
+The other broker claims the next controller epoch. It first removes the dead replica from the ISR, which leaves no
+leader, and then elects one. So the leader epoch rises twice. After resuming, the old controller registers again and
+follows. A write that it got during the pause is refused.
 """
 
-from scenarios.zk_stage import SESSION_S, ZkStage
+from testbeds.zk import SESSION_S, ZkTestbed
 
 
-def play(stage: ZkStage) -> None:
-    stage.await_brokers()
-    old = stage.await_controller()
-    (other,) = stage.others(old)
-    stage.cast({old: "A", other: "B"})
-    stage.create_topic("paused", old, other)
-    stage.tell(f"the leader writes: {stage.answered(stage.produce(old, 'paused', 'a'))}")
+def run(bed: ZkTestbed) -> None:
+    bed.await_brokers()
+    old = bed.await_controller()
+    (other,) = bed.others(old)
+    bed.set_labels({old: "A", other: "B"})
+    bed.create_topic("paused", old, other)
+    bed.note(f"the leader writes: {bed.answered(bed.produce(old, 'paused', 'a'))}")
 
-    stage.pause(old)
-    stage.timed("the other one controls", lambda: stage.controller() == other, SESSION_S)
-    stage.until("it leads alone", lambda: stage.view(other, "paused-0")[::2] == (other, (other,)))
-    stage.tell(f"it writes: {stage.answered(stage.produce(other, 'paused', 'b'))}")
+    bed.pause(old)
+    bed.timed("the other one controls", lambda: bed.controller() == other, SESSION_S)
+    bed.until("it leads alone", lambda: bed.view(other, "paused-0")[::2] == (other, (other,)))
+    bed.note(f"it writes: {bed.answered(bed.produce(other, 'paused', 'b'))}")
 
-    late = stage.produce(old, "paused", "lost")
-    stage.resume(old)
-    stage.tell(f"the paused one answers: {stage.answered(late)}")
-    stage.until("it is back in the ISR", lambda: stage.recorded("paused-0").isr == stage.brokers)
-    stage.await_brokers()
-    stage.until("both tell the same", lambda: stage.view(old, "paused-0") == stage.view(other, "paused-0"))
-    stage.until("the log holds what was acknowledged", lambda: stage.values(other, "paused") == ("a", "b"))
-    stage.tell_log()
+    late = bed.produce(old, "paused", "lost")
+    bed.resume(old)
+    bed.note(f"the paused one answers: {bed.answered(late)}")
+    bed.until("it is back in the ISR", lambda: bed.recorded("paused-0").isr == bed.brokers)
+    bed.await_brokers()
+    bed.until("both brokers agree", lambda: bed.view(old, "paused-0") == bed.view(other, "paused-0"))
+    bed.until("the log holds what was acknowledged", lambda: bed.values(other, "paused") == ("a", "b"))
+    bed.note_log()

@@ -1,18 +1,19 @@
-"""In ZooKeeper mode somebody speaks with the voice of a controller that was replaced, to an incarnation of a broker
-that is gone, or in the name of a broker that is not there. Each such request is refused for its epochs, and one that
-says nothing of the broker's incarnation, or names a later one, passes. What passes stops a replica that nobody hosts.
+"""In ZooKeeper mode, requests come from a deposed controller, for an old broker epoch, or from an unknown broker.
+
+Each is refused. A request without a broker epoch, or with a later one, is accepted; it stops a replica that does not
+exist.
 """
 
-from scenarios.zk_stage import ZkStage
+from testbeds.zk import ZkTestbed
 
 UNKNOWN_BROKER, ANY_INCARNATION = 9, -1
 
 
-def play(stage: ZkStage) -> None:
-    stage.create_topic("spoken", 1, 2)
-    controller = stage.await_controller()
-    (other,) = stage.others(controller)
-    epoch, incarnation = stage.controller_epoch(), stage.broker_epoch(other)
+def run(bed: ZkTestbed) -> None:
+    bed.create_topic("spoken", 1, 2)
+    controller = bed.await_controller()
+    (other,) = bed.others(controller)
+    epoch, incarnation = bed.controller_epoch(), bed.broker_epoch(other)
     for what, controller_epoch, broker_epoch, delete in (
         ("of an older controller", epoch - 1, incarnation, False),
         ("for an older incarnation", epoch, incarnation - 1, False),
@@ -22,12 +23,12 @@ def play(stage: ZkStage) -> None:
         ("of an older controller for any incarnation", epoch - 1, ANY_INCARNATION, False),
         ("that deletes", epoch, incarnation, True),
     ):
-        answer = stage.stop_replica(other, controller, controller_epoch, broker_epoch, "unheard", delete)
-        stage.tell(f"a StopReplica {what}: {answer}")
+        answer = bed.stop_replica(other, controller, controller_epoch, broker_epoch, "unheard", delete)
+        bed.note(f"a StopReplica {what}: {answer}")
     for what, receiver, broker, broker_epoch in (
-        ("to who does not control", other, other, incarnation),
+        ("to a broker that is not the controller", other, other, incarnation),
         ("of an older incarnation", controller, other, incarnation - 1),
         ("of an unknown broker", controller, UNKNOWN_BROKER, incarnation),
     ):
-        stage.tell(f"a ControlledShutdown {what}: {stage.controlled_shutdown(receiver, broker, broker_epoch)}")
-    stage.tell(f"the topic is as it was: {[stage.view(broker, 'spoken-0') for broker in stage.brokers]}")
+        bed.note(f"a ControlledShutdown {what}: {bed.controlled_shutdown(receiver, broker, broker_epoch)}")
+    bed.note(f"the topic is as it was: {[bed.view(broker, 'spoken-0') for broker in bed.brokers]}")

@@ -1,0 +1,1 @@
+"""Helpers that run the same requests on both sides."""

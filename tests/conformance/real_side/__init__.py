@@ -1,0 +1,1 @@
+"""Starts real servers, and runs steps on them."""

@@ -1,0 +1,1 @@
+"""Hypothesis strategies for sequences of steps."""

@@ -1,0 +1,39 @@
+"""How many sequences are drawn, and on which releases.
+
+FENCEPOST_CONFORMANCE=500 asks for that many. Without it a few are drawn, the same ones every time.
+"""
+
+import os
+from pathlib import Path
+
+import pytest
+from hypothesis import HealthCheck, settings
+from model_side.release_39 import VERSION as OLDEST
+from real_side.node import VERSIONS
+
+from fencepost.harness.real.java.distributions import kafka_artifacts
+from fencepost.histories.errors import InputError
+
+_WANTED = os.environ.get("FENCEPOST_CONFORMANCE")
+#: Whether this is `make conformance`.
+LONG = _WANTED is not None
+
+
+def few_or_all(few: int) -> settings:
+    """Draw `few` sequences with `pytest -m conformance`, and as many as are asked for in `make conformance`."""
+    return settings(
+        max_examples=int(_WANTED or few), derandomize=not LONG, deadline=None, database=None, print_blob=False,
+        suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow])
+
+
+def jars_or_skip(version: str) -> Path:
+    """Return the folder with that version's jars. Skips the test if they cannot be fetched."""
+    try:
+        return kafka_artifacts(version)
+    except InputError as error:
+        pytest.skip(str(error))
+
+
+def newest_and_oldest() -> tuple[str, ...]:
+    """Return the versions for slow tests: all in `make conformance`, otherwise the newest and the oldest."""
+    return (*VERSIONS, OLDEST) if LONG else (VERSIONS[-1], OLDEST)

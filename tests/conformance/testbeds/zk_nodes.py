@@ -1,0 +1,79 @@
+"""A pair of real brokers in ZooKeeper mode, and a real ZooKeeper of the version that comes with them."""
+
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+
+from real_side.node import free_ports, java, write_properties
+from real_side.processes import Processes
+from real_side.zk_proxy import ZkProxy
+
+from testbeds.kraft_nodes import HEAP_MB, SMALL
+from testbeds.zk import ENSEMBLE, MODELLED
+
+VERSION = "3.9.1"
+BROKERS = (1, 2)
+_ZOOKEEPER = "zookeeper"
+
+
+class ZkNodes:
+    """The brokers and their ZooKeeper.
+
+    broker_ports: by broker. zookeeper_port, zookeeper_data: the server's port and folder.
+    proxies: by broker, the proxy between it and ZooKeeper.
+    """
+
+    def __init__(self, processes: Processes, stack: ExitStack) -> None:
+        self._processes = processes
+        self.zookeeper_port, *ports = free_ports(1 + len(BROKERS))
+        self.broker_ports = dict(zip(BROKERS, ports, strict=True))
+        self.proxies = {broker: stack.enter_context(ZkProxy(self.zookeeper_port)) for broker in BROKERS}
+        self.zookeeper_data = processes.folder / "zookeeper.data"
+
+    def start_all(self) -> None:
+        """Start ZooKeeper, then the brokers one after the other, so that the first is the controller."""
+        self.start_zookeeper()
+        for broker, port in self.broker_ports.items():
+            self.act("start", broker)
+            self._processes.await_listener(str(broker), port)
+
+    def start_zookeeper(self) -> None:
+        """Start it, and wait until it listens."""
+        settings = self._processes.folder / "zoo.cfg"
+        write_properties(settings, {
+            **ENSEMBLE, "dataDir": str(self.zookeeper_data), "clientPort": str(self.zookeeper_port),
+            "clientPortAddress": "127.0.0.1", "admin.enableServer": "false", "maxClientCnxns": "0"})
+        self._processes.start(_ZOOKEEPER, java(
+            VERSION, "org.apache.zookeeper.server.quorum.QuorumPeerMain", str(settings), heap_mb=HEAP_MB))
+        self._processes.await_listener(_ZOOKEEPER, self.zookeeper_port)
+
+    def act(self, act: str, broker: int) -> None:
+        """pause, resume, kill, terminate or start a broker."""
+        if act == "start":
+            self.start_process(broker)
+            return
+        getattr(self._processes, act)(str(broker))
+        if act == "terminate":
+            self._processes.await_end(str(broker))
+
+    def start_process(self, broker: int) -> None:
+        """Write the broker's settings, and start it."""
+        settings = self._processes.folder / f"{broker}.properties"
+        listener = f"PLAINTEXT://127.0.0.1:{self.broker_ports[broker]}"
+        write_properties(settings, {
+            **SMALL, **MODELLED, "broker.id": str(broker), "listeners": listener, "advertised.listeners": listener,
+            "log.dirs": str(self._processes.folder / f"{broker}.data"),
+            "zookeeper.connect": f"127.0.0.1:{self.proxies[broker].port}"})
+        self._processes.start(str(broker), java(VERSION, "kafka.Kafka", str(settings), heap_mb=HEAP_MB))
+
+    def answers(self, broker: int) -> bool:
+        """Return whether the broker's process is alive and not paused."""
+        return str(broker) not in self._processes.paused and self._processes.runs(str(broker))
+
+
+@contextmanager
+def zk_nodes() -> Iterator[ZkNodes]:
+    """Start ZooKeeper and the brokers; they end with the block."""
+    with ExitStack() as stack:
+        nodes = ZkNodes(stack.enter_context(Processes()), stack)
+        nodes.start_all()
+        yield nodes
