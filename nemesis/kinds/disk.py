@@ -205,7 +205,7 @@ class WipedDisk(StopKind):
 
     name = "wiped-disk"
     milder = "power-loss"
-    description = "{nodes} lost its disk and was down"
+    description = "{nodes} got an empty disk and was down"
     plane = "disk"
 
     def skip_reason(self, injection: Injection) -> str | None:

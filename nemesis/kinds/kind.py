@@ -5,17 +5,18 @@ To add a kind:
 1. Write a subclass of `Kind` with the decorator `@kind` in one of the modules of this package. A new module must be
    imported in `__init__`. Set `name` and `description`, and implement `inject` and `undo`. `ProcessKind` and `LinkKind`
    already do most of this; `failures.FullQueue` is a short example.
-2. Give the class a docstring. It goes into the reference, except for its last paragraph. That begins with "Stands for:
-   " and names the real event; `fencepost faults` prints it.
+2. Give the class a docstring, which goes into the reference. Its last paragraph must begin with "Stands for:" and name
+   the real event; `fencepost faults` prints that.
 3. Add a row to `TRAITS` in `histories/fault_traits.py`. Checkers, reports and real clusters read it.
-4. Run `make docs`.
+4. Test it in `tests/nemesis/kinds`. A network, process or clock kind needs a row in `LASTING` of `test_repeated.py`.
+5. Run `make docs`.
 
 That is all if the methods of `Cluster` and the existing fields are enough. Otherwise:
 
 - A new field needs an entry in `core.fields.FIELDS` and an attribute of `core.faults.Fault`. If the field is required,
   return it from `random_fields`.
 - A new action needs a method in `core.cluster.Cluster` and in `model.cluster.simulated_cluster`. Also implement it in
-  `harness.real.cluster`, or give the kind the trait SIMULATION_ONLY.
+  `harness.real.run.cluster`, or give the kind the trait SIMULATION_ONLY. The tests' `FakeCluster` may need it too.
 
 A new kind joins the default schedules, which changes the faults of existing seeds. `only_if_named = True` avoids that.
 """

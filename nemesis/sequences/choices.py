@@ -2,10 +2,12 @@
 
 from typing import Any
 
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.nemesis.core.failpoints import OFTEN, PARTITION_POINTS, POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Trigger
 from fencepost.nemesis.core.targets import RandomSource
+from fencepost.nemesis.kinds import KINDS
 
 _ZK_QUORUM_ROLES = (("active-controller", 5), ("zookeeper-leader", 3), ("zookeeper", 3), ("standby-controller", 2))
 _QUORUM_ROLES = (("active-controller", 5), ("standby-controller", 3), ("controller", 1))
@@ -44,7 +46,8 @@ class Choices:
 
     def _duration_us(self, kind: str) -> int:
         timing = self._timing
-        if kind in ("kill", "power-loss", "shutdown") and self._rng.chance(1, 3):
+        stops = KINDS[kind].plane == "process" and has_trait(kind, Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS)
+        if stops and self._rng.chance(1, 3):
             # A supervisor restarts the process before any timeout expires.
             return self._rng.between(500, timing.fetch_timeout_us // 4)
         scale_us = self._rng.weighted((

@@ -101,7 +101,7 @@ def test_every_kind_beyond_the_core_is_tried_here() -> None:
     tried = {fault["kind"] for fault, _ in LASTING} | {"reset", "clock-jump"}
     beyond = {name for name, kind in KINDS.items() if kind.plane in ("network", "process", "clock")
               and kind.modes == ("kraft", "zk")} - {*CORE_KINDS, *CORE_ZOOKEEPER_KINDS}
-    assert beyond <= tried
+    assert beyond <= tried, f"add a fault of {sorted(beyond - tried)} to LASTING"
 
 
 def test_a_flapping_link_is_cut_and_restored_each_period() -> None:

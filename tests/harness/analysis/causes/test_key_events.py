@@ -109,7 +109,7 @@ def disk_line(f, value, **fields):
     ("io-error", {}, "every write to the disk of broker 2 failed from 5.000 s to 6.000 s"),
     ("log-directory-gone", {}, "the log directory of broker 2 was gone from 5.000 s to 6.000 s"),
     ("torn-tail", {}, "broker 2 lost power in the middle of a write and was down from 5.000 s to 6.000 s"),
-    ("wiped-disk", {}, "broker 2 lost its disk and was down from 5.000 s to 6.000 s"),
+    ("wiped-disk", {}, "broker 2 got an empty disk and was down from 5.000 s to 6.000 s"),
     ("corrupted-record", {"log": "orders-0/x"},
      "a bit was flipped in a record of orders-0/x on the disk of broker 2 from 5.000 s to 6.000 s"),
 ])
