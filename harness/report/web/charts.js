@@ -3,7 +3,7 @@
 
 class RateRow {
   constructor(operations, events) {
-    this.label = "operations per second";
+    this.label = "operation rate";
     this.height = 56;
     this.done = operations
       .filter(each => each[2] !== null)

@@ -55,7 +55,7 @@ class PartitionRow {
       context.lineTo(x, y + STRIPE - 1);
       context.lineTo(x - 7, y + STRIPE / 2 - 1);
       context.fill();
-      written(view, `cut ${before} to ${end}`, x, 90, y + 5);
+      written(view, `truncated ${before} to ${end}`, x, 90, y + 5);
     }
     context.restore();
   }
