@@ -86,7 +86,7 @@ class PartitionLane:
         for node in list(self._held):
             self.set_role(end_us, node, None)
         return {"key": self.key, "replicas": list(self.replicas), "roles": sorted(self.roles), "isr": self.isr,
-                "watermarks": _thinned(self.watermarks, end_us), "cuts": self.truncations}
+                "watermarks": _thinned(self.watermarks, end_us), "truncations": self.truncations}
 
 
 def _thinned(steps: list[list[int]], end_us: int) -> list[list[int]]:

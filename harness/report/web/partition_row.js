@@ -45,7 +45,7 @@ class PartitionRow {
     }
     this.drawWatermark(view, top + this.places.size * STRIPE);
     drawOutages(view, this.lane.outages, top + this.places.size * STRIPE + 13, 4);
-    for (const [time, node, end, before] of this.lane.cuts) {
+    for (const [time, node, end] of this.lane.truncations) {
       if (time < view.from || time > view.to) continue;
       const x = view.x(time),
         y = top + this.offset(node);
@@ -55,7 +55,7 @@ class PartitionRow {
       context.lineTo(x, y + STRIPE - 1);
       context.lineTo(x - 7, y + STRIPE / 2 - 1);
       context.fill();
-      written(view, `truncated ${before} to ${end}`, x, 90, y + 5);
+      written(view, `truncated to ${end}`, x + 8, 120, y + 5);
     }
     context.restore();
   }
