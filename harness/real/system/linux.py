@@ -8,7 +8,6 @@ import os
 
 NEW_MOUNTS, NEW_PROCESSES, NEW_USERS, NEW_NETWORK = 0x20000, 0x20000000, 0x10000000, 0x40000000
 REMOUNT, RECURSIVE, PRIVATE = 0x20, 0x4000, 0x40000
-_DETACH = 2
 _SET_PARENT_DEATH_SIGNAL = 1
 
 
@@ -32,11 +31,6 @@ def mount(kind: str | None, folder: str, flags: int = 0, options: str = "") -> N
     """Mount a file system of that kind, or change an existing mount."""
     source = None if kind is None else kind.encode()
     _call("mount", source, os.fsencode(folder), source, flags, options.encode() or None)
-
-
-def unmount(folder: str) -> None:
-    """Detach a mount at once, even if it is in use."""
-    _call("umount2", os.fsencode(folder), _DETACH)
 
 
 def die_with_parent(signal: int) -> None:
