@@ -1,8 +1,9 @@
-"""Linearizability: is there an order of the operations, within their intervals, that one object could have produced?
+"""Checks whether a history is linearizable, as defined by Herlihy and Wing (TOPLAS 1990).
 
-Herlihy and Wing's definition (TOPLAS 1990). An operation is an interval from its call to its return; a crashed one
-never returned and may have taken effect at any time after its call, or never. Intervals are closed: one that returns at
-t and one that is called at t overlap.
+A history is linearizable if its operations have an order that respects real time and that the model allows. An
+operation is an interval from its call to its return. A crashed (indeterminate) operation never returned: it may take
+effect at any time after its call, or never. Intervals are closed, so an operation that returns at t overlaps one that
+is called at t.
 
     >>> from fencepost.checkers.linearizability import Operation, linearizable, models
     >>> history = [Operation(0, 10, "write", 1), Operation(20, 30, "read", None, 2)]

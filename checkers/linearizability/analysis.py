@@ -1,19 +1,21 @@
-"""What was found about a history: the verdict, and for each bad or undecided part why, as data and in words."""
+"""The result of a linearizability check: the verdict and its reasons, as data and as text."""
 
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 from typing import Any
 
-from fencepost.checkers.linearizability.counterexample import Counterexample, counted, plain_value, where
+from fencepost.checkers.linearizability.counterexample import Counterexample, count_operations, part_prefix, plain_value
 from fencepost.histories.escaping import printable
 
 
 @dataclass(frozen=True, slots=True)
 class Undecided:
-    """A part that the budget did not suffice for.
+    """A part (usually one key) that could not be decided within the budget.
 
-    part: its name. operations: how many it has. placed: how many returns some configuration survives.
-    explored: configurations looked at. reason: which limit ended it, such as "the time limit of 60 s".
+    part: the part's name. operations: the number of its operations.
+    placed: the largest number of returns that a search got past.
+    explored: the number of configurations explored.
+    reason: the limit that ended the search, such as "the time limit of 60 s".
     """
 
     part: Hashable
@@ -25,13 +27,13 @@ class Undecided:
 
 @dataclass(slots=True)
 class AnalysisDetails:
-    """What stands behind a verdict.
+    """The details behind a verdict.
 
-    deaths: for each part that is not linearizable, (part, where it stops being so).
-    undecided: the parts that the budget did not suffice for, with how far the search got.
-    explored: configurations looked at.
+    deaths: (part, counterexample) for each part that is not linearizable.
+    undecided: the parts that could not be decided within the budget.
+    explored: the number of configurations explored.
     engine: `compiled`, `pure`, or `near-linear: <name>`; several are joined by " + ".
-    untested: why no answer could have contradicted the model; empty if one could.
+    untested: why no result could have contradicted the model; empty if one could.
     """
 
     deaths: list[tuple[Hashable, Counterexample]]
@@ -42,11 +44,13 @@ class AnalysisDetails:
 
 
 class Analysis:
-    """What was found.
+    """The result of `linearizable`.
 
-    verdict: `valid`, `invalid`, or `unknown` when the budget ran out or nothing was tested. operations: how many.
-    See `AnalysisDetails`. One refused part is enough for a verdict: what else is wrong, and why, is then
-    looked for when somebody asks, within the same budget.
+    verdict: `valid`, `invalid`, or `unknown` if the budget ran out or the history tests nothing.
+    operations: the number of operations.
+
+    The other attributes come from `AnalysisDetails`. One invalid part decides the verdict. The other parts and the
+    counterexamples may then be computed only on first access, within the same budget.
     """
 
     __slots__ = ("_found", "operations", "verdict")
@@ -62,7 +66,7 @@ class Analysis:
 
     @property
     def counterexamples(self) -> list[tuple[Hashable, Counterexample]]:
-        """See `AnalysisDetails`."""
+        """(part, counterexample) for each part that is not linearizable."""
         return self._findings.deaths
 
     #: The earlier name of `counterexamples`.
@@ -70,38 +74,34 @@ class Analysis:
 
     @property
     def undecided(self) -> list[Undecided]:
-        """See `AnalysisDetails`."""
         return self._findings.undecided
 
     @property
     def explored(self) -> int:
-        """See `AnalysisDetails`."""
         return self._findings.explored
 
     @property
     def engine(self) -> str:
-        """See `AnalysisDetails`."""
         return self._findings.engine
 
     def words(self) -> str:
-        """The verdict's reason: a line for each part that is bad or undecided, or what was proved."""
+        """Return the reason for the verdict: one line for each invalid or undecided part, or what was proved."""
         lines = [counterexample.words(part) for part, counterexample in self.counterexamples]
         for undecided in self.undecided:
             lines.append(
-                f"{where(undecided.part)}undecided within {undecided.reason}: {undecided.placed} of "
-                f"{undecided.operations} operations are placed, {undecided.explored:,} configurations explored")
+                f"{part_prefix(undecided.part)}undecided within {undecided.reason}: {undecided.placed} of "
+                f"{undecided.operations} operations were linearized, {undecided.explored:,} configurations explored")
         return "\n".join(map(printable, lines)) or self._findings.untested or (
-            f"{counted(self.operations)} {'is' if self.operations == 1 else 'are'} linearizable")
+            f"{count_operations(self.operations)} {'is' if self.operations == 1 else 'are'} linearizable")
 
     def explain(self) -> str:
-        """As `words`, with the whole counterexample of each bad part."""
+        """Return the text of `words`, with the full counterexample of each invalid part."""
         lines = []
         for part, counterexample in self.counterexamples:
             lines += [counterexample.words(part), *counterexample.explanation()]
         return "\n".join([*map(printable, lines), *self.words().splitlines()[len(self.counterexamples):]])
 
     def to_json(self) -> dict[str, Any]:
-        """As plain data."""
         return {
             "verdict": self.verdict,
             "operations": self.operations,

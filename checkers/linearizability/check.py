@@ -1,4 +1,4 @@
-"""Judging a history: its parts one by one, within a budget, with a counterexample."""
+"""Checks a history for linearizability, part by part and within a budget."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
@@ -19,10 +19,10 @@ from fencepost.checkers.linearizability.search.explanation import build_countere
 from fencepost.checkers.linearizability.search.interface import Progress
 from fencepost.checkers.linearizability.search.portfolio import PartSearch, Portfolio, SearchablePart, SearchEngine
 
-#: A part with fewer operations is mostly decided before anything else has read it: so much work for each of them is
-#: done first. Asking the model is most of it.
+#: A quick search (the probe) usually decides a part with fewer than `_SMALL_PART` operations. The probe may explore
+#: `_PROBE_WORK` configurations per operation. Calls of the model take most of its time.
 _SMALL_PART, _PROBE_WORK = 100, 32
-#: The evidence of a finished search where no more is required. Made once, because a small history takes microseconds.
+#: The evidence of a finished search. It is built once, because checking a small history takes only microseconds.
 _SEARCHED = Evidence({"histories": 1})
 
 Engine = Literal["auto", "pure", "compiled"]
@@ -32,18 +32,20 @@ def linearizable(
     operations: Iterable[Operation], model: Model, *, per_key: bool = True, budget: Budget | None = None,
     engine: Engine = "auto", specialised: bool = True, prunings: object = None, require_evidence: bool | None = None,
 ) -> Analysis:
-    """Whether the operations are linearizable with respect to the model.
+    """Check whether the operations are linearizable with respect to the model.
 
-    per_key: judge the parts that the model names (`partition`) one by one; False judges the object as one whole, for
-        a model whose states hold all of it.
-    budget: limits of work, time and memory; beyond them the verdict is `unknown`. None: no limit.
-    engine: `compiled`, `pure` (plain Python), or the compiled one where it was built.
-    specialised: let the model's near-linear checker decide where it can.
-    prunings: of no effect any more; each costs less than it spares.
-    require_evidence: a history in which no answer could have contradicted the model (see `evidence_of`) is `unknown`.
-        False: it is `valid`, as by the definition of linearizability. None: True for what `MODELS[name].read` gave, as
-        in `fencepost check`, and False for other operations, because generated examples may be trivial.
-    Raises ValueError when one of the model's hints is wrong, or when an operation returns before it is called.
+    per_key: check each part that the model's `partition` names separately. With False, the history is checked as one
+        object; the model's states must then describe the whole object.
+    budget: limits on work, time and memory. If one is exceeded, the verdict is `unknown`. None means no limit.
+    engine: `compiled`, `pure` (plain Python), or `auto`, which uses the compiled engine if it was built.
+    specialised: use the model's near-linear checker where it applies.
+    prunings: ignored; accepted for compatibility.
+    require_evidence: the verdict for a history in which no result could have contradicted the model (see
+        `evidence_of`). True gives `unknown`. False gives `valid`, as the definition of linearizability does. None
+        means True for operations from `MODELS[name].read`, as in `fencepost check`, and False for other operations,
+        because generated examples may be trivial.
+
+    Raises ValueError if a hint of the model is wrong, or if an operation returns before it is called.
     """
     budget = budget or Unlimited()
     if not per_key and hasattr(model, "as_whole"):
@@ -51,7 +53,7 @@ def linearizable(
     given = operations if isinstance(operations, Sequence) else list(operations)
     is_compiled = engine == "compiled" or (engine == "auto" and compiled.is_wanted())
     if is_compiled and not compiled.is_available():
-        raise ValueError("the compiled engine was not built here: install with a C compiler, or ask for engine='pure'")
+        raise ValueError("the compiled engine was not built here: install with a C compiler, or pass engine='pure'")
     chosen = compiled.ENGINE if is_compiled else pure.ENGINE
     left: list[SearchablePart] = []
     try:
@@ -81,10 +83,10 @@ def _check_parts(
     parts: Sequence[SearchablePart], left: Sequence[SearchablePart], engine: SearchEngine, model: Model, budget: Budget,
     specialised: bool,
 ) -> AnalysisDetails:
-    """Of what the glance left, near-linear checkers first, and then the searches, round by round.
+    """Decide the parts that the probe left open: first with near-linear checkers, then with rounds of searches.
 
-    Near-linear checkers come before the searches even where these are compiled: what they do not decide they mostly
-    give up at once, and what they do decide has many states, all of which a search would have to ask the model for.
+    Near-linear checkers run first even if the searches are compiled. They give up quickly on a history that they cannot
+    decide. A history that they can decide has many states, and a search would call the model for each state.
     """
     near_linear = getattr(model, "near_linear", None) if specialised else None
     explored = sum([part.explored for part in parts])
@@ -103,7 +105,7 @@ def _check_parts(
                 if outcome.valid:
                     task.decided = Progress.ACCEPTED
                 else:
-                    portfolio.refuse()
+                    portfolio.mark_invalid()
         portfolio.close()
         while portfolio.open:
             portfolio.round()
@@ -122,11 +124,11 @@ def _check_parts(
 def _report(task: PartSearch, found: PartOutcome | None, model: Model, limit: str, findings: AnalysisDetails) -> None:
     part = task.part
     findings.explored += task.explored
-    died = task.by if task.decided is Progress.REJECTED else task.refuter
+    failed_search = task.by if task.decided is Progress.REJECTED else task.refuter
     if found is not None and found.valid:
         return
-    if died is not None:
-        counterexample = build_counterexample(died.failure_point(), part.operations, model)
+    if failed_search is not None:
+        counterexample = build_counterexample(failed_search.failure_point(), part.operations, model)
         findings.deaths.append((part.key, replace(counterexample, related=() if found is None else found.operations)))
     elif found is not None:
         assert task.decided is not Progress.ACCEPTED, f"{found.checker} and the search disagree: {found.reason}"
@@ -136,7 +138,7 @@ def _report(task: PartSearch, found: PartOutcome | None, model: Model, limit: st
 
 
 def _contradiction(operations: Sequence[Operation], outcome: PartOutcome) -> Counterexample:
-    """What a near-linear checker found, told as the death of its last operation."""
+    """Turn the contradiction that a near-linear checker found into a counterexample at its last operation."""
     operation = outcome.operations[-1]
     end = operation.ret
     returned = sum(1 for other in operations if other.ret is not None and end is not None and other.ret < end)

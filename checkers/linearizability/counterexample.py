@@ -1,4 +1,4 @@
-"""The counterexample: where a part of a history stops being linearizable, as data and in words."""
+"""The counterexample of a part that is not linearizable, as data and as text."""
 
 from collections.abc import Hashable
 from dataclasses import dataclass
@@ -6,20 +6,21 @@ from typing import Any
 
 from fencepost.checkers.linearizability.operation import Operation
 
-#: So many operations of an order, and so many attempts, are told in words; the data has them all.
+#: The text lists at most this many operations of a linearization, and this many attempts. The data has all of them.
 _MAX_PRINTED = 5
 
 
 @dataclass(frozen=True, slots=True)
 class Frontier:
-    """One way in which the longest good prefix can be linearized: what stands just before the return that fails.
+    """One linearization of the longest valid prefix: the configuration just before the return that fails.
 
     state: the object's state.
-    taken: pending operations that have already taken effect. pending: those that have not, crashed ones among them.
-    crashed_used: the crashed operations that were made to take effect.
-    reason: why the operation cannot come next, in the model's words.
-    attempts: for pending operations that could come first: (operation, why that does not help either).
-    shared, then: the order that leads here: so many operations as in the death's linearization, and then these.
+    taken: pending operations that have already taken effect.
+    pending: pending operations that have not, including crashed ones.
+    crashed_used: the crashed operations that took effect in this linearization.
+    reason: why the model rejects the failing operation in this state.
+    attempts: (pending operation, why linearizing it first does not help).
+    shared, then: the linearization is the first `shared` operations of `Counterexample.linearization`, then `then`.
     """
 
     state: Any
@@ -34,14 +35,14 @@ class Frontier:
 
 @dataclass(frozen=True, slots=True)
 class Counterexample:
-    """Where a part stops being linearizable.
+    """The point at which a part stops being linearizable.
 
-    operation: the first operation whose return no order of the operations allows.
-    returned: operations of the part that had returned before it.
-    linearization: an order of the longest good prefix; empty where a near-linear checker decided.
-    frontiers: the configurations just before that return, the first few; `more` were left out.
-    reasons: why the operation is refused, over all of these, each once.
-    related: where a near-linear checker found it, the operations that contradict each other.
+    operation: the first operation whose return no linearization allows.
+    returned: the number of the part's operations that returned before it.
+    linearization: a linearization of the longest valid prefix; empty if a near-linear checker decided.
+    frontiers: the first few configurations just before that return. more: the number of omitted ones.
+    reasons: the distinct reasons why the model rejects the operation in these configurations.
+    related: the operations that contradict each other, if a near-linear checker found them.
     """
 
     operation: Operation
@@ -58,64 +59,65 @@ class Counterexample:
         return [frontier.state for frontier in self.frontiers]
 
     def partial_linearizations(self) -> list[tuple[Operation, ...]]:
-        """For each configuration the order that leads to it; none can be continued."""
+        """Return the linearization that leads to each frontier. None of them can be extended."""
         return [(*self.linearization[:frontier.shared], *frontier.then) for frontier in self.frontiers]
 
     def to_json(self) -> dict[str, Any]:
-        """As plain data."""
         return {
             "operation": plain(self.operation),
             "returned_before": self.returned,
             "reasons": list(self.reasons),
             "frontier": [_plain_frontier(frontier) for frontier in self.frontiers],
             "more_configurations": self.more,
-            "related": _plains(self.related),
-            "linearization": _plains(self.linearization),
+            "related": _plain_operations(self.related),
+            "linearization": _plain_operations(self.linearization),
         }
 
     def words(self, part: Hashable = None) -> str:
-        """What cannot be placed and why, in one line."""
+        """Return one line that says which operation cannot be linearized, and why."""
         operation = self.operation
-        return (f"{where(part)}{_named(operation)} cannot be placed after the {counted(self.returned)} that returned "
-                f"before it: {'; '.join(self.reasons) or 'no order of the pending operations allows it'}")
+        reasons = "; ".join(self.reasons) or "no order of the pending operations allows it"
+        return (f"{part_prefix(part)}{_describe(operation)} cannot be linearized after the "
+                f"{count_operations(self.returned)} that returned before it: {reasons}")
 
     def explanation(self) -> list[str]:
-        """The counterexample in lines, below `words`."""
+        """Return the detailed lines that follow the line of `words`."""
         if not self.frontiers and not self.related:
             return []
         if not self.frontiers:
-            return ["  these contradict each other:", *(f"    {_named(operation)}" for operation in self.related)]
-        lines = ["  the operations before it fit together, such as in this order:"]
+            return ["  these operations contradict each other:",
+                    *(f"    {_describe(operation)}" for operation in self.related)]
+        lines = ["  the earlier operations are linearizable, for example in this order:"]
         left_out = len(self.linearization) - _MAX_PRINTED
         if left_out > 0:
-            lines.append(f"    ... {counted(left_out)}, then")
-        lines += [f"    {_named(operation)}" for operation in self.linearization[-_MAX_PRINTED:]]
+            lines.append(f"    ... {count_operations(left_out)}, then")
+        lines += [f"    {_describe(operation)}" for operation in self.linearization[-_MAX_PRINTED:]]
         for frontier in self.frontiers:
-            lines += _told(frontier)
+            lines += _frontier_lines(frontier)
         if self.more:
-            lines.append(f"  and {self.more} more way{'' if self.more == 1 else 's'}, none of which allows it")
+            lines.append(f"  and {self.more} more order{'' if self.more == 1 else 's'}, none of which allows it")
         return lines
 
 
-def counted(operations: int) -> str:
-    """So many operations, in words."""
+def count_operations(operations: int) -> str:
+    """Return a text such as "3 operations"."""
     return f"{operations} operation{'' if operations == 1 else 's'}"
 
 
-def where(part: Hashable) -> str:
-    """How a line about a part begins."""
-    return "" if part is None else f"part {part!r}: "
+def part_prefix(part: Hashable) -> str:
+    """Return the prefix of a line about this part."""
+    return "" if part is None else f"key {part!r}: "
 
 
-def _named(operation: Operation) -> str:
+def _describe(operation: Operation) -> str:
     process = "" if operation.process is None else f" by process {operation.process}"
     end = "never returned" if operation.ret is None else f"returned at {operation.ret}"
     return f"{operation.words()}{process} (called at {operation.call}, {end})"
 
 
-def _told(frontier: Frontier) -> list[str]:
+def _frontier_lines(frontier: Frontier) -> list[str]:
     lines = [f"  in state {frontier.state!r}: {frontier.reason}"]
-    for words, operations in (("already took effect, pending", frontier.taken),
+    for words, operations in (("pending, and already took effect", frontier.taken),
                               ("crashed and took effect", frontier.crashed_used)):
         if operations:
             more = f" and {len(operations) - _MAX_PRINTED} more" if len(operations) > _MAX_PRINTED else ""
@@ -124,26 +126,27 @@ def _told(frontier: Frontier) -> list[str]:
     return lines
 
 
-def _plains(operations: tuple[Operation, ...]) -> list[dict[str, Any]]:
+def _plain_operations(operations: tuple[Operation, ...]) -> list[dict[str, Any]]:
     return [plain(operation) for operation in operations]
 
 
 def _plain_frontier(frontier: Frontier) -> dict[str, Any]:
     return {
-        "state": plain_value(frontier.state), "taken": _plains(frontier.taken), "pending": _plains(frontier.pending),
-        "crashed_used": _plains(frontier.crashed_used), "reason": frontier.reason,
+        "state": plain_value(frontier.state), "taken": _plain_operations(frontier.taken),
+        "pending": _plain_operations(frontier.pending),
+        "crashed_used": _plain_operations(frontier.crashed_used), "reason": frontier.reason,
         "attempts": [{"operation": plain(operation), "reason": reason} for operation, reason in frontier.attempts],
-        "linearization": {"shared": frontier.shared, "then": _plains(frontier.then)},
+        "linearization": {"shared": frontier.shared, "then": _plain_operations(frontier.then)},
     }
 
 
 def plain(operation: Operation) -> dict[str, Any]:
-    """An operation as plain data."""
+    """Return the operation as JSON data."""
     return {name: plain_value(value) for name, value in operation._asdict().items()}
 
 
 def plain_value(value: Any) -> Any:
-    """A value as JSON can hold it: what JSON does not know becomes its words."""
+    """Return the value as JSON data. A value of a type that JSON lacks becomes its repr."""
     if value is None or isinstance(value, bool | int | float | str):
         return value
     if isinstance(value, list | tuple):

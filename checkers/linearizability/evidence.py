@@ -1,7 +1,7 @@
-"""Whether a history tests anything: which of its answers could have contradicted the model.
+"""Decides whether a history tests anything: whether one of its results could have contradicted the model.
 
-Writes alone are linearizable whatever the system did with them. So are reads that never returned, and reads of nil
-where nil matches every value. Such a history has no violation, and is no evidence either.
+A history of only writes is linearizable, whatever the system did with them. The same holds for reads that never
+returned, and for reads of nil where nil matches every value. Such a history has no violation, but it proves nothing.
 """
 
 from collections import Counter
@@ -14,13 +14,13 @@ _UNTESTED = "nothing was tested: "
 
 
 def evidence_of(operations: Sequence[Operation], model: Model, failed: Iterable[str] = ()) -> Evidence:
-    """What a verdict on these operations rests on; it has a gap if no answer could have contradicted the model.
+    """Return the evidence in these operations. It has a gap if no result could have contradicted the model.
 
-    failed: the function of each operation that certainly had no effect, and is therefore not among the operations.
+    failed: the function name of each operation that certainly had no effect, and is therefore not in `operations`.
     """
     failures = Counter(failed)
-    counts = _counts(operations, model, bool(failures))
-    answers = sum(map(counts, operations))
+    is_evidence = _evidence_predicate(operations, model, bool(failures))
+    answers = sum(map(is_evidence, operations))
     evidence = Evidence()
     evidence.check("answers", answers)
     evidence.leave_out("failed operations", failures.total())
@@ -28,16 +28,16 @@ def evidence_of(operations: Sequence[Operation], model: Model, failed: Iterable[
     evidence.leave_out("indeterminate reads", indeterminate.total())
     nil_reads = 0
     if getattr(model, "nil_reads", None) == "any":
-        nil_reads = sum(one.f == "read" and one.ret is not None and not counts(one) for one in operations)
+        nil_reads = sum(one.f == "read" and one.ret is not None and not is_evidence(one) for one in operations)
         evidence.leave_out("reads of nil", nil_reads)
     if not answers:
-        evidence.gap(_UNTESTED + _why(operations, [*indeterminate, *failures], nil_reads))
+        evidence.gap(_UNTESTED + _untested_reason(operations, [*indeterminate, *failures], nil_reads))
     return evidence
 
 
-def _counts(operations: Sequence[Operation], model: Model, any_failed: bool) -> Callable[[Operation], bool]:
-    """The test for an answer that could have contradicted the model."""
-    # If nobody tried to write to a register that starts as nil, then nil is the only right answer, not a missing one.
+def _evidence_predicate(operations: Sequence[Operation], model: Model, any_failed: bool) -> Callable[[Operation], bool]:
+    """Return a predicate: could this operation's result have contradicted the model?"""
+    # If the register starts as nil and the history has no write, nil is the only correct result and counts as one.
     if getattr(model, "nil_reads", None) == "any" and model.init() is None and not any_failed and all(
             operation.f == "read" for operation in operations):
         return _returned
@@ -48,10 +48,10 @@ def _returned(operation: Operation) -> bool:
     return operation.ret is not None
 
 
-def _why(operations: Sequence[Operation], unanswered: list[str], nil_reads: int) -> str:
+def _untested_reason(operations: Sequence[Operation], unanswered: list[str], nil_reads: int) -> str:
     returned = {operation.f for operation in operations if operation.ret is not None}
     if not returned:
-        return "no operation ever returned" if operations or unanswered else "there is no operation of a client"
+        return "no operation ever returned" if operations or unanswered else "the history has no client operations"
     if nil_reads:
         return "every read returned nil, which matches any value in this model; in the model etcd, nil is a value"
     missing = [f for f in dict.fromkeys(unanswered) if f not in returned]

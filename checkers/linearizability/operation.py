@@ -1,22 +1,22 @@
-"""Operations, and what a model of an object is: what it must say, and the hints that make judging it faster.
+"""Operations, and the interface of a model: its required methods and its optional hints.
 
-A model steps by an operation's `f`, `argument`, `result` and whether it crashed, never by its times, process or key:
-all operations alike in these are one class to the search, which asks the model once a class and state and remembers
-the answer (`partition` may look at the key too). Whatever else decides (who holds a lock, which session owns a node)
-belongs into the argument.
+A model's `step` may use an operation's `f`, `argument`, `result` and whether it crashed. It must not use its times,
+process or key (`partition` may use the key). Operations that are equal in those four fields form one class. The search
+calls the model once for each class and state, and caches the result. Put anything else that matters into the argument,
+such as the holder of a lock or the session that owns a znode.
 
-Optional hints, found by name on the model. A wrong one raises ValueError as soon as a transition shows it:
+Hints are optional methods of the model that make the search faster. The search raises ValueError as soon as a
+transition shows that a hint is wrong.
 
     overwrites(operation) -> bool
-        A blind overwrite: it never refuses, and the state after it does not depend on the state before it.
+        Whether it is a blind overwrite: always legal, and the next state does not depend on the current state.
     init_part(part) -> state
-        The first state of one part, where they do not all begin with `init()`.
+        The initial state of one part, if the parts do not all start with `init()`.
     as_whole() -> Model
-        For an object that can be judged part by part or as one: the model for the latter, whose `partition` names what
-        is still judged by itself.
+        The model to use with `per_key=False`. Its `partition` names the parts that are still checked separately.
     near_linear(operations, spend) -> PartOutcome | None
-        Decides one part's history without a search, in about linear time; None where it cannot decide. It calls
-        `spend(0)` every few milliseconds (see `paced`), which raises `Exhausted` when the time is over.
+        Decides one part without a search, in about linear time, or returns None. It must call `spend(0)` every few
+        milliseconds (see `paced`), which raises `Exhausted` at the time limit.
 """
 
 from collections.abc import Hashable, Sequence
@@ -27,11 +27,11 @@ from typing import Any, NamedTuple, Protocol, overload
 class Operation(NamedTuple):
     """One operation on the object.
 
-    call, ret: its interval, integers in any unit; `ret` None for one that crashed (nobody knows if it took effect).
-    f, argument, result: what was asked and what came back; hashable.
-    process: who did it, for explanation only.
-    key: which of many objects of one kind it concerns; no part of the operation's class, so that what is learnt of one
-        object's steps serves all. A model of one object partitions by it.
+    call, ret: its interval, as integers in any unit. `ret` is None if it crashed (its outcome is indeterminate).
+    f, argument, result: the function's name, its argument and its result. All must be hashable.
+    process: the client. It is used only in explanations.
+    key: the object that it addresses, if there are several of one kind. By default the model partitions by it. The key
+        is not part of the operation's class, so all keys share the cached transitions.
     """
 
     call: int
@@ -48,7 +48,7 @@ class Operation(NamedTuple):
         return self.ret is None
 
     def words(self) -> str:
-        """The operation in words, such as `write(3)` or `read() -> 5`."""
+        """Return a text such as `write(3)` or `read() -> 5`."""
         argument = "" if self.argument is None else repr(self.argument)
         return f"{self.f}({argument})" + ("" if self.result is None else f" -> {self.result!r}")
 
@@ -56,7 +56,7 @@ class Operation(NamedTuple):
 class Recorded(list[Operation]):
     """The operations that a model read from a history. `linearizable` calls them valid only if they test something.
 
-    failed: the function of each call of the history that failed, and is therefore not among them.
+    failed: the function name of each call that failed, and is therefore not in the list.
     """
 
     def __init__(self) -> None:
@@ -69,11 +69,11 @@ NEVER = 2**63 - 1
 
 
 class Columns(Sequence[Operation]):
-    """Operations as columns: for histories of millions, which are read faster and held smaller this way.
+    """Operations stored as columns. This is faster and smaller for histories with millions of operations.
 
-    call, ret: lists of integers (None for crashed), or `array("q")` and the like (`NEVER` for crashed).
-    f, and where given argument, result, process, key: sequences of the same length.
-    Raises ValueError when lengths differ.
+    call, ret: lists of integers (None for crashed), or buffers such as `array("q")` (`NEVER` for crashed).
+    f, argument, result, process, key: sequences of the same length. All but `f` are optional.
+    Raises ValueError if the lengths differ.
     """
 
     def __init__(
@@ -106,7 +106,7 @@ class Columns(Sequence[Operation]):
 
 @dataclass(frozen=True, slots=True)
 class Inconsistent:
-    """Why an operation cannot be the next one in a state, in the model's own words."""
+    """The result of `step` for an operation that is illegal in a state, with the reason."""
 
     reason: str
 
@@ -116,28 +116,28 @@ class Model(Protocol):
 
     @property
     def name(self) -> str:
-        """The name under which the command line knows it."""
+        """The model's name, as in `--model`."""
 
     def init(self) -> Hashable:
-        """The object's first state."""
+        """Return the initial state."""
 
     def step(self, state: Any, operation: Operation) -> Any:
-        """The state after the operation, or an `Inconsistent`; a pure function. A crashed operation has no result."""
+        """Return the next state, or an `Inconsistent`. Must be a pure function. A crashed operation has no result."""
 
     def readonly(self, operation: Operation) -> bool:
-        """Whether it changes no state, whatever the state: the search may then place it as soon as it fits."""
+        """Return whether the operation never changes any state. The search linearizes it as soon as it is legal."""
 
     def partition(self, operation: Operation) -> Hashable:
-        """The part of the object that it concerns; parts are independent and judged one by one. None: all in one."""
+        """Return the part that the operation belongs to, or None if there is only one. Parts are checked separately."""
 
 
 class PartOutcome(NamedTuple):
-    """What a near-linear checker decided about one part.
+    """The decision of a near-linear checker about one part.
 
-    checker: its name, such as "zones".
+    checker: the checker's name, such as "zones".
     valid: whether the part is linearizable.
-    operations: where it is not, the operations that contradict each other, the one that shows it last.
-    reason: why they do, in words.
+    operations: if not, the operations that contradict each other. The last one exposes the contradiction.
+    reason: why they contradict each other.
     """
 
     checker: str

@@ -1,4 +1,4 @@
-"""Sequential specifications of common objects, by name. A model of one's own takes ten lines: see `base`.
+"""The built-in models: sequential specifications of common objects. See `base` for how to write your own.
 
     >>> from fencepost.checkers.linearizability import models
     >>> models.make_model("cas-register", initial=0)
@@ -58,9 +58,9 @@ MODELS: dict[str, ModelKind] = {
 
 
 def make_model(name: str, initial: Any = None, whole: bool = False) -> Model:
-    """The model of this name with this first content (plain data), as one object if `whole`.
+    """Return the model with this name and initial value (plain data). With `whole`, all keys form one object.
 
-    Raises InputError, in one line, for an unknown name or a content or a `whole` that the model cannot have.
+    Raises InputError for an unknown name, or if the model does not support `initial` or `whole`.
     """
     kind = MODELS.get(name)
     if kind is None:
@@ -68,7 +68,7 @@ def make_model(name: str, initial: Any = None, whole: bool = False) -> Model:
         hint = f"did you mean {near[0]!r}?" if near else f"there are {', '.join(MODELS)}"
         raise InputError(f"there is no model {name!r}: {hint}")
     if whole and kind.make_whole is None:
-        raise InputError(f"{name} cannot be judged as a whole: each key is an object of its own; leave --whole out")
+        raise InputError(f"{name} cannot be checked as a whole: each key is a separate object; remove --whole")
     try:
         return (kind.make_whole if whole and kind.make_whole else kind.make)(initial)
     except ValueError as error:

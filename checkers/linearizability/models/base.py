@@ -1,6 +1,6 @@
-"""What the models have in common, and what a model of one's own inherits: honest defaults for every hint.
+"""The base class of models. It has a safe default for every hint.
 
-    class Light(SequentialModel):                                  # a light that is switched and looked at
+    class Light(SequentialModel):
         name = "light"
 
         def init(self):
@@ -11,8 +11,8 @@
                 return "on" if state == "off" else "off"
             return state if operation.result == state else Inconsistent(f"saw {operation.result}, it is {state}")
 
-A hint makes the search faster and must hold in *every* state; the search verifies each on every transition that it
-computes and raises ValueError at the first lie.
+A hint makes the search faster, and must hold in every state. The search verifies the hints on every transition that it
+computes, and raises ValueError if one is wrong.
 """
 
 from collections.abc import Hashable
@@ -20,41 +20,41 @@ from typing import Any
 
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 
-#: What `step` gives: the next state, or an `Inconsistent`. States are of any hashable kind.
+#: The result of `step`: the next state (any hashable value), or an `Inconsistent`.
 Step = Any
 
 
 class SequentialModel:
-    """An object that is never known to be only looked at or overwritten; one object a key. Add `name` and `step`."""
+    """A model with one object for each key, and no hints. A subclass must add `name` and `step`."""
 
     __slots__ = ()
 
     def init(self) -> Hashable:
-        """The object's first state: None."""
+        """Return the initial state. The default is None."""
         return None
 
     def readonly(self, operation: Operation) -> bool:
-        """Whether it changes no state, whatever the state: of nothing is that known."""
+        """Return whether the operation never changes any state. The default is False."""
         return False
 
     def overwrites(self, operation: Operation) -> bool:
-        """Whether it never refuses and what follows does not depend on the state before: of nothing is that known."""
+        """Return whether it is always legal, and the next state does not depend on the state. The default is False."""
         return False
 
     def tells(self, operation: Operation) -> bool:
-        """Whether its answer could have contradicted the model: of all that returned is that assumed.
+        """Return whether the operation's result could have contradicted the model. By default, every result could.
 
-        A history without such an answer, one of writes alone, say, tests nothing. This is no hint for the search.
+        A history without such a result, for example one with only writes, tests nothing. The search does not use this.
         """
         return not operation.crashed
 
     def partition(self, operation: Operation) -> Hashable:
-        """The object that it concerns."""
+        """Return the part that the operation belongs to. The default is its key."""
         return operation.key  # type: ignore[no-any-return]
 
 
 def unknown_function(operation: Operation, model: str) -> Inconsistent:
-    """The answer to an operation that the model does not have; readers refuse such a history before."""
+    """Reject an operation that the model does not have. A `Reader` normally rejects such a history earlier."""
     return Inconsistent(f"an operation {operation.f!r}, which {model} does not have")
 
 

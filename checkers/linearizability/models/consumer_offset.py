@@ -1,15 +1,15 @@
-"""The committed offset of a consumer group, under its generations: who was replaced can commit no more.
+"""The committed offset of a consumer group. A member of an old generation is fenced and cannot commit.
 
-    join() -> 1, commit((1, 10)), fetch() -> 10             allowed
-    join() -> 1, join() -> 2, commit((1, 10)) -> False      allowed: turned away, for the group is in generation 2
-    join() -> 1, join() -> 2, commit((1, 10))               refused: a commit of generation 1 was accepted though ...
+    join() -> 1, commit((1, 10)), fetch() -> 10             valid
+    join() -> 1, join() -> 2, commit((1, 10)) -> False      valid: rejected because the group is in generation 2
+    join() -> 1, join() -> 2, commit((1, 10))               invalid: a commit of generation 1 was accepted
 
-join gives the current generation or a later one, for all members of a generation get its number. A commit of generation
-None or -1 is one of a consumer outside the group's protocol and is not fenced. A join that crashed may have begun a
-generation that nobody knows the number of. Only refusals that name the generation (ILLEGAL_GENERATION,
-STALE_MEMBER_EPOCH, FENCED_MEMBER_EPOCH) are evidence.
+A join returns the current generation or a later one, because all members of a generation get the same number. A commit
+with generation None or -1 comes from a consumer outside the group protocol, and is not fenced. A crashed join may have
+started a generation with an unknown number. A failed commit is evidence only if its error is about the generation
+(ILLEGAL_GENERATION, STALE_MEMBER_EPOCH, FENCED_MEMBER_EPOCH).
 
-Kafka's own groups may number anew after a fail-over of the coordinator; this model is for those that do not.
+Kafka's own groups may restart their numbering after a coordinator failover. This model does not allow that.
 """
 
 from collections.abc import Hashable
@@ -29,18 +29,16 @@ _OUTSIDE = (None, -1)
 class ConsumerOffset(SequentialModel):
     """join() -> generation, commit((generation, offset)) -> None or False, fetch() -> offset.
 
-    The state is (the latest generation known, whether a later one of unknown number is current, the offset or None).
+    The state is (latest known generation, whether a later one with an unknown number is current, offset or None).
     """
 
     name: str = "consumer-offset"
     initial: Any = None
 
     def init(self) -> Hashable:
-        """Generation 0, nothing committed unless told otherwise."""
         return 0, False, self.initial
 
     def step(self, state: Any, operation: Operation) -> Step:
-        """See `Model`."""
         generation, replaced, offset = state
         if operation.f == "fetch":
             if operation.crashed or operation.result == offset:
@@ -63,7 +61,7 @@ class ConsumerOffset(SequentialModel):
         if own in _OUTSIDE:
             current = True
         elif replaced and own > generation:
-            # It may be the unknown one; an accepted commit tells that it is.
+            # `own` may be the unknown generation. An accepted commit proves that it is.
             if operation.result is False:
                 return state
             return own, False, offset
@@ -81,31 +79,29 @@ class ConsumerOffset(SequentialModel):
     def _current(state: Any) -> str:
         generation, replaced, _ = state
         return f"the group is in generation {generation}" if not replaced else \
-            f"the group is in one later than generation {generation}"
+            f"the group is in a generation after {generation}"
 
     def readonly(self, operation: Operation) -> bool:
-        """Fetches, and commits that were refused."""
         return operation.f == "fetch" or (operation.f == "commit" and operation.result is False)
 
 
 def make(initial: Any = None) -> ConsumerOffset:
-    """A group with this offset committed."""
     return ConsumerOffset(initial=hashable(initial))
 
 
 def _commit(call: Call) -> Operation | None:
-    """The value is [generation, offset], or the offset alone with the field `generation`."""
+    """Read a commit. Its value is [generation, offset], or only the offset if it has a field `generation`."""
     if call.type == FAIL and not refused_as(call, "illegalgeneration", "stalememberepoch", "fencedmemberepoch"):
         return None
     if "generation" in call.extra_invoke:
         argument = (call.extra_invoke["generation"], call.argument)
     else:
-        argument = pair_of(call, "[generation, offset], or the offset with generation a field of its own")
+        argument = pair_of(call, "[generation, offset], or the offset with a separate field generation")
     return operation_of(call, argument, False if call.type == FAIL else None)
 
 
 KINDS = (
-    ModelKind("consumer-offset", "a group's committed offset under its generations: join, commit, fetch",
+    ModelKind("consumer-offset", "a consumer group's offset, fenced by generation: join, commit, fetch",
               make, Reader("consumer-offset", {"join": query, "commit": _commit, "fetch": query},
                            fields=("generation",), repeating=("commit",)), "the offset"),
 )

@@ -1,8 +1,8 @@
-"""A counter: add, and read.
+"""A counter.
 
-    add(2), add(-1), read() -> 1                    allowed, starting from 0
-    add(2), read() -> 1                             refused: read 1 but the counter is at 2
-    add-and-get(2) -> 2, get-and-add(1) -> 2        allowed: the value after, the value before
+    add(2), add(-1), read() -> 1                    valid, starting from 0
+    add(2), read() -> 1                             invalid: read 1 but the counter is at 2
+    add-and-get(2) -> 2, get-and-add(1) -> 2        valid: the value after, and the value before
 """
 
 from collections.abc import Hashable
@@ -34,11 +34,9 @@ class Counter(EffectModel):
     initial: int = 0
 
     def init(self) -> Hashable:
-        """0, unless told otherwise."""
         return self.initial
 
     def effect(self, f: str, argument: Any, result: Any, crashed: bool) -> Effect:
-        """See `EffectModel`."""
         if f == "read":
             return ALWAYS_SAME if crashed else (result, SAME, REFUSED)
         if f not in ("add", "add-and-get", "get-and-add"):
@@ -51,21 +49,18 @@ class Counter(EffectModel):
         return before, before + argument, REFUSED
 
     def refusal(self, state: Any, operation: Operation) -> str:
-        """See `EffectModel`."""
         if operation.f == "read":
             return f"read {operation.result!r} but the counter is at {state}"
         if operation.f not in ("add-and-get", "get-and-add"):
             return unknown_function(operation, self.name).reason
         right = state if operation.f == "get-and-add" else state + operation.argument
-        return f"its {operation.f} gave {operation.result!r} but should have given {right}"
+        return f"{operation.f} returned {operation.result!r} but should have returned {right}"
 
     def tells(self, operation: Operation) -> bool:
-        """All but plain additions."""
         return operation.f != "add" and not operation.crashed
 
 
 def make(initial: Any = None) -> Counter:
-    """A counter at this value, 0 by default."""
     return Counter(initial=whole_number("counter", initial, 0))
 
 
@@ -79,13 +74,13 @@ def _added(call: Call) -> Operation | None:
     return operation_of(call, amount)
 
 
-def _added_and_told(call: Call) -> Operation | None:
+def _added_with_result(call: Call) -> Operation | None:
     _added(call)
     return exchange(call)
 
 
 KINDS = (
     ModelKind("counter", "a counter with add(n), read, add-and-get(n) and get-and-add(n)",
-              make, Reader("counter", {"read": query, "add": _added, "add-and-get": _added_and_told,
-                                       "get-and-add": _added_and_told}), "its value"),
+              make, Reader("counter", {"read": query, "add": _added, "add-and-get": _added_with_result,
+                                       "get-and-add": _added_with_result}), "its value"),
 )

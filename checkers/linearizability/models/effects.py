@@ -1,12 +1,13 @@
-"""Models whose operations have an effect that can be told without trying every state.
+"""Models that declare the effect of an operation for all states at once.
 
-Such an operation does one thing to one state and another to all others:
+Such an operation has one outcome in one particular state, and another outcome in all other states:
 
-    read() -> 2         2: leaves it as it is       any other: is refused
-    write(1)            2: gives 1                  any other: gives 1
-    cas((2, 3))         2: gives 3                  any other: is refused
+    operation           in state 2                  in any other state
+    read() -> 2         unchanged                   illegal
+    write(1)            becomes 1                   becomes 1
+    cas((2, 3))         becomes 3                   illegal
 
-The search is told this once, instead of asking in each state; the compiled one then needs no Python at all.
+The search gets the effect once, instead of calling `step` in each state. The compiled search then runs without Python.
 """
 
 from typing import Any
@@ -14,17 +15,18 @@ from typing import Any
 from fencepost.checkers.linearizability.models.base import SequentialModel, Step
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 
-#: The state stays as it is.
+#: The state does not change.
 SAME = object()
-#: The operation is not possible.
+#: The operation is illegal.
 REFUSED = object()
 
 
-#: In the place of a state: the operation adds what follows to any state of its type, as Python adds; others refuse it.
+#: Replaces the particular state: the operation adds an amount (Python's `+`) to any state of the amount's type, and is
+#: illegal in other states.
 ADDED = object()
 
-#: A state, what the operation makes of it, and what it makes of every other: a state, `SAME` or `REFUSED`. Or `ADDED`,
-#: and the amount twice.
+#: (a state, the outcome in that state, the outcome in all other states). An outcome is a state, `SAME` or `REFUSED`.
+#: For an addition: (`ADDED`, amount, amount).
 Effect = tuple[Any, Any, Any]
 
 ALWAYS_SAME: Effect = (None, SAME, SAME)
@@ -32,23 +34,22 @@ NEVER_POSSIBLE: Effect = (None, REFUSED, REFUSED)
 
 
 class EffectModel(SequentialModel):
-    """Add `name`, `effect` and `refusal`; a model that steps otherwise than by these is asked like any other."""
+    """A subclass must add `name`, `effect` and `refusal`. If it overrides `step` or a hint, the search calls `step`."""
 
     __slots__ = ()
 
     def effect(self, f: str, argument: Any, result: Any, crashed: bool) -> Effect:
-        """What such an operation does."""
+        """Return the effect of an operation with these fields."""
         raise NotImplementedError
 
     def refusal(self, state: Any, operation: Operation) -> str:
-        """Why it is refused in this state, in words."""
+        """Return the reason why the operation is illegal in this state."""
         raise NotImplementedError
 
     def _effect_of(self, operation: Operation) -> Effect:
         return self.effect(operation.f, operation.argument, operation.result, operation.ret is None)
 
     def step(self, state: Any, operation: Operation) -> Step:
-        """See `Model`."""
         known, there, elsewhere = self._effect_of(operation)
         if known is ADDED:
             after = state + there if type(state) is type(there) else REFUSED
@@ -59,10 +60,8 @@ class EffectModel(SequentialModel):
         return state if after is SAME else after
 
     def readonly(self, operation: Operation) -> bool:
-        """See `Model`."""
         return all(after is SAME or after is REFUSED for after in self._effect_of(operation)[1:])
 
     def overwrites(self, operation: Operation) -> bool:
-        """See `operation`."""
         known, there, elsewhere = self._effect_of(operation)
         return there is elsewhere and known is not ADDED and there is not SAME and there is not REFUSED

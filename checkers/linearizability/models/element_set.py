@@ -1,9 +1,9 @@
-"""A set: elements are added and removed one by one, and looked for one by one or all at once.
+"""A set, with operations on single elements and a read of all elements.
 
-    add(1), contains(1) -> True, remove(1), read() -> ()        allowed
-    add(1), add(2), read() -> (1,)                              refused: read (1,) but the set holds (1, 2)
+    add(1), contains(1) -> True, remove(1), read() -> ()        valid
+    add(1), add(2), read() -> (1,)                              invalid: read (1,) but the set holds (1, 2)
 
-An add or remove may tell whether it changed the set (True or False); where it tells nothing, nothing is compared.
+An add or a remove may return whether it changed the set. That result is checked only if it is present.
 """
 
 from collections.abc import Hashable, Sequence
@@ -28,11 +28,9 @@ class ElementSet(SequentialModel):
     initial: tuple[Any, ...] = ()
 
     def init(self) -> Hashable:
-        """Empty, unless told otherwise."""
         return self.initial
 
     def step(self, state: Any, operation: Operation) -> Step:
-        """See `Model`."""
         element = operation.argument
         if operation.f == "read":
             if operation.crashed or operation.result == state or tuple(sorted(operation.result, key=rank)) == state:
@@ -60,30 +58,27 @@ class ElementSet(SequentialModel):
                 f"but the set {'holds' if present else 'does not hold'} {element!r}")
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
-        """See `operation`; what inherits from this may step otherwise, and is searched."""
+        """Skip subclasses, because they may override `step`."""
         return elements.decide(operations, self.initial, spend) if type(self) is ElementSet else None
 
     def tells(self, operation: Operation) -> bool:
-        """Looking, and changes that tell whether they changed anything."""
         return not operation.crashed and (operation.f in ("contains", "read") or operation.result is not None)
 
     def readonly(self, operation: Operation) -> bool:
-        """Looking, and what tells that it changed nothing."""
         return operation.f in ("contains", "read") or operation.result is False
 
 
 def make(initial: Any = None) -> ElementSet:
-    """A set of these elements."""
     elements = dict.fromkeys(hashable(list_of("set", initial)))
     return ElementSet(initial=tuple(sorted(elements, key=rank)))
 
 
 def _changed(call: Call) -> Operation | None:
-    """A completion repeats the element (Jepsen's habit) or tells whether the set changed."""
+    """Read an add or a remove. Its completion repeats the element, as in Jepsen, or says whether the set changed."""
     if call.type == FAIL:
         return None
-    tells = isinstance(call.result, bool) and not isinstance(call.argument, bool)
-    return operation_of(call, call.argument if tells else done(call), call.result if tells else None)
+    is_flag = isinstance(call.result, bool) and not isinstance(call.argument, bool)
+    return operation_of(call, call.argument if is_flag else done(call), call.result if is_flag else None)
 
 
 def _read(call: Call) -> Operation | None:

@@ -1,11 +1,11 @@
-"""etcd's key-value store with its revisions, as its robustness tests record it (`client-N/operations.json`).
+"""etcd's key-value store with revisions, as its robustness tests record it (`client-N/operations.json`).
 
-    txn(put x = 1) -> revision 2, range(x) -> 1 of revision 2, txn(if x is of revision 2: delete x) -> revision 3
-    txn(put x = 1) -> revision 2, range(x) -> nothing at revision 2               refused
+    txn(put x = 1) -> revision 2, range(x) -> 1 at revision 2, txn(if x has revision 2: delete x) -> revision 3   valid
+    txn(put x = 1) -> revision 2, range(x) -> nothing at revision 2                                             invalid
 
-The store is one object, for a change of any key counts the revision up; it starts empty at revision 1. A request that
-failed with an error may have taken effect. Ranges at an old revision prove only which revision was current. The rules
-are those of etcd's `tests/robustness/model/deterministic.go`.
+The whole store is one object, because a change of any key increments the revision. It starts empty at revision 1. A
+request that failed with an error may have taken effect. For a range at an old revision, only the current revision is
+checked. The rules are those of etcd's `tests/robustness/model/deterministic.go`.
 """
 
 from collections.abc import Hashable
@@ -19,13 +19,13 @@ from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.pairing import FAIL, OK, Call
 
-#: The revision of answers that are not linearizable.
+#: The revision of responses that are not linearizable.
 _NO_REVISION = -1
 _FUNCTIONS = ("range", "txn", "leasegrant", "leaserevoke", "defragment", "compact")
 
 
 class Held(NamedTuple):
-    """What a key holds. value: as etcd's tests record it, for long ones a hash."""
+    """One key and its value. etcd's tests record a long value as a hash."""
 
     key: str
     value: Hashable
@@ -35,7 +35,7 @@ class Held(NamedTuple):
 
 
 class Store(NamedTuple):
-    """A state. held: sorted by key."""
+    """The state of the store. `held` is sorted by key."""
 
     revision: int = 1
     compacted: int = -1
@@ -43,11 +43,10 @@ class Store(NamedTuple):
     leases: tuple[int, ...] = ()
 
     def get(self, key: str) -> Held | None:
-        """What the key holds, if it is there."""
         return next((one for one in self.held if one.key == key), None)
 
     def put(self, key: str, value: Hashable, lease: int) -> "Store":
-        """The store with the key set, in the revision that is being made."""
+        """Return the store with the key set in the next revision."""
         before = self.get(key)
         new = Held(key, value, self.revision + 1, 1 if before is None else before.version + 1, lease)
         return self._replace(held=tuple(sorted((*[one for one in self.held if one.key != key], new))))
@@ -55,46 +54,43 @@ class Store(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class EtcdRequests(SequentialModel):
-    """Requests by their type; an answer is (revision, what it shows). See the module."""
+    """`f` is the request's type. A result is (revision, response body)."""
 
     name: str = "etcd-requests"
 
     def init(self) -> Hashable:
-        """An empty store at revision 1."""
         return Store()
 
     def step(self, state: Any, operation: Operation) -> Step:
-        """See `Model`."""
         if operation.f not in _FUNCTIONS:
             return unknown_function(operation, self.name)
         after, answer = _ANSWERS[operation.f](state, operation.argument)
         if operation.crashed or answer == operation.result or (
                 answer[1] is _ANYTHING and answer[0] == operation.result[0]):
             return after
-        return Inconsistent(f"it answered {_told(operation.result)}, but {_told(answer)} is due")
+        return Inconsistent(f"it returned {_describe(operation.result)}, but {_describe(answer)} was expected")
 
     def readonly(self, operation: Operation) -> bool:
-        """Ranges, alone or in a transaction."""
         return operation.f == "range" or (operation.f == "txn" and all(
             one[0] == "range" for some in operation.argument[1:] for one in some))
 
     def partition(self, operation: Operation) -> Hashable:
-        """All in one."""
+        """All keys form one part."""
         return None
 
 
-#: Stands for an answer of which only the revision is known.
+#: Stands for a response body that is not checked.
 _ANYTHING = "anything"
 _Answer = tuple[int, Hashable]
 
 
-def _told(answer: Any) -> str:
+def _describe(answer: Any) -> str:
     revision, shown = answer
     return f"{shown!r}" if revision == 0 else f"{shown!r} at revision {revision}"
 
 
-def _range(state: Store, asked: Any) -> tuple[Store, _Answer]:
-    *options, revision = asked
+def _range(state: Store, request: Any) -> tuple[Store, _Answer]:
+    *options, revision = request
     if revision in (0, state.revision):
         return state, (state.revision, _found(state, options))
     if revision > state.revision:
@@ -111,8 +107,8 @@ def _found(state: Store, options: Any) -> Hashable:
     return shown[:limit] if limit and end else shown, len(held)
 
 
-def _txn(state: Store, asked: Any) -> tuple[Store, _Answer]:
-    conditions, on_success, on_failure = asked
+def _txn(state: Store, request: Any) -> tuple[Store, _Answer]:
+    conditions, on_success, on_failure = request
     failed = False
     for key, revision, version in conditions:
         held = state.get(key)
@@ -169,14 +165,14 @@ def _request(call: Call) -> Operation | None:
     if call.type == FAIL:
         return None
     try:
-        answer = _answered(call.result) if call.type == OK else None
-        return operation_of(call, _asked(call.f, call.argument or {}), answer)._replace(key=None)
+        answer = _parse_response(call.result) if call.type == OK else None
+        return operation_of(call, _parse_request(call.f, call.argument or {}), answer)._replace(key=None)
     except (KeyError, TypeError, AttributeError):
-        raise HistoryError(f"line {call.line}: {call.f} is no request as etcd's robustness tests write it: "
+        raise HistoryError(f"line {call.line}: {call.f} is not a request of etcd's robustness tests: "
                            f"{call.argument!r:.60}") from None
 
 
-def _asked(f: str, request: dict[str, Any]) -> Any:
+def _parse_request(f: str, request: dict[str, Any]) -> Any:
     if f == "range":
         return (*_options(request), request["Revision"])
     if f == "txn":
@@ -200,25 +196,24 @@ def _operation(one: dict[str, Any]) -> tuple[Any, ...]:
     return "delete", one["Delete"]["Key"]
 
 
-def _answered(response: dict[str, Any]) -> _Answer:
+def _parse_response(response: dict[str, Any]) -> _Answer:
     if response.get("ClientError"):
         return 0, response["ClientError"]
     revision = response["Revision"]
     if response.get("Range"):
-        return revision, _shown(response["Range"])
+        return revision, _parse_range(response["Range"])
     if response.get("Txn"):
         txn = response["Txn"]
-        return revision, (txn["Failure"], tuple([(*_shown(one), one["Deleted"]) for one in txn["Results"] or ()]))
+        return revision, (txn["Failure"], tuple([(*_parse_range(one), one["Deleted"]) for one in txn["Results"] or ()]))
     return revision, None
 
 
-def _shown(found: dict[str, Any]) -> tuple[Any, int]:
+def _parse_range(found: dict[str, Any]) -> tuple[Any, int]:
     return tuple([(one["Key"], hashable(one.get("Value", {})), one.get("ModRevision", 0), one.get("Version", 0))
                   for one in found["KVs"] or ()]), found["Count"]
 
 
 def make(initial: Any = None) -> EtcdRequests:
-    """An empty store."""
     no_initial("etcd-requests", initial)
     return EtcdRequests()
 

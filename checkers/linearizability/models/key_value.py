@@ -1,9 +1,9 @@
-"""A map of keys to strings: get, put, append, delete.
+"""A map from keys to strings, with get, put, append and delete.
 
-    put(("x", "1")), append(("x", "2")), get("x") -> "12"       allowed
-    get("x") -> "1"                                             refused: got '1' but 'x' holds ''
+    put(("x", "1")), append(("x", "2")), get("x") -> "12"       valid
+    get("x") -> "1"                                             invalid: got '1' but 'x' holds ''
 
-A key that is absent reads as the empty string or as nil, which are the same here (Porcupine's kv model).
+An absent key reads as the empty string or as nil. The two are equal here, as in Porcupine's kv model.
 """
 
 from collections.abc import Hashable, Sequence
@@ -32,10 +32,10 @@ from fencepost.histories.pairing import FAIL, Call
 
 @dataclass(frozen=True, slots=True)
 class KeyValue(EffectModel):
-    """get(key), put((key, value)), append((key, value)), delete(key). The state is what one key holds.
+    """get(key), put((key, value)), append((key, value)), delete(key). The state is the value of one key.
 
-    Each key is judged by itself, also where the map is one object: linearizability is local (Herlihy and Wing, 1990).
-    whole: of no effect any more.
+    Each key is checked separately, even with `--whole`, because linearizability is local (Herlihy and Wing, 1990).
+    whole: ignored.
     """
 
     name: str = "kv"
@@ -43,16 +43,14 @@ class KeyValue(EffectModel):
     initial: tuple[tuple[Any, Any], ...] = ()
 
     def init(self) -> Hashable:
-        """What a key holds that is absent."""
+        """Return the value of an absent key."""
         return ""
 
     def init_part(self, part: Hashable) -> Hashable:
-        """See `operation`."""
         held = dict(self.initial).get(part) if self.initial else None
         return "" if held is None else held
 
     def effect(self, f: str, argument: Any, result: Any, crashed: bool) -> Effect:
-        """See `EffectModel`."""
         if f == "get":
             return ALWAYS_SAME if crashed else ("" if result is None else result, SAME, REFUSED)
         if f == "put":
@@ -63,7 +61,6 @@ class KeyValue(EffectModel):
         return (None, "", "") if f == "delete" else NEVER_POSSIBLE
 
     def refusal(self, state: Any, operation: Operation) -> str:
-        """See `EffectModel`."""
         if operation.f == "get":
             return f"got {operation.result!r} but {operation.argument!r} holds {state!r}"
         if operation.f == "append":
@@ -71,22 +68,19 @@ class KeyValue(EffectModel):
         return unknown_function(operation, self.name).reason
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
-        """See `operation`; what inherits from this may step otherwise, and is searched."""
+        """Skip subclasses, because they may override `step`."""
         if type(self) is not KeyValue:
             return None
         return appends.decide(operations, self.init_part(self.partition(operations[0])), spend)
 
     def tells(self, operation: Operation) -> bool:
-        """Gets."""
         return operation.f == "get" and not operation.crashed
 
     def partition(self, operation: Operation) -> Hashable:
-        """Its key."""
         argument: Any = operation.argument
         return argument[0] if operation.f in ("put", "append") else argument  # type: ignore[no-any-return]
 
     def as_whole(self) -> "KeyValue":
-        """The same."""
         return self
 
 
@@ -94,7 +88,6 @@ KV = KeyValue()
 
 
 def make(initial: Any = None) -> KeyValue:
-    """The map with this content."""
     return KeyValue(initial=_content(initial))
 
 
@@ -106,8 +99,8 @@ def _content(initial: Any) -> tuple[tuple[Any, Any], ...]:
     return hashable(initial)  # type: ignore[no-any-return]
 
 
-def _asked(call: Call) -> Operation | None:
-    """The key stands in a field of its own, or is the value, alone or (Jepsen's habit) as [key nil]."""
+def _get_or_delete(call: Call) -> Operation | None:
+    """Read a get or a delete. The key is in its own field, or is the value, or is given as [key nil] as in Jepsen."""
     if call.type == FAIL:
         return None
     if call.key is not None:
@@ -120,7 +113,7 @@ def _asked(call: Call) -> Operation | None:
     return operation_of(call, key, result)
 
 
-def _changed(call: Call) -> Operation | None:
+def _put_or_append(call: Call) -> Operation | None:
     if call.type == FAIL:
         return None
     key, value = (call.key, done(call)) if call.key is not None else pair_of(call, "[key, value]")
@@ -130,7 +123,7 @@ def _changed(call: Call) -> Operation | None:
 
 
 def _validate(calls: Sequence[Call]) -> None:
-    """Where there are appends, what is put is a string too."""
+    """Raise HistoryError if the history has appends, and a put of something other than a string."""
     if any(call.f == "append" for call in calls):
         for call in calls:
             if call.f == "put":
@@ -140,10 +133,11 @@ def _validate(calls: Sequence[Call]) -> None:
                                        f"{value!r}")
 
 
-_READ = Reader("kv", {"get": _asked, "put": _changed, "append": _changed, "delete": _asked}, repeating=("append",),
+_READ = Reader("kv", {"get": _get_or_delete, "put": _put_or_append, "append": _put_or_append, "delete": _get_or_delete},
+               repeating=("append",),
                validate=_validate)
 
 KINDS = (
-    ModelKind("kv", "a map of strings with get, put, append and delete (Porcupine's)",
+    ModelKind("kv", "a map of strings with get, put, append and delete (as in Porcupine)",
               make, _READ, "a map of keys to values", make),
 )

@@ -1,4 +1,4 @@
-"""A kind of model, as the command line and the documentation know it."""
+"""An entry in the registry of models, as the command line and the documentation see it."""
 
 from dataclasses import dataclass
 from typing import Any, Protocol
@@ -8,23 +8,22 @@ from fencepost.checkers.linearizability.operation import Model
 
 
 class Make(Protocol):
-    """Makes a model of a kind."""
+    """A factory of models."""
 
     def __call__(self, initial: Any = None) -> Model:
-        """The model with this first content, plain data; None for its own default. Raises ValueError in one line."""
+        """Return a model with this initial value (plain data), or its default for None. Raises ValueError."""
 
 
 @dataclass(frozen=True, slots=True)
 class ModelKind:
-    """One name of `MODELS`.
+    """One entry of `MODELS`.
 
-    name, summary: what it is called, and what it is, in one line.
-    make: the model, given its first content.
-    read: a history's calls as operations of this model; raises HistoryError, in one line, for calls that it does not
-        understand.
-    initial: what the first content looks like, for the documentation; empty where there is none to choose.
-    make_whole: for an object of many keys that can also be judged as one (no stricter: parts that are
-        linearizable are so together); None where each key is an object of its own.
+    name, summary: the name for `--model`, and a description in one line.
+    make: creates the model from its initial value.
+    read: converts a history's calls to operations of this model. Raises HistoryError for calls that do not fit.
+    initial: describes the initial value for the documentation; empty if the model takes none.
+    make_whole: creates the model for `--whole`; None if each key is a separate object. This is no stricter, because
+        linearizable parts are also linearizable together.
     """
 
     name: str
@@ -36,13 +35,13 @@ class ModelKind:
 
 
 def no_initial(name: str, initial: Any) -> None:
-    """Refuse a first content where there is none to choose."""
+    """Raise ValueError if an initial value is given."""
     if initial is not None:
-        raise ValueError(f"{name} always starts empty: leave --initial {initial!r} out")
+        raise ValueError(f"{name} always starts empty: remove --initial {initial!r}")
 
 
 def whole_number(name: str, initial: Any, default: int, at_least: int | None = None) -> int:
-    """The first content as a whole number."""
+    """Return the initial value, or the default. Raises ValueError unless it is an integer in range."""
     if initial is None:
         return default
     if not isinstance(initial, int) or isinstance(initial, bool) or (at_least is not None and initial < at_least):
@@ -52,7 +51,7 @@ def whole_number(name: str, initial: Any, default: int, at_least: int | None = N
 
 
 def list_of(name: str, initial: Any) -> list[Any]:
-    """The first content as a list, empty by default."""
+    """Return the initial value, or an empty list. Raises ValueError unless it is a list."""
     if initial is None:
         return []
     if not isinstance(initial, list | tuple):

@@ -1,13 +1,13 @@
-"""A leader's lock with fencing tokens: whoever takes it gets a greater number, and old numbers are turned away.
+"""A leader lock with fencing tokens. Each acquire returns a greater token, and older tokens are rejected.
 
-    acquire() -> 1, check(1) -> True, acquire() -> 2, check(1) -> False, check(2) -> True      allowed
-    acquire() -> 1, acquire() -> 2, check(1) -> True        refused: token 1 was accepted though the newest is 2
-    acquire() -> 2, acquire() -> 1                          refused: token 1 is not greater than 2
+    acquire() -> 1, check(1) -> True, acquire() -> 2, check(1) -> False, check(2) -> True      valid
+    acquire() -> 1, acquire() -> 2, check(1) -> True        invalid: token 1 was accepted though the newest is 2
+    acquire() -> 2, acquire() -> 1                          invalid: token 1 is not greater than 2
 
-The lock may be taken while another believes to hold it, since its lease or session may have run out: what fencing
-promises is not one believer but one accepted token. A token is accepted while it is the newest and has not been
-released. A crashed acquire may have drawn a token that nobody was told; what is checked or released later may show it:
-    acquire() crashed, check(2) -> True, check(3) -> True       refused: token 3 was accepted though the newest is 2
+An acquire may succeed while another client still believes that it holds the lock, because a lease or session can
+expire. Fencing promises only that one token is accepted: the newest, until it is released. A crashed acquire may have
+created an unknown token. A later check or release can reveal it:
+    acquire() crashed, check(2) -> True, check(3) -> True       invalid: token 3 was accepted though the newest is 2
 """
 
 from collections.abc import Hashable
@@ -27,26 +27,25 @@ from fencepost.histories.pairing import FAIL, OK, Call
 class LeaderLock(SequentialModel):
     """acquire() -> token, check(token) -> whether it is accepted, release(token).
 
-    The state is (newest, accepted, turned away). While nobody was told the newest token, which a crashed acquire drew,
-    `accepted` is None, `newest` is below it, and `turned away` are the greater ones that it cannot be; else that is ().
+    The state is (newest, accepted, rejected). After a crashed acquire the newest token is unknown. Then `accepted` is
+    None, `newest` is a lower bound, and `rejected` has the greater tokens that are ruled out. Otherwise it is ().
     """
 
     name: str = "leader-lock"
     initial: int = 0
 
     def init(self) -> Hashable:
-        """Nobody holds it; tokens will be greater than the initial one."""
+        """The lock starts free. All tokens must be greater than `initial`."""
         return self.initial, False, ()
 
     def step(self, state: Any, operation: Operation) -> Step:
-        """See `Model`."""
         if operation.f not in ("acquire", "check", "release"):
             return unknown_function(operation, self.name)
-        newest, accepted, turned_away = state
+        newest, accepted, rejected = state
         if operation.f == "acquire":
             least = newest
             if accepted is None:
-                least = next(token for token in count(newest + 1) if token not in turned_away)
+                least = next(token for token in count(newest + 1) if token not in rejected)
             if operation.crashed:
                 return least, None, ()
             if operation.result > least:
@@ -55,18 +54,18 @@ class LeaderLock(SequentialModel):
         return self._use(state, operation)
 
     def _use(self, state: Any, operation: Operation) -> Step:
-        """A check or a release. Where the newest token is unknown, one that is used with success was it."""
-        newest, accepted, turned_away = state
+        """Apply a check or a release. If the newest token is unknown, a token that is used successfully must be it."""
+        newest, accepted, rejected = state
         token = operation.argument
-        may_hold = token > newest and token not in turned_away if accepted is None else accepted and token == newest
+        may_hold = token > newest and token not in rejected if accepted is None else accepted and token == newest
         if operation.f == "check":
             if operation.crashed or (not may_hold and operation.result is False):
                 return state
             if may_hold and operation.result is True:
                 return token, True, ()
             if may_hold and accepted is None:
-                return newest, None, tuple(sorted((*turned_away, token)))
-            verb = "accepted" if operation.result else "turned away"
+                return newest, None, tuple(sorted((*rejected, token)))
+            verb = "accepted" if operation.result else "rejected"
             return Inconsistent(f"token {token} was {verb} though {self._newest(state)}")
         if may_hold:
             return token, False, ()
@@ -78,12 +77,11 @@ class LeaderLock(SequentialModel):
     def _newest(state: Any) -> str:
         newest, accepted, _ = state
         if accepted is None:
-            return f"the newest is one after {newest} that nobody was told"
-        return f"the newest is {newest}" + ("" if accepted else ", which nobody holds any more")
+            return f"the newest is an unknown token after {newest}"
+        return f"the newest is {newest}" + ("" if accepted else ", which is not held")
 
 
 def make(initial: Any = None) -> LeaderLock:
-    """A free lock whose tokens will be greater than this one, 0 by default."""
     return LeaderLock(initial=whole_number("leader-lock", initial, 0))
 
 
@@ -117,5 +115,5 @@ KINDS = (
     ModelKind("leader-lock", "a leader's lock with fencing tokens: acquire -> token, check(token) -> true or false, "
               "release(token)",
               make, Reader("leader-lock", {"acquire": _acquire, "check": _check, "release": _release}),
-              "the token before the first"),
+              "a lower bound for tokens"),
 )

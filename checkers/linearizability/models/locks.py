@@ -1,12 +1,12 @@
-"""Locks: one that anybody may release, and one that its holder may take again.
+"""A mutex and a reentrant lock.
 
-Mutex (Knossos'), which knows no owner:
-    acquire(), release(), acquire()                     allowed
-    acquire(), acquire()                                refused: acquired though it is held
+The mutex has no owner, as in Knossos:
+    acquire(), release(), acquire()                     valid
+    acquire(), acquire()                                invalid: acquired though it is held
 
-Reentrant lock, where the argument is who does it:
-    acquire("p"), acquire("p"), release("p"), release("p"), acquire("q")       allowed
-    acquire("p"), acquire("p"), release("p"), acquire("q")                     refused: 'p' holds it, once
+The argument of the reentrant lock is the owner:
+    acquire("p"), acquire("p"), release("p"), release("p"), acquire("q")       valid
+    acquire("p"), acquire("p"), release("p"), acquire("q")                     invalid: 'p' still holds it once
 """
 
 from collections.abc import Hashable
@@ -28,18 +28,16 @@ class Mutex(EffectModel):
     name: str = "mutex"
 
     def init(self) -> Hashable:
-        """Free."""
         return False
 
     def effect(self, f: str, argument: Any, result: Any, crashed: bool) -> Effect:
-        """See `EffectModel`. A crashed operation that finds the lock in the wrong state changes nothing."""
+        """A crashed operation that finds the lock in the wrong state changes nothing."""
         if f not in ("acquire", "release"):
             return NEVER_POSSIBLE
         is_taken = f == "acquire"
         return not is_taken, is_taken, SAME if crashed else REFUSED
 
     def refusal(self, state: Any, operation: Operation) -> str:
-        """See `EffectModel`."""
         if operation.f not in ("acquire", "release"):
             return unknown_function(operation, self.name).reason
         return "acquired though it is held" if operation.f == "acquire" else "released though it is free"
@@ -47,12 +45,12 @@ class Mutex(EffectModel):
 
 @dataclass(frozen=True, slots=True)
 class ReentrantLock(SequentialModel):
-    """A lock with acquire(owner) and release(owner). The state is (owner, how often it holds it), or None when free."""
+    """A lock with acquire(owner) and release(owner). The state is (owner, hold count), or None if it is free."""
 
     name: str = "reentrant-lock"
 
     def step(self, state: Any, operation: Operation) -> Step:
-        """See `Model`. A crashed operation that finds the lock another's changes nothing."""
+        """A crashed operation that finds the lock held by another owner changes nothing."""
         who = operation.argument
         owner, times = state or (who, 0)
         if operation.f == "acquire":
@@ -74,13 +72,11 @@ MUTEX = Mutex()
 
 
 def make_mutex(initial: Any = None) -> Mutex:
-    """A free lock."""
     no_initial("mutex", initial)
     return MUTEX
 
 
 def make_reentrant_lock(initial: Any = None) -> ReentrantLock:
-    """A free lock."""
     no_initial("reentrant-lock", initial)
     return ReentrantLock()
 
@@ -90,14 +86,14 @@ def _anonymous(call: Call) -> Operation | None:
 
 
 def _owned(call: Call) -> Operation | None:
-    """The value names the owner; where it is nil, the process is the owner."""
+    """Read an operation whose value is the owner. If the value is nil, the process is the owner."""
     if call.type == FAIL:
         return None
     return operation_of(call, call.process if call.argument is None else call.argument)
 
 
 KINDS = (
-    ModelKind("mutex", "a lock with acquire and release, whoever does it (Knossos')",
+    ModelKind("mutex", "a lock without an owner: acquire, release (as in Knossos)",
               make_mutex, Reader("mutex", {"acquire": _anonymous, "release": _anonymous})),
     ModelKind("reentrant-lock", "a lock that its holder may acquire again and must release as often",
               make_reentrant_lock, Reader("reentrant-lock", {"acquire": _owned, "release": _owned})),

@@ -1,11 +1,11 @@
-"""An append-only log with offsets: a partition that is asked for one offset at a time.
+"""An append-only log, like a partition that is read one offset at a time.
 
-    append("a") -> 0, append("b") -> 1, read(1) -> "b", read(2) -> None      allowed; nothing is at offset 2 yet
-    append("a") -> 0, read(0) -> None                                        refused: found nothing at offset 0, ...
+    append("a") -> 0, append("b") -> 1, read(1) -> "b", read(2) -> None      valid: offset 2 is not written yet
+    append("a") -> 0, read(0) -> None                                        invalid: found nothing at offset 0
 
-Offsets have no gaps. An append may not know its offset (None): then it is not compared. That a read found nothing is
-evidence here; for Kafka itself it is none, since a new leader's high watermark may trail and a deposed leader may
-answer: there give only the reads that returned something.
+Offsets have no gaps. The offset of an append is not checked if it is None. A read that found nothing counts as
+evidence. For Kafka it proves nothing, because a new leader's high watermark may lag and a deposed leader may still
+answer. So for Kafka, include only the reads that returned a record.
 """
 
 from collections.abc import Hashable, Sequence
@@ -24,17 +24,15 @@ from fencepost.histories.pairing import FAIL, OK, Call
 
 @dataclass(frozen=True, slots=True)
 class Log(SequentialModel):
-    """append(value) -> its offset, read(offset) -> the value or None, where nothing is. The state is the values."""
+    """append(value) -> offset, read(offset) -> value, or None beyond the end. The state is the tuple of values."""
 
     name: str = "log"
     initial: tuple[Any, ...] = ()
 
     def init(self) -> Hashable:
-        """Empty, unless told otherwise."""
         return self.initial
 
     def step(self, state: Any, operation: Operation) -> Step:
-        """See `Model`."""
         if operation.f == "append":
             if operation.result in (None, len(state)):
                 return (*state, operation.argument)
@@ -45,29 +43,26 @@ class Log(SequentialModel):
             there = state[offset] if offset < len(state) else None
             if operation.crashed or operation.result == there:
                 return state
-            found = _thing(operation.result)
-            return Inconsistent(f"found {found} at offset {offset}, where the log has {_thing(there)}")
+            found = _describe(operation.result)
+            return Inconsistent(f"found {found} at offset {offset}, where the log has {_describe(there)}")
         return unknown_function(operation, self.name)
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
-        """See `operation`; what inherits from this may step otherwise, and is searched."""
+        """Skip subclasses, because they may override `step`."""
         return offsets.decide(operations, self.initial, spend) if type(self) is Log else None
 
     def tells(self, operation: Operation) -> bool:
-        """Reads, and appends that were told their offset."""
         return not operation.crashed and (operation.f == "read" or operation.result is not None)
 
     def readonly(self, operation: Operation) -> bool:
-        """Reads."""
         return operation.f == "read"
 
 
-def _thing(value: Any) -> str:
+def _describe(value: Any) -> str:
     return "nothing" if value is None else repr(value)
 
 
 def make(initial: Any = None) -> Log:
-    """A log of these values."""
     return Log(initial=hashable(list_of("log", initial)))
 
 
@@ -78,7 +73,7 @@ def _offset(call: Call, value: Any) -> int:
 
 
 def _append(call: Call) -> Operation | None:
-    """The offset is the completion's value, or a field `offset` of its own."""
+    """Read an append. The offset is the completion's field `offset`, or else its value."""
     if call.type == FAIL:
         return None
     offset = call.extra_ok.get("offset", call.result)
@@ -86,14 +81,14 @@ def _append(call: Call) -> Operation | None:
 
 
 def _read(call: Call) -> Operation | None:
-    """The offset is the invocation's value, or a field `offset` of its own."""
+    """Read a read. The offset is the invocation's field `offset`, or else its value."""
     if call.type == FAIL:
         return None
     return operation_of(call, _offset(call, call.extra_invoke.get("offset", call.argument)), call.result)
 
 
 KINDS = (
-    ModelKind("log", "an append-only log with offsets and without gaps: append(value) -> offset, read(offset) -> value "
+    ModelKind("log", "a log without gaps: append(value) -> offset, read(offset) -> value "
               "or nil", make, Reader("log", {"append": _append, "read": _read}, fields=("offset",)),
               "a list of its values"),
 )

@@ -1,10 +1,10 @@
-"""Several registers changed and read together, in small atomic transactions (Knossos' multi-register).
+"""Several registers that are read and written in atomic transactions (Knossos' multi-register).
 
-    txn([("write", "x", 1), ("read", "y", 0)]), txn([("read", "x", 1)])      allowed, starting from x = 0, y = 0
-    txn([("read", "x", 1), ("read", "y", 0)])                                refused: read 1 from 'x', which holds 0
+    txn([("write", "x", 1), ("read", "y", 0)]), txn([("read", "x", 1)])      valid, starting from x = 0, y = 0
+    txn([("read", "x", 1), ("read", "y", 0)])                                invalid: read 1 from 'x', which holds 0
 
-The steps of a transaction take effect in their order, so that a read sees a write before it. A read of nil matches
-anything, as in Knossos; a register that nothing has written yet holds nil.
+The steps of a transaction take effect in order, so a read sees an earlier write of the same transaction. A read of nil
+matches any value, as in Knossos. A register that was never written holds nil.
 """
 
 from collections.abc import Hashable
@@ -23,17 +23,15 @@ _READS, _WRITES = ("read", "r"), ("write", "w")
 
 @dataclass(frozen=True, slots=True)
 class MultiRegister(SequentialModel):
-    """txn of ("read", register, what was read) and ("write", register, value). The state is the sorted pairs."""
+    """txn of ("read", register, result) and ("write", register, value). The state is sorted (register, value) pairs."""
 
     name: str = "multi-register"
     initial: tuple[tuple[Any, Any], ...] = ()
 
     def init(self) -> Hashable:
-        """The given content."""
         return self.initial
 
     def step(self, state: Any, operation: Operation) -> Step:
-        """See `Model`."""
         if operation.f != "txn":
             return unknown_function(operation, self.name)
         content = dict(state)
@@ -45,17 +43,14 @@ class MultiRegister(SequentialModel):
         return tuple(sorted(content.items(), key=rank))
 
     def tells(self, operation: Operation) -> bool:
-        """Transactions that read something."""
         return not operation.crashed and any(
             kind in _READS and value is not None for kind, _, value in operation.argument)
 
     def readonly(self, operation: Operation) -> bool:
-        """Transactions of reads alone."""
         return operation.f == "txn" and all(kind in _READS for kind, _, _ in operation.argument)
 
 
 def make(initial: Any = None) -> MultiRegister:
-    """The registers with this content, a map."""
     if initial is not None and not isinstance(initial, dict):
         raise ValueError(f"multi-register starts with a map of its registers to their values, not with {initial!r}")
     return MultiRegister(initial=hashable(initial or {}))
@@ -77,6 +72,6 @@ def _txn(call: Call) -> Operation | None:
 _READ = Reader("multi-register", {"txn": _txn})
 
 KINDS = (
-    ModelKind("multi-register", "several registers read and written in atomic transactions (Knossos')",
+    ModelKind("multi-register", "several registers read and written in atomic transactions (as in Knossos)",
               make, _READ, "a map of registers to values", make),
 )

@@ -1,12 +1,11 @@
-"""Objects that may go several ways without telling: a step gives all the states that may follow.
+"""Models of nondeterministic objects, whose `step` returns all possible next states.
 
-The wrapper walks the set of the states that are possible, which is an ordinary state to the search (the subset
-construction). Beware of hints: a read that returned 3 rules out the possible states that hold something else, so it
-changes the set, and nothing here is ever read-only.
+The wrapper tracks the set of possible states, which the search treats as one state (the subset construction). No
+operation is read-only here: a read that returned 3 removes all other states from the set, and so changes it.
 
-The example is a log whose producers retry without idempotence, so that an append may land twice:
-    append("a"), read(0) -> "a", read(1) -> "a"                            allowed: written twice
-    append("a"), read(0) -> "a", read(1) -> None, read(1) -> "a"           refused: it landed once
+One example is a log whose producers retry without idempotence, so that an append may be written twice:
+    append("a"), read(0) -> "a", read(1) -> "a"                            valid: written twice
+    append("a"), read(0) -> "a", read(1) -> None, read(1) -> "a"           invalid: it was written once
 """
 
 from collections.abc import Hashable, Iterable
@@ -22,37 +21,34 @@ from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 
 
 class Choice(Protocol):
-    """A specification with choices."""
+    """A nondeterministic specification."""
 
     @property
     def name(self) -> str:
-        """The name under which the command line knows it."""
+        """The model's name, as in `--model`."""
 
     def init(self) -> Iterable[Any]:
-        """The states that it may start in."""
+        """Return the possible initial states."""
 
     def step(self, state: Any, operation: Operation) -> Iterable[Any] | Inconsistent:
-        """The states that may follow, or why none can. A pure function."""
+        """Return the possible next states, or an `Inconsistent` if there are none. Must be a pure function."""
 
 
 @dataclass(frozen=True, slots=True)
 class Nondeterministic(SequentialModel):
-    """The model of a specification with choices. Its state is the tuple of possible states, in the order of their repr.
-    """
+    """Turns a `Choice` into a model. Its state is the tuple of possible states, sorted by their repr."""
 
     choice: Choice
 
     @property
     def name(self) -> str:
-        """The specification's."""
         return self.choice.name
 
     def init(self) -> Hashable:
-        """All the states that it may start in."""
         return _canonical(self.choice.init())
 
     def step(self, state: Any, operation: Operation) -> Step:
-        """See `Model`. Refused only when every possible state refuses."""
+        """The operation is illegal only if it is illegal in every possible state."""
         after: list[Any] = []
         reasons: dict[str, None] = {}
         for possible in state:
@@ -64,7 +60,7 @@ class Nondeterministic(SequentialModel):
         return _canonical(after) if after else Inconsistent(" and, if not, ".join(reasons))
 
     def tells(self, operation: Operation) -> bool:
-        """As the specification has it, if it has a `tells` of its own."""
+        """Use the specification's `tells` if it has one."""
         return bool(getattr(self.choice, "tells", super(Nondeterministic, self).tells)(operation))
 
 
@@ -74,17 +70,15 @@ def _canonical(states: Iterable[Any]) -> tuple[Any, ...]:
 
 @dataclass(frozen=True, slots=True)
 class AtLeastOnceLog:
-    """A log whose appends land once or twice: append(value), read(offset) -> the value or None."""
+    """A log whose appends are written once or twice: append(value), read(offset) -> the value or None."""
 
     name: str = "at-least-once-log"
     initial: tuple[Any, ...] = ()
 
     def init(self) -> Iterable[Any]:
-        """Empty, unless told otherwise."""
         return [self.initial]
 
     def step(self, state: Any, operation: Operation) -> Iterable[Any] | Inconsistent:
-        """See `Choice`."""
         if operation.f == "append":
             once = (*state, operation.argument)
             return [once, (*once, operation.argument)]
@@ -94,16 +88,14 @@ class AtLeastOnceLog:
         return after if isinstance(after, Inconsistent) else [after]
 
     def tells(self, operation: Operation) -> bool:
-        """Reads."""
         return operation.f == "read" and not operation.crashed
 
 
 def make(initial: Any = None) -> Nondeterministic:
-    """A log of these values."""
     return Nondeterministic(AtLeastOnceLog(initial=hashable(list_of("at-least-once-log", initial))))
 
 
 KINDS = (
-    ModelKind("at-least-once-log", "a log whose producers retry without idempotence, so that an append may land twice",
+    ModelKind("at-least-once-log", "a log whose producers retry without idempotence, so an append may occur twice",
               make, LOG_KINDS[0].read, "a list of its values"),
 )

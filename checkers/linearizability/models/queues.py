@@ -1,13 +1,12 @@
-"""Queues and a stack: what comes out next is the oldest, the smallest or the newest.
+"""A FIFO queue, a priority queue and a stack.
 
-FIFO queue:      enqueue(2), enqueue(1), dequeue() -> 2        allowed
-                 enqueue(2), enqueue(1), dequeue() -> 1        refused: dequeued 1 but the head is 2
-Priority queue:  enqueue(2), enqueue(1), dequeue() -> 1        allowed: the smallest; strings after numbers
-Stack:           push(2), push(1), pop() -> 1                  allowed
-All of them:     dequeue() -> None                             only when empty
+FIFO queue:      enqueue(2), enqueue(1), dequeue() -> 2        valid
+                 enqueue(2), enqueue(1), dequeue() -> 1        invalid: the head is 2
+Priority queue:  enqueue(2), enqueue(1), dequeue() -> 1        valid: the smallest; strings sort after numbers
+Stack:           push(2), push(1), pop() -> 1                  valid
+All three:       dequeue() -> None                             valid only if it is empty
 
-A dequeue that answered nil found it empty. One that failed is left out, as in Jepsen; a crashed one may have taken
-whatever was next.
+A failed dequeue is dropped, as in Jepsen. A crashed dequeue may have removed the next element.
 """
 
 from collections.abc import Hashable, Sequence
@@ -23,21 +22,18 @@ from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 
 
 @dataclass(frozen=True, slots=True)
-class _Waiting(SequentialModel):
-    """Elements that wait in the order in which they will come out."""
+class _OrderedContainer(SequentialModel):
+    """A container whose state is its elements, in the order in which they will be removed."""
 
     initial: tuple[Any, ...] = ()
 
     def init(self) -> Hashable:
-        """Empty, unless told otherwise."""
         return self.initial
 
     def tells(self, operation: Operation) -> bool:
-        """What took something out, or found nothing."""
         return operation.f in ("dequeue", "pop") and not operation.crashed
 
     def readonly(self, operation: Operation) -> bool:
-        """Finding it empty."""
         return operation.f in ("dequeue", "pop") and operation.result is None and not operation.crashed
 
     @staticmethod
@@ -52,13 +48,12 @@ class _Waiting(SequentialModel):
 
 
 @dataclass(frozen=True, slots=True)
-class FifoQueue(_Waiting):
+class FifoQueue(_OrderedContainer):
     """enqueue(x), dequeue() -> the oldest. The state is the elements, the oldest first."""
 
     name: str = "fifo-queue"
 
     def step(self, state: Any, operation: Operation) -> Step:
-        """See `Model`."""
         if operation.f == "enqueue":
             return (*state, operation.argument)
         if operation.f == "dequeue":
@@ -66,18 +61,17 @@ class FifoQueue(_Waiting):
         return unknown_function(operation, self.name)
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
-        """See `operation`; what inherits from this may step otherwise, and is searched."""
+        """Skip subclasses, because they may override `step`."""
         return queue_order.decide(operations, self.initial, spend) if type(self) is FifoQueue else None
 
 
 @dataclass(frozen=True, slots=True)
-class PriorityQueue(_Waiting):
+class PriorityQueue(_OrderedContainer):
     """enqueue(x), dequeue() -> the smallest. The state is the elements, the smallest first."""
 
     name: str = "priority-queue"
 
     def step(self, state: Any, operation: Operation) -> Step:
-        """See `Model`."""
         if operation.f == "enqueue":
             return tuple(sorted((*state, operation.argument), key=rank))
         if operation.f == "dequeue":
@@ -86,13 +80,12 @@ class PriorityQueue(_Waiting):
 
 
 @dataclass(frozen=True, slots=True)
-class Stack(_Waiting):
+class Stack(_OrderedContainer):
     """push(x), pop() -> the newest. The state is the elements, the newest first."""
 
     name: str = "stack"
 
     def step(self, state: Any, operation: Operation) -> Step:
-        """See `Model`."""
         if operation.f == "push":
             return (operation.argument, *state)
         if operation.f == "pop":
@@ -101,17 +94,16 @@ class Stack(_Waiting):
 
 
 def make_fifo_queue(initial: Any = None) -> FifoQueue:
-    """A queue of these elements, the oldest first."""
+    """Return a queue with the elements `initial`, oldest first."""
     return FifoQueue(hashable(list_of("fifo-queue", initial)))
 
 
 def make_priority_queue(initial: Any = None) -> PriorityQueue:
-    """A queue of these elements."""
     return PriorityQueue(tuple(sorted(hashable(list_of("priority-queue", initial)), key=rank)))
 
 
 def make_stack(initial: Any = None) -> Stack:
-    """A stack of these elements, the newest first."""
+    """Return a stack with the elements `initial`, newest first."""
     return Stack(hashable(list_of("stack", initial)))
 
 

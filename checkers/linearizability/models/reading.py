@@ -1,9 +1,8 @@
-"""From calls to operations: what a history's lines mean to a model.
+"""Converts the calls of a history to the operations of a model.
 
-The rules that all share, which are Jepsen's and Knossos': `fail` means that it certainly did not happen, and proves
-nothing, so it is left out; `info` means that nobody knows, so the operation has no return and no result. A model that
-takes a definite refusal as evidence ("the compare-and-set failed, so the register held something else") says so in its
-own file.
+All models follow Jepsen and Knossos. A `fail` certainly did not happen and proves nothing, so it is dropped. An `info`
+is indeterminate, so its operation has no return and no result. Some models use a definite failure as evidence: a failed
+compare-and-set proves that the register held another value. Their modules say so.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -21,18 +20,18 @@ from fencepost.histories.interpretation.pipeline import interpret_calls
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 from fencepost.histories.suggestions import nearest
 
-#: What one function's call means; None when it proves nothing.
+#: Converts a call of one function to an operation, or to None if the call proves nothing.
 Conversion = Callable[[Call], Operation | None]
 
 
 @dataclass(frozen=True, slots=True)
 class Reader:
-    """Reads calls as the operations of one model.
+    """Converts calls to the operations of one model.
 
-    model: its name. functions: what each of its functions means; their usual synonyms are read too.
-    fields: the further fields of an operation that it reads.
-    repeating: its functions, beside the usual ones, whose completion repeats the argument.
-    validate: raises HistoryError for calls that do not fit together.
+    model: the model's name. functions: the conversion of each function; common synonyms of the names also match.
+    fields: the extra fields that the model reads.
+    repeating: functions whose completion repeats the argument, in addition to `REPEATING`.
+    validate: raises HistoryError if the calls do not fit together.
     """
 
     model: str
@@ -42,12 +41,12 @@ class Reader:
     validate: Callable[[Sequence[Call]], None] | None = None
 
     def __call__(self, calls: Iterable[Call]) -> Recorded:
-        """The operations. Raises HistoryError, in one line, for calls that the model does not understand."""
+        """Return the operations. Raises HistoryError for calls that the model does not support."""
         return self.read(list(calls), ReadContext())
 
     def read(self, calls: Sequence[Call], reading: ReadContext, per_key: bool | None = None) -> Recorded:
-        """As calling it, with notes and counts in `reading`. per_key: see `interpret_calls`."""
-        spelled = self._spelled(calls)
+        """Return the operations, and record notes and counts in `reading`. For `per_key`, see `interpret_calls`."""
+        spelled = self._function_synonyms(calls)
         for theirs, ours in spelled.items():
             reading.note(f"the function {theirs} is read as {ours}")
         if spelled:
@@ -67,12 +66,12 @@ class Reader:
         return operations
 
     def name_of(self, f: str) -> str | None:
-        """The model's name for the function; None if it has no such function."""
+        """Return the model's name for the function, or None if it has no such function."""
         if f in self.functions:
             return f
         return next((ours for name in synonyms(f) for ours in self.functions if normalize_name(ours) == name), None)
 
-    def _spelled(self, calls: Sequence[Call]) -> dict[str, str]:
+    def _function_synonyms(self, calls: Sequence[Call]) -> dict[str, str]:
         spelled: dict[str, str] = {}
         for call in calls:
             if call.f not in self.functions and call.f not in spelled:
@@ -94,7 +93,7 @@ class Reader:
 
 
 def operation_of(call: Call, argument: Any = None, result: Any = None) -> Operation:
-    """The operation with this argument and, unless nobody knows whether it happened, this result."""
+    """Return the call as an operation with this argument and result. An indeterminate call gets no result."""
     if call.type == INFO:
         return Operation(call.call, None, call.f, hashable(argument), None, call.process, hashable(call.key))
     return Operation(
@@ -102,14 +101,15 @@ def operation_of(call: Call, argument: Any = None, result: Any = None) -> Operat
 
 
 def done(call: Call) -> Any:
-    """What was done, such as the value written: an `ok` completion's value replaces the invocation's (Knossos).
+    """Return the value of a command, such as the value written.
 
-    One of another kind than the invocation's, such as true after 3, is no such value but says that all went well.
+    As in Knossos, the value of an `ok` completion replaces that of the invocation. A completion value of another type,
+    such as true after 3, is only an acknowledgment and is ignored.
     """
-    asked, told = call.argument, call.result
-    if asked is None or (call.type == OK and told is not None and _is_alike(asked, told)):
-        return told
-    return asked
+    invoked, completed = call.argument, call.result
+    if invoked is None or (call.type == OK and completed is not None and _is_alike(invoked, completed)):
+        return completed
+    return invoked
 
 
 def _is_alike(one: Any, other: Any) -> bool:
@@ -119,32 +119,33 @@ def _is_alike(one: Any, other: Any) -> bool:
 
 
 def command(call: Call) -> Operation | None:
-    """Something done that answers nothing, such as `write(3)`."""
+    """Convert a call that has an argument and no result, such as `write(3)`."""
     return None if call.type == FAIL else operation_of(call, done(call))
 
 
 def query(call: Call) -> Operation | None:
-    """Something asked that takes no argument, such as `read() -> 3`. Raises HistoryError if it seems to name a key."""
+    """Convert a call with only a result, such as `read() -> 3`. Raises HistoryError if a read has an argument."""
     if call.type == FAIL:
         return None
-    asked = call.argument
-    if asked and call.type == OK and call.key is None and asked != call.result and call.f == "read":
-        raise HistoryError(f"line {call.line}: read takes no argument but has {asked!r:.40}; if that names a key, give "
+    invoked = call.argument
+    if invoked and call.type == OK and call.key is None and invoked != call.result and call.f == "read":
+        raise HistoryError(
+            f"line {call.line}: read takes no argument but has {invoked!r:.40}; if that names a key, give "
                            "every operation a field key, or use --per-key or --model kv; otherwise add --field "
                            "read.argument=ignore")
     return operation_of(call, None, call.result)
 
 
 def exchange(call: Call) -> Operation | None:
-    """Something asked about something, such as `get("x") -> 3`."""
+    """Convert a call that has an argument and a result, such as `get("x") -> 3`."""
     return None if call.type == FAIL else operation_of(call, call.argument, call.result)
 
 
 def refused_as(call: Call, *errors: str) -> bool:
-    """Whether it failed with one of these errors, given in small letters only, as in "badversion".
+    """Return whether the call failed with one of these errors. Give them as lower-case letters, such as "badversion".
 
-    Tools spell errors in their own ways (BadVersion, BAD_VERSION, :bad-version, BadVersionException): only letters
-    count.
+    Only letters are compared, because tools spell errors differently: BadVersion, BAD_VERSION, :bad-version,
+    BadVersionException.
     """
     if call.type != FAIL or call.error is None:
         return False
@@ -154,21 +155,21 @@ def refused_as(call: Call, *errors: str) -> bool:
 
 
 def pair_of(call: Call, meaning: str) -> tuple[Any, Any]:
-    """What was done as a pair; raises HistoryError when it is none."""
+    """Return the command's value as a pair. Raises HistoryError if it is not one; `meaning` describes the pair."""
     value = done(call)
     if not isinstance(value, list | tuple) or len(value) != 2:
         raise HistoryError(f"line {call.line}: the value of {call.f} should be {meaning}, but is {value!r}")
     return value[0], value[1]
 
 
-#: What is hashable as it is, and nearly all that long lists hold.
+#: Types that are already hashable. Long lists rarely hold anything else.
 _PLAIN = frozenset({int, str, type(None)})
 
 
 def hashable(value: Any) -> Any:
-    """Plain data of a history as something hashable: sequences and sets as tuples, maps as tuples of pairs."""
+    """Return a hashable form of plain data: sequences and sets become tuples, and maps become tuples of pairs."""
     kind = value.__class__
-    if kind is int or kind is str or value is None:  # nearly every value, and there are many
+    if kind is int or kind is str or value is None:  # fast path for the most common values
         return value
     if isinstance(value, list | tuple):
         return tuple(value) if _PLAIN.issuperset(map(type, value)) else tuple(hashable(element) for element in value)

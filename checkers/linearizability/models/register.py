@@ -1,12 +1,12 @@
-"""Registers: read, write and compare-and-set, as Knossos and as Porcupine take them.
+"""Registers with read, write and compare-and-set, in the variants of Knossos and of Porcupine.
 
-    write(1), read() -> 1, cas((1, 2)), read() -> 2          allowed
-    write(1), read() -> 2                                    refused: read 2 but the register holds 1
+    write(1), read() -> 1, cas((1, 2)), read() -> 2          valid
+    write(1), read() -> 2                                    invalid: read 2 but the register holds 1
 
-Knossos and Porcupine differ in two places. A read that returned nil proves nothing to Knossos (the client got no value)
-and is a reading of nil to Porcupine's etcd model. A compare-and-set that failed is left out by Knossos and proves to
-Porcupine that the register held something else, unless its error names another reason, such as a time-out. Both start
-with nil unless told otherwise.
+Both start as nil by default. They differ in two ways:
+- In Knossos, a read of nil means that the client got no value. In Porcupine's etcd model, nil is a value.
+- Knossos drops a failed compare-and-set. In Porcupine it proves that the register held another value, unless its
+  error names another cause, such as a timeout.
 """
 
 from collections.abc import Hashable, Sequence
@@ -40,9 +40,9 @@ from fencepost.histories.pairing import FAIL, INFO, Call
 
 @dataclass(frozen=True, slots=True)
 class Register(EffectModel):
-    """A register with read, write and, if `cas`, compare-and-set of (expected, new), whose result False is a refusal.
+    """A register with read, write and, if `cas`, a compare-and-set of (expected, new) that returns False if it fails.
 
-    nil_reads: how a read that returned None is taken: "any" as in Knossos (it matches every value) or "literal".
+    nil_reads: "any" if a read of None matches every value, as in Knossos; "literal" if None is a value.
     """
 
     name: str = "register"
@@ -51,11 +51,9 @@ class Register(EffectModel):
     nil_reads: str = "any"
 
     def init(self) -> Hashable:
-        """The initial value."""
         return self.initial  # type: ignore[no-any-return]
 
     def effect(self, f: str, argument: Any, result: Any, crashed: bool) -> Effect:
-        """See `EffectModel`."""
         if f == "write":
             return None, argument, argument
         if f == "read":
@@ -64,13 +62,12 @@ class Register(EffectModel):
             return result, SAME, REFUSED
         if f == "cas" and self.cas:
             expected, new = argument
-            if result is False:  # definitely refused (Porcupine's etcd): it held something else
+            if result is False:  # a definite failure (Porcupine's etcd): the register held another value
                 return expected, REFUSED, SAME
             return expected, new, SAME if crashed else REFUSED
         return NEVER_POSSIBLE
 
     def refusal(self, state: Any, operation: Operation) -> str:
-        """See `EffectModel`."""
         if operation.f == "read":
             return f"read {operation.result!r} but the register holds {state!r}"
         if operation.f != "cas" or not self.cas:
@@ -80,13 +77,12 @@ class Register(EffectModel):
         return f"cas from {operation.argument[0]!r} but the register holds {state!r}"
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
-        """See `operation`; what inherits from this may step otherwise, and is searched."""
+        """Skip subclasses, because they may override `step`."""
         if type(self) is not Register:
             return None
         return zones.decide(operations, self.initial, self.nil_reads == "any", spend)
 
     def tells(self, operation: Operation) -> bool:
-        """Reads that returned something, and compare-and-sets."""
         return operation.f != "write" and not operation.crashed and (
             operation.f == "cas" or operation.result is not None or self.nil_reads != "any")
 
@@ -97,17 +93,14 @@ ETCD = Register("etcd", cas=True, nil_reads="literal")
 
 
 def make_register(initial: Any = None) -> Register:
-    """Knossos' register."""
     return Register(initial=hashable(initial))
 
 
 def make_cas_register(initial: Any = None) -> Register:
-    """Knossos' register with compare-and-set."""
     return Register("cas-register", hashable(initial), cas=True)
 
 
 def make_etcd(initial: Any = None) -> Register:
-    """Porcupine's register."""
     return Register("etcd", hashable(initial), cas=True, nil_reads="literal")
 
 
@@ -117,24 +110,24 @@ def _cas(call: Call) -> Operation | None:
     return operation_of(call, pair_of(call, "[expected, new]"))
 
 
-#: How clients say that a comparison failed, in small letters only: of etcd, of Maelstrom, and in general.
+#: Errors that mean "the comparison failed", as lower-case letters: from etcd, from Maelstrom, and generic ones.
 _UNEQUAL = ("didnotsucceed", "preconditionfailed", "comparefailed", "casfailed", "mismatch", "notequal")
 
 
 def _refusable_cas(call: Call) -> Operation | None:
-    """A failure that gives no error, or a comparison's, is evidence; one with another (a time-out) proves nothing."""
+    """Keep a failed cas if it has no error or a comparison error. Other errors, such as a timeout, prove nothing."""
     if call.type == FAIL and call.error is not None and not refused_as(call, *_UNEQUAL):
         return None
     return operation_of(call, pair_of(call, "[expected, new]"), None if call.type == INFO else call.type != FAIL)
 
 
 KINDS = (
-    ModelKind("register", "a register with read and write; a read of nil matches anything (Knossos')",
+    ModelKind("register", "a register with read and write; a read of nil matches anything (as in Knossos)",
               make_register, Reader("register", {"read": query, "write": command}), "its value"),
     ModelKind("cas-register", "a register with compare-and-set; a read of nil matches anything, failed operations are "
-              "left out (Knossos')",
+              "dropped (as in Knossos)",
               make_cas_register, Reader("cas-register", {"read": query, "write": command, "cas": _cas}), "its value"),
     ModelKind("etcd", "a register with compare-and-set; nil is a value, a failed compare-and-set saw another value "
-              "(Porcupine's)",
+              "(as in Porcupine)",
               make_etcd, Reader("etcd", {"read": query, "write": command, "cas": _refusable_cas}), "its value"),
 )

@@ -1,9 +1,9 @@
-"""A semaphore: so many permits, acquired and released in any number by anybody.
+"""A counting semaphore. Any client may acquire or release any number of permits.
 
-    acquire(1), acquire(1), release(1), acquire(1)       allowed with 2 permits
-    acquire(2), acquire(1)                               refused with 2: acquired 1 though 0 permits are left
+    acquire(1), acquire(1), release(1), acquire(1)       valid with 2 permits
+    acquire(2), acquire(1)                               invalid with 2: acquired 1 though 0 permits are left
 
-A release gives permits back that were acquired: there are never more than at the start.
+A release returns permits that were acquired, so there are never more permits than at the start.
 """
 
 from collections.abc import Hashable
@@ -26,11 +26,10 @@ class Semaphore(SequentialModel):
     permits: int = 1
 
     def init(self) -> Hashable:
-        """All permits are left."""
         return self.permits
 
     def step(self, state: Any, operation: Operation) -> Step:
-        """See `Model`. A crashed operation that does not fit changes nothing."""
+        """A crashed operation that would be illegal changes nothing."""
         if operation.f == "acquire":
             left = state - operation.argument
             refusal = f"acquired {operation.argument} though {state} permits are left"
@@ -45,7 +44,6 @@ class Semaphore(SequentialModel):
 
 
 def make(initial: Any = None) -> Semaphore:
-    """A semaphore with this many permits, 1 by default."""
     return Semaphore(permits=whole_number("semaphore", initial, 1, at_least=1))
 
 
@@ -54,12 +52,12 @@ def _permits(call: Call) -> Operation | None:
         return None
     permits = 1 if done(call) is None else done(call)
     if not isinstance(permits, int) or isinstance(permits, bool) or permits < 1:
-        raise HistoryError(f"line {call.line}: {call.f} should be of at least 1 permit, but is of {permits!r}")
+        raise HistoryError(f"line {call.line}: {call.f} should have at least 1 permit, but has {permits!r}")
     return operation_of(call, permits)
 
 
 KINDS = (
-    ModelKind("semaphore", "a semaphore with acquire(n) and release(n), n being 1 where nothing is said",
+    ModelKind("semaphore", "a semaphore with acquire(n) and release(n); n is 1 by default",
               make, Reader("semaphore", {"acquire": _permits, "release": _permits}, repeating=("acquire", "release")),
-              "how many permits there are"),
+              "the number of permits"),
 )

@@ -1,10 +1,10 @@
-"""A queue whose elements come out in any order (Knossos' unordered-queue): what comes out must have gone in before.
+"""A queue that returns its elements in any order (Knossos' unordered-queue).
 
-    enqueue(2), enqueue(1), dequeue() -> 1, dequeue() -> 2        allowed
-    enqueue(2), dequeue() -> 2, dequeue() -> 2                    refused: dequeue gave 2 but it is not there
-    enqueue(2), dequeue() -> None                                 refused: nil only when empty
+    enqueue(2), enqueue(1), dequeue() -> 1, dequeue() -> 2        valid
+    enqueue(2), dequeue() -> 2, dequeue() -> 2                    invalid: dequeue gave 2 but it is not there
+    enqueue(2), dequeue() -> None                                 invalid: nil means that the queue is empty
 
-A crashed dequeue may have taken any element, so that the queue may then be in several states.
+A crashed dequeue may have removed any element, so the model is nondeterministic.
 """
 
 from collections import Counter
@@ -28,11 +28,9 @@ class AnyOrder:
     initial: tuple[Any, ...] = ()
 
     def init(self) -> Iterable[Any]:
-        """Empty, unless told otherwise."""
         return [self.initial]
 
     def step(self, state: Any, operation: Operation) -> Iterable[Any] | Inconsistent:
-        """See `Choice`."""
         if operation.f == "enqueue":
             return [tuple(sorted((*state, operation.argument), key=rank))]
         if operation.f != "dequeue":
@@ -46,7 +44,6 @@ class AnyOrder:
         return Inconsistent(f"dequeue gave {operation.result!r} but it is not there")
 
     def tells(self, operation: Operation) -> bool:
-        """What took something out, or found nothing."""
         return operation.f == "dequeue" and not operation.crashed
 
 
@@ -57,34 +54,36 @@ def _without(state: tuple[Any, ...], element: Any) -> tuple[Any, ...]:
 
 @dataclass(frozen=True, slots=True)
 class UnorderedQueue(Nondeterministic):
-    """The model; the states are those that are possible."""
+    """The model of `AnyOrder`, with a near-linear checker."""
 
     choice: AnyOrder = AnyOrder()
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
-        """See `operation`. Unless a dequeue found it empty, each element is on its own: the dequeue that returns as the
-        n-th needs n enqueues that were called by then."""
-        came: dict[Hashable, list[Operation]] = {}
-        went: dict[Hashable, list[Operation]] = {}
+        """Check each element separately: its n-th dequeue must not return before n of its enqueues were called.
+
+        This proves the history valid only if no dequeue found the queue empty.
+        """
+        enqueues: dict[Hashable, list[Operation]] = {}
+        dequeues: dict[Hashable, list[Operation]] = {}
         is_empty_seen = False
         for operation in paced(operations, spend):
             if operation.f == "enqueue":
-                came.setdefault(operation.argument, []).append(operation)
+                enqueues.setdefault(operation.argument, []).append(operation)
             elif operation.f != "dequeue":
                 return None
             elif operation.result is not None and not operation.crashed:
-                went.setdefault(operation.result, []).append(operation)
+                dequeues.setdefault(operation.result, []).append(operation)
             else:
                 is_empty_seen = is_empty_seen or not operation.crashed
         there = Counter(self.choice.initial)
-        for element, taken in went.items():
-            calls = sorted([operation.call for operation in came.get(element, ())])
+        for element, taken in dequeues.items():
+            calls = sorted([operation.call for operation in enqueues.get(element, ())])
             for place, operation in enumerate(sorted(taken, key=_returned), 1):
                 number = place - there[element]
                 if number > 0 and (number > len(calls) or calls[number - 1] > _returned(operation)):
-                    others = [one for one in (*came.get(element, ()), *taken) if one is not operation]
+                    others = [one for one in (*enqueues.get(element, ()), *taken) if one is not operation]
                     return PartOutcome("any order", False, (*others, operation),
-                                       f"{operation.words()} took out what was not there")
+                                       f"{operation.words()} returned an element that was not in the queue")
         return None if is_empty_seen else PartOutcome("any order", True)
 
 
@@ -93,12 +92,11 @@ def _returned(operation: Operation) -> int:
 
 
 def make(initial: Any = None) -> UnorderedQueue:
-    """A queue of these elements."""
     return UnorderedQueue(AnyOrder(initial=tuple(sorted(hashable(list_of("unordered-queue", initial)), key=rank))))
 
 
 KINDS = (
     ModelKind("unordered-queue", "a queue whose elements come out in any order; a dequeue of nil found it empty "
-              "(Knossos')",
+              "(as in Knossos)",
               make, Reader("unordered-queue", {"enqueue": command, "dequeue": query}), "a list of its elements"),
 )

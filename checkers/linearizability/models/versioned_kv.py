@@ -1,11 +1,11 @@
 """A map whose put succeeds only at the key's current version, as in the key/value labs of MIT 6.5840.
 
-    put("a", version 0), get() -> "a" at version 1, put("b", version 0) -> ErrVersion      allowed
-    put("a", version 0), put("b", version 0)                  refused: the second put succeeded at version 1
+    put("a", version 0), get() -> "a" at version 1, put("b", version 0) -> ErrVersion      valid
+    put("a", version 0), put("b", version 0)                  invalid: the second put succeeded at version 1
 
-An absent key has version 0, and each put that succeeds adds one. `version` is a field of a put's invocation and of a
-get's completion. A put that failed with `ErrVersion` or `ErrNoKey` proves that the key had another version; one that
-ended with `ErrMaybe` is indeterminate. A get that found nothing saw version 0.
+An absent key has version 0, and each successful put adds one. `version` is a field of a put's invocation and of a get's
+completion. A put that failed with `ErrVersion` or `ErrNoKey` proves that the key had another version. A put that ended
+with `ErrMaybe` is indeterminate. A get that found nothing saw version 0.
 """
 
 from typing import Any
@@ -21,7 +21,7 @@ _NAME = "versioned-kv"
 
 
 def make(initial: Any = None) -> VersionedRegister:
-    """An empty map: each key is a register at version 0."""
+    """Return an empty map, in which each key is a register at version 0."""
     no_initial(_NAME, initial)
     return VersionedRegister(_NAME, value=("",))
 
@@ -45,6 +45,6 @@ def _put(call: Call) -> Operation | None:
 
 
 KINDS = (
-    ModelKind(_NAME, "a map with get and a put that must name the key's version (MIT 6.5840's)",
+    ModelKind(_NAME, "a map with get and a put that must name the key's version (as in MIT 6.5840)",
               make, Reader(_NAME, {"get": _get, "put": _put}, fields=("version", "expected_version"))),
 )

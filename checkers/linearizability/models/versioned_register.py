@@ -1,14 +1,14 @@
-"""A register whose every change counts its version up by one: ZooKeeper's setData and Stat.version.
+"""A register whose version rises by one with every change, like ZooKeeper's setData and Stat.version.
 
-    write("a") -> 1, cas((1, "b")) -> 2, read() -> (2, "b")   allowed
-    write("a") -> 1, cas((0, "b")) -> False                   allowed: refused with BadVersion, for it is at version 1
-    write("a") -> 1, read() -> (0, "init")                    refused: read version 0 but the register is at version 1
+    write("a") -> 1, cas((1, "b")) -> 2, read() -> (2, "b")   valid
+    write("a") -> 1, cas((0, "b")) -> False                   valid: BadVersion, because the version is 1
+    write("a") -> 1, read() -> (0, "init")                    invalid: read version 0 but the version is 1
 
-An operation's result is the version after it. A client may know only one half of a reading, (None, value) or
-(version, None), or no version of its write: then only what it knows is compared. The value of version 0 may be left
-open; the first reading of it then fixes it, so that such a reading is not read-only.
+The result of a write is the new version. A write may lack it, and a read may lack its version or its value (None). Only
+the known parts are checked. The value of version 0 may be unknown. The first read of it then fixes that value, so such
+a read is not read-only.
 
-In a history, `version` and `expected_version` are fields beside the value; ZooKeeper's -1 expects nothing.
+In a history, `version` and `expected_version` are fields next to the value. An expected version of -1 matches any.
 """
 
 from collections.abc import Hashable, Sequence
@@ -39,19 +39,19 @@ READS = ("read", "sync-read")
 
 @dataclass(frozen=True, slots=True)
 class VersionedRegister(SequentialModel):
-    """Reads and sync-reads -> (version, value), write(value) -> version, cas((expected version, value)) -> version or
-    False. The state is (version, the value in a tuple, which is empty while nobody knows it)."""
+    """read and sync-read -> (version, value); write(value) -> version; cas((version, value)) -> version or False.
+
+    The state is (version, (value,)), or (version, ()) while the value is unknown.
+    """
 
     name: str = "versioned-register"
     version: int = 0
     value: tuple[Any, ...] = ()
 
     def init(self) -> Hashable:
-        """Version 0 with a value yet unknown, unless told otherwise."""
         return self.version, self.value
 
     def step(self, state: Any, operation: Operation) -> Step:
-        """See `Model`."""
         version, held = state
         if operation.f in READS:
             return state if operation.crashed else self._read(version, held, operation.result)
@@ -89,28 +89,27 @@ class VersionedRegister(SequentialModel):
             f"its {operation.f} made version {operation.result} but the register is at version {version}")
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
-        """See `operation`; what inherits from this may step otherwise, and is searched."""
+        """Skip subclasses, because they may override `step`."""
         return versions.decide(operations, self.version, self.value, spend) if type(self) is VersionedRegister else None
 
     def tells(self, operation: Operation) -> bool:
-        """Compare-and-sets, and whatever returned a version or a value."""
         return not operation.crashed and (operation.f == "cas" or operation.result not in (None, (None, None)))
 
     def readonly(self, operation: Operation) -> bool:
-        """What was refused, and readings that cannot be the first to tell the initial value."""
+        """Failed compare-and-sets are read-only, and so are reads that cannot reveal the initial value."""
         if operation.f in READS:
-            told = operation.result
-            return bool(self.value) or told is None or told[1] is None or told[0] not in (None, self.version)
+            read = operation.result
+            return bool(self.value) or read is None or read[1] is None or read[0] not in (None, self.version)
         return operation.f == "cas" and operation.result is False
 
 
 def make(initial: Any = None) -> VersionedRegister:
-    """A register that starts as version 0 with this value, or one that the first reading of version 0 tells."""
+    """Return a register at version 0. Without `initial`, the first read of version 0 defines its value."""
     return VersionedRegister() if initial is None else VersionedRegister(value=(hashable(initial),))
 
 
 def version_in(call: Call, extra: dict[str, Any], name: str) -> int | None:
-    """The version in this field of one of the call's lines, if it is there. Raises HistoryError."""
+    """Return the version in the field `name`, or None. Raises HistoryError if it is not an integer."""
     version = extra.get(name)
     if version is not None and (not isinstance(version, int) or isinstance(version, bool)):
         raise HistoryError(f"line {call.line}: {name} should be a whole number, but is {version!r}")
@@ -131,12 +130,12 @@ def _write(call: Call) -> Operation | None:
 
 
 def _cas(call: Call) -> Operation | None:
-    """A failure that names the version, or no reason at all, is the comparison's; any other proves nothing."""
+    """Keep a failed cas if it has no error or a version error. Other errors prove nothing."""
     if call.type == FAIL and call.error is not None and not refused_as(call, "badversion", "versionmismatch"):
         return None
     expected, value = version_in(call, call.extra_invoke, "expected_version"), call.argument
     if expected is None:
-        expected, value = pair_of(call, "[expected version, new value], or expected_version a field of its own")
+        expected, value = pair_of(call, "[expected version, new value], or have a separate field expected_version")
     if call.type == INFO:
         return operation_of(call, (expected, value))
     return operation_of(

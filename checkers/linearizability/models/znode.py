@@ -1,13 +1,13 @@
-"""One ZooKeeper znode: created, changed under its version, deleted, and gone with the session that owns it.
+"""One ZooKeeper znode, with versions and ephemeral ownership.
 
-    create(("a", None)), set((0, "b")) -> 1, get() -> ("b", 1)    allowed
-    create(("a", None)), create(("b", None)) -> "NodeExists"      allowed: a refusal is an answer
-    create(("a", 7)), close(7), get() -> "NoNode"                 allowed: session 7 owned it, so it was ephemeral
-    create(("a", None)), delete(1)                                refused: delete succeeded but ... at version 0
+    create(("a", None)), set((0, "b")) -> 1, get() -> ("b", 1)    valid
+    create(("a", None)), create(("b", None)) -> "NodeExists"      valid: the error is the result
+    create(("a", 7)), close(7), get() -> "NoNode"                 valid: the znode was ephemeral in session 7
+    create(("a", None)), delete(1)                                invalid: delete succeeded at version 0
 
-create takes (value, owning session or None), set takes (expected version, value), delete an expected version; -1 and
-None expect nothing. A created znode starts at version 0 again. Only the refusals NodeExists, NoNode and BadVersion are
-evidence; an operation that failed otherwise is left out.
+create takes (value, owning session or None), set takes (expected version, value), and delete takes an expected version.
+The versions -1 and None match any version. A znode that is created again starts at version 0. Only the errors
+NodeExists, NoNode and BadVersion are evidence. An operation that failed with another error is dropped.
 """
 
 from dataclasses import dataclass
@@ -27,13 +27,14 @@ _ABSENT = "the znode does not exist"
 
 @dataclass(frozen=True, slots=True)
 class Znode(SequentialModel):
-    """create, set -> version, delete, get -> (value, version), close(session). The state is None while there is no
-    znode, else (value, version, owning session or None)."""
+    """create, set -> version, delete, get -> (value, version), close(session).
+
+    The state is (value, version, owning session or None), or None if the znode does not exist.
+    """
 
     name: str = "znode"
 
     def step(self, state: Any, operation: Operation) -> Step:
-        """See `Model`."""
         if operation.f == "close":
             return None if state is not None and state[2] == operation.argument else state
         if operation.f not in ("create", "set", "delete", "get"):
@@ -41,9 +42,9 @@ class Znode(SequentialModel):
         refusal, after = self._answer(state, operation)
         if operation.crashed:
             return state if refusal else after
-        told = operation.result if operation.result in REFUSALS else ""
-        if told != refusal:
-            said = f"was refused with {told}" if told else "succeeded"
+        error = operation.result if operation.result in REFUSALS else ""
+        if error != refusal:
+            said = f"was refused with {error}" if error else "succeeded"
             return Inconsistent(f"{operation.f} {said} but {self._holds(state)}")
         if operation.f == "set" and not refusal and operation.result not in (None, after[1]):
             return Inconsistent(f"set made version {operation.result} but {self._holds(state)}")
@@ -53,7 +54,7 @@ class Znode(SequentialModel):
 
     @staticmethod
     def _answer(state: Any, operation: Operation) -> tuple[str, Any]:
-        """(the refusal that is due or nothing, the state after)."""
+        """Return (the expected error or "", the next state)."""
         if operation.f == "create":
             if state is not None:
                 return NODE_EXISTS, state
@@ -78,16 +79,14 @@ class Znode(SequentialModel):
         return f"the znode holds {value!r} at version {version}{owned}"
 
     def tells(self, operation: Operation) -> bool:
-        """All but the end of a session, which is always possible."""
+        """Closing a session is always legal, so it tests nothing."""
         return operation.f != "close" and not operation.crashed
 
     def readonly(self, operation: Operation) -> bool:
-        """Gets and refusals."""
         return operation.f == "get" or operation.result in REFUSALS
 
 
 def make(initial: Any = None) -> Znode:
-    """A znode that does not exist yet."""
     no_initial("znode", initial)
     return Znode()
 
@@ -100,7 +99,7 @@ def _answered(call: Call, argument: Any, result: Any) -> Operation | None:
 
 
 def _create(call: Call) -> Operation | None:
-    """Ephemeral where the field `ephemeral` is true; owned by the field `session`, else by the process."""
+    """Read a create. If the field `ephemeral` is true, the owner is the field `session`, or else the process."""
     owner = call.extra_invoke.get("session", call.process) if call.extra_invoke.get("ephemeral") else None
     return _answered(call, (call.argument, owner), None)
 
@@ -114,7 +113,7 @@ def _delete(call: Call) -> Operation | None:
 
 
 def _get(call: Call) -> Operation | None:
-    """A completion with neither value nor version found no znode."""
+    """Read a get. A completion with neither a value nor a version means that the znode does not exist."""
     version = call.extra_ok.get("version")
     absent = call.type == OK and call.result is None and version is None
     return _answered(call, None, NO_NODE if absent else (call.result, version))
@@ -126,8 +125,7 @@ def _close(call: Call) -> Operation | None:
 
 
 KINDS = (
-    ModelKind("znode", "a ZooKeeper znode: create, set and delete under a version, get, and close of the session that "
-              "owns it",
+    ModelKind("znode", "a ZooKeeper znode: create, versioned set and delete, get, and close of its session",
               make, Reader("znode", {"create": _create, "set": _set, "delete": _delete, "get": _get, "close": _close},
                            fields=("version", "expected_version", "session", "ephemeral"), repeating=("set",))),
 )

@@ -1,8 +1,9 @@
-"""Special cases that need no search: histories whose own values say in which order things happened.
+"""Checkers for histories that need no search, because their values reveal the order of the operations.
 
-A version, an offset or a value that was written only once ties each reading to the operation that it saw. Then the
-order is known, or nearly, and only real time is left to check, in time linear after sorting. Each checker takes one
-part's operations and gives a `PartOutcome`: valid because an order was constructed, invalid with the operations that
-contradict each other, or None where the history does not decide (two operations wrote the same value, say) and the
-search must.
+A version, an offset or a unique value links each read to the write that it saw. The order is then known, or nearly, and
+only real time is left to check. That takes linear time after sorting.
+
+Each checker takes the operations of one part. It returns a valid `PartOutcome` if it constructed an order, and an
+invalid one with the operations that contradict each other. It returns None if it cannot decide, for example because two
+operations wrote the same value. The search then decides.
 """

@@ -1,16 +1,16 @@
-"""Strings that are put and appended to, in pieces that hardly repeat: each reading tells all that went before.
+"""Checks strings that are put and appended to. If pieces rarely repeat, each read reveals all earlier appends.
 
-    append("a1"), append("b1"), get() -> "b1a1", get() -> "b1"        allowed if the last get overlaps append("a1")
-    append("a1"), append("b1"), get() -> "b1a1", get() -> "a1"        refused: a1 came directly after two strings
+    append("a1"), append("b1"), get() -> "b1a1", get() -> "b1"        valid if the last get overlaps append("a1")
+    append("a1"), append("b1"), get() -> "b1a1", get() -> "a1"        invalid: a1 came directly after two strings
 
-A string that was read ends with one of the pieces, and what is left of it was there just before: so back to what was
-put, or to what was there from the start. All that was read of one put is one chain, and nothing else stands between: a
-block (see `blocks`). A piece that nobody read was appended at the end of some block, just before the next put or at the
-very end.
+A string that was read ends with an appended piece. Removing the piece gives the previous string, and so on back to a
+put or to the initial value. All strings that descend from one put form an uninterrupted chain: a block (see `blocks`).
+A piece that was never read was appended at the end of some block.
 
-Not decided: strings put twice, deletes, strings that could be read in several ways, pieces that were appended so often
-that there are too many ways to say which append is which, and pieces that nobody read where they find no place in the
-order of blocks that was constructed and there are several blocks.
+The checker does not decide a history with:
+- a string that was put twice, a delete, or a string that can be split into pieces in several ways;
+- pieces that repeat so often that there are too many ways to match them to appends;
+- several blocks, and an unread piece that does not fit into the order that was constructed.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -19,18 +19,24 @@ from itertools import chain, islice, permutations, product
 from typing import Any
 
 from fencepost.checkers.core.pace import Spend, paced
-from fencepost.checkers.linearizability.near_linear.blocks import Value, between, block_of, in_order, inside
+from fencepost.checkers.linearizability.near_linear.blocks import (
+    Value,
+    block_of,
+    conflict_between,
+    conflict_inside,
+    in_order,
+)
 from fencepost.checkers.linearizability.near_linear.ladder import Ladder
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
 
 NAME = "appends"
 
-#: So many ways to say which of several appends of one piece is which are tried.
+#: The most ways to match repeated pieces to their appends that are tried.
 _ASSIGNMENTS = 64
 
 
 class _UndecidedError(Exception):
-    """The history does not tell."""
+    """This checker cannot decide the history."""
 
 
 class _RefutedError(Exception):
@@ -43,13 +49,13 @@ class _RefutedError(Exception):
 
 @dataclass(slots=True)
 class _Strings:
-    """The strings that were there at some moment.
+    """The strings that the key held at some time.
 
-    initial: what was there from the start. puts, pieces: who put a string, who appended a piece.
-    lengths: of the pieces. values: the strings that were read, or lead to one, by themselves.
-    following: the string that came directly after another. ends: the strings that end with a piece, by piece.
-    appended_first: of strings that were put and that are also a piece, the one that was appended to nothing, if any.
-    either: those that are both, and were read.
+    initial: the initial value. puts: string -> its put. pieces: piece -> its appends. lengths: the pieces' lengths.
+    values: the strings that were read, and their predecessors.
+    following: string -> the string that directly followed it. ends: piece -> the strings that end with it.
+    either: strings that were read, and that were both put and appended as a piece.
+    appended_first: the string of `either`, if any, that is assumed to come from an append to the empty string.
     """
 
     initial: str
@@ -63,7 +69,7 @@ class _Strings:
     either: list[str] = field(default_factory=list)
 
     def take(self, operation: Operation) -> None:
-        """A put or an append."""
+        """Record a put or an append."""
         if operation.f not in ("put", "append"):
             raise _UndecidedError
         piece = operation.argument[1]
@@ -75,8 +81,8 @@ class _Strings:
         elif self.puts.setdefault(piece, operation) is not operation:
             raise _UndecidedError
 
-    def read(self, reading: Operation, text: str) -> None:
-        """Trace what was read back to a string that is known."""
+    def read(self, read: Operation, text: str) -> None:
+        """Trace the string that was read back to a known string."""
         here = text
         while here not in self.values:
             ends = [here[-length:] for length in self.lengths if length <= len(here) and here[-length:] in self.pieces]
@@ -89,13 +95,13 @@ class _Strings:
                 self.values[here] = Value(here, self.puts[here])
                 break
             if not ends:
-                raise _RefutedError(f"{reading.words()}, but {here!r} was never there", reading)
+                raise _RefutedError(f"{read.words()}, but {here!r} was never written", read)
             appends = self.pieces[ends[0]]
             self.values[here] = Value(here, appends[0] if len(appends) == 1 else None)
             before = here[:-len(ends[0])]
             self._tie(before, ends[0], here)
             here = before
-        self.values[text].readings.append(reading)
+        self.values[text].reads.append(read)
 
     def _tie(self, before: str, piece: str, after: str) -> None:
         other = self.following.setdefault(before, after)
@@ -111,7 +117,8 @@ class _Strings:
                                 f"{before!r}", operation)
 
     def chains(self) -> Iterator[list[Value]]:
-        """The strings that followed each other directly, from the first one and from each that was put."""
+        """Yield the chains of strings that directly follow each other: one from the initial value, one from each put.
+        """
         for text, put in chain([(self.initial, None)], self.puts.items()):
             value = None if put is not None and text == self.appended_first else self.values.get(text)
             if value is None:
@@ -126,12 +133,12 @@ class _Strings:
 
 
 def decide(operations: Sequence[Operation], initial: Any, spend: Spend) -> PartOutcome | None:
-    """Judge gets, puts and appends of one key, which starts with this string."""
+    """Check the gets, puts and appends of one key that starts with `initial`."""
     if not isinstance(initial, str):
         return None
     outcome, either = _decide(operations, initial, None, spend)
     if either and not initial and not (outcome is not None and outcome.valid):
-        # What was read may be the one at one time and the other at another, so that nothing is refuted.
+        # The string may come from the put in one read and from the append in another, so a failure proves nothing.
         others = (_decide(operations, initial, text, spend)[0] for text in either[:_ASSIGNMENTS])
         return next((other for other in others if other is not None and other.valid), None)
     return outcome
@@ -142,28 +149,28 @@ def _decide(
 ) -> tuple[PartOutcome | None, list[str]]:
     strings = _Strings(initial, appended_first=appended_first)
     strings.values[initial] = Value(initial, None)
-    readings = []
+    reads = []
     try:
         for operation in paced(operations, spend):
             if operation.f != "get":
                 strings.take(operation)
             elif operation.ret is not None:
-                readings.append(operation)
-        for reading in paced(readings, spend):
-            text = "" if reading.result is None else reading.result
+                reads.append(operation)
+        for read in paced(reads, spend):
+            text = "" if read.result is None else read.result
             if not isinstance(text, str):
                 raise _UndecidedError
-            strings.read(reading, text)
+            strings.read(read, text)
     except _UndecidedError:
         return None, []
     except _RefutedError as refuted:
         return refuted.outcome, strings.either
-    found = _in_any_case(strings, spend)
+    found = _certain_contradiction(strings, spend)
     return (found, []) if found is not None else (_any_assignment(strings, spend), strings.either)
 
 
-def _in_any_case(strings: _Strings, spend: Spend) -> PartOutcome | None:
-    """What contradicts itself whichever append of a piece is which: strings that may have come back are left out."""
+def _certain_contradiction(strings: _Strings, spend: Spend) -> PartOutcome | None:
+    """Find a contradiction that holds for every matching of pieces to appends. Skip strings that may recur."""
     runs: list[list[Value]] = []
     for links in strings.chains():
         runs.append([])
@@ -176,11 +183,11 @@ def _in_any_case(strings: _Strings, spend: Spend) -> PartOutcome | None:
             else:
                 runs[-1].append(link)
     blocks = [block_of(run, run[0].value == strings.initial) for run in paced(runs, spend) if run]
-    return inside(NAME, paced(blocks, spend)) or between(NAME, blocks, spend)
+    return conflict_inside(NAME, paced(blocks, spend)) or conflict_between(NAME, blocks, spend)
 
 
 def _any_assignment(strings: _Strings, spend: Spend) -> PartOutcome | None:
-    """Who appended which end of a string: known, but for pieces that were appended several times."""
+    """Try the ways to match repeated pieces to their appends."""
     choices = []
     count = 1
     for piece, ends in strings.ends.items():
@@ -210,10 +217,10 @@ def _in_blocks(strings: _Strings, spend: Spend) -> PartOutcome | None:
             if link.writer is not None:
                 used[link.writer] = used.get(link.writer, 0) + 1
         blocks.append(block_of(links, links[0].writer is None))
-    found = inside(NAME, paced(blocks, spend)) or between(NAME, blocks, spend)
+    found = conflict_inside(NAME, paced(blocks, spend)) or conflict_between(NAME, blocks, spend)
     if found is not None:
         return found
-    # Each block is an even level, and the gap behind it an odd one.
+    # Each block is an even level. The gap after it is an odd level.
     ladder = Ladder(0, 2 * len(blocks) - 1, spend)
     for place, block in enumerate(in_order(blocks, spend)):
         for link in paced(block.values, spend):
@@ -229,11 +236,11 @@ def _in_blocks(strings: _Strings, spend: Spend) -> PartOutcome | None:
     assert later is not None
     return PartOutcome(NAME, False, (left_over, later), (
         f"{left_over.words()} returned at {left_over.ret}, before {later.words()} was called at {later.call}; but "
-        "nobody read what the former appended, so that it came after the latter"))
+        "no read shows the appended piece, so the append must have come later"))
 
 
 def _unread(strings: _Strings, used: dict[Operation, int]) -> Iterator[Operation]:
-    """The appends that returned and that no reading shows."""
+    """Yield the appends that returned and that no read shows."""
     for append in chain.from_iterable(strings.pieces.values()):
         if used.get(append, 0):
             used[append] -= 1

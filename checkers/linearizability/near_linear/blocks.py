@@ -1,12 +1,13 @@
-"""Blocks: operations that must stand together in any order, and whether blocks can follow each other.
+"""Blocks of operations that must be adjacent in every linearization, and the order between blocks.
 
-What concerns one value - its writing and its readings - stands together, and so do values that follow each other
-directly: the chain is one block, whose inner order is known. Block A cannot come before block B if something in B
-returned before something in A was called. So there is an order unless some block contradicts itself, or two blocks
-exclude each other both ways (Gibbons and Korach, "Testing shared memories", SIAM J. Comput. 1997); then
-    order blocks by the lesser, then the greater, of their earliest return and their latest call
-is an order: a cycle of more than two blocks always holds one of two (take its block with the earliest return, and the
-one before).
+The write of a unique value and its reads are adjacent. So are values that directly follow each other. Such a chain is a
+block, and its inner order is known. Block A cannot precede block B if an operation in B returned before one in A was
+called.
+
+A linearization exists unless a block contradicts itself, or two blocks each must precede the other (Gibbons and Korach,
+"Testing shared memories", SIAM J. Comput. 1997). Longer cycles need no test, because each contains a cycle of two: the
+block with the earliest return and its predecessor. To get the order, take each block's earliest return and latest call,
+and sort by the smaller of the two, then by the larger.
 """
 
 from collections.abc import Iterable, Sequence
@@ -21,21 +22,21 @@ from fencepost.checkers.linearizability.operation import Operation, PartOutcome
 
 @dataclass(slots=True)
 class Value:
-    """One value: who wrote it (None: it was there from the start), who read it, who made another of it directly."""
+    """One value, with its write (None for the initial value), its reads, and the compare-and-set that replaced it."""
 
     value: Any
     writer: Operation | None
-    readings: list[Operation] = field(default_factory=list)
+    reads: list[Operation] = field(default_factory=list)
     replaced_by: Operation | None = None
 
     def operations(self) -> list[Operation]:
-        """The writing and the readings."""
-        return self.readings if self.writer is None else [self.writer, *self.readings]
+        """Return the write and the reads."""
+        return self.reads if self.writer is None else [self.writer, *self.reads]
 
 
 @dataclass(slots=True)
 class Block:
-    """Values that follow each other directly, with the earliest return and the latest call in it."""
+    """Values that directly follow each other, with the operations that return first and are called last."""
 
     values: list[Value]
     earliest: Operation | None = None
@@ -44,19 +45,19 @@ class Block:
 
     @property
     def first_return(self) -> float:
-        """Nothing of another block that is called later can come before."""
+        """The earliest return. A block with a later call cannot precede this block."""
         if self.initial:
             return -inf
         return inf if self.earliest is None or self.earliest.ret is None else self.earliest.ret
 
     @property
     def last_call(self) -> float:
-        """Nothing of another block that returned earlier can come after."""
+        """The latest call. A block with an earlier return cannot follow this block."""
         return -inf if self.latest is None else self.latest.call
 
 
 def block_of(chain: Sequence[Value], initial: bool) -> Block:
-    """The block of values that follow each other directly; `initial` if the first was there from the start."""
+    """Return the block of a chain of values. `initial` says that the chain starts with the initial value."""
     block = Block(list(chain), initial=initial)
     for value in chain:
         for operation in value.operations():
@@ -68,26 +69,26 @@ def block_of(chain: Sequence[Value], initial: bool) -> Block:
     return block
 
 
-def inside(name: str, blocks: Iterable[Block]) -> PartOutcome | None:
-    """Whether a block's own order contradicts real time."""
+def conflict_inside(name: str, blocks: Iterable[Block]) -> PartOutcome | None:
+    """Return a violation if the inner order of a block contradicts real time."""
     for block in blocks:
         groups: list[list[Operation]] = []
         for link in block.values:
-            groups += [[] if link.writer is None else [link.writer], link.readings]
+            groups += [[] if link.writer is None else [link.writer], link.reads]
         found = out_of_order(groups)
         if found is not None:
             earlier, later = found
             return _invalid(
                 name, f"{earlier.words()} returned at {earlier.ret}, before {later.words()} was called at {later.call};"
-                " but the former saw, or is, what came of the latter", earlier, later)
+                " but the values show that the first took effect after the second", earlier, later)
     return None
 
 
-def between(name: str, blocks: Sequence[Block], spend: Spend) -> PartOutcome | None:
-    """Whether two blocks exclude each other both ways, which shows between neighbours.
+def conflict_between(name: str, blocks: Sequence[Block], spend: Spend) -> PartOutcome | None:
+    """Return a violation if two blocks each must precede the other. One pass over the sorted blocks finds it.
 
-    Of two blocks that do, at least one is forward: something in it returned before something in it was called. Two
-    forward ones overlap; any other that is excluded lies within a forward one.
+    At least one of the two is a forward block: one of its operations returned before another was called. Either two
+    forward blocks overlap, or the other block lies inside a forward block.
     """
     reach: Block | None = None
     for block in paced(in_order(blocks, spend), spend):
@@ -103,21 +104,21 @@ def _excluding(name: str, one: Block, other: Block) -> PartOutcome:
     assert other.latest is not None
     assert other.earliest is not None
     second = f"{other.earliest.words()} returned at {other.earliest.ret}, before {one.latest.words()} was called at " \
-             f"{one.latest.call}, so that the former's value came first"
+             f"{one.latest.call}, so the value of the first is older"
     if one.initial:
-        first = f"{one.values[0].value!r} was there from the start"
+        first = f"{one.values[0].value!r} is the initial value"
         related = [other.earliest, one.latest]
     else:
         assert one.earliest is not None
         first = f"{one.earliest.words()} returned at {one.earliest.ret}, before {other.latest.words()} was called at " \
-                f"{other.latest.call}, so that the former's value came first"
+                f"{other.latest.call}, so the value of the first is older"
         related = [one.earliest, other.earliest, other.latest, one.latest]
     related = list(dict.fromkeys(sorted(related, key=lambda operation: operation.call)))
     return _invalid(name, f"{first}; but {second}: each value was written once, so it cannot come back", *related)
 
 
 def in_order(blocks: Sequence[Block], spend: Spend) -> list[Block]:
-    """The blocks one after the other, as real time allows if no two exclude each other."""
+    """Return the blocks in an order that real time allows, if `conflict_between` finds no violation."""
     keys = [(not block.initial, min(block.first_return, block.last_call), max(block.first_return, block.last_call))
             for block in paced(blocks, spend)]
     return [blocks[place] for place in sorted(range(len(keys)), key=keys.__getitem__)]

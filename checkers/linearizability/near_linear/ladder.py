@@ -1,9 +1,9 @@
-"""Something that goes up one level at a time: a version, the length of a log.
+"""Checks a value that rises one level at a time, such as a version or the length of a log.
 
-Let step v be the moment at which level v is reached. An operation that saw a level below v tells that step v came no
-earlier than its call; one that saw level v or higher, that it came no later than its return. Steps come in their order,
-so there are moments for all of them exactly if the latest such call of the steps up to v is never after the earliest
-such return of step v. Intervals are closed: moments may coincide.
+Let step v be the time at which level v is reached. If an operation saw a level below v, step v is no earlier than its
+call. If it saw level v or higher, step v is no later than its return. Steps happen in order. So the steps have valid
+times exactly if, for each v, the latest such call for the steps up to v is not after the earliest such return for step
+v. Intervals are closed, so times may be equal.
 """
 
 from bisect import bisect_left
@@ -15,13 +15,12 @@ from typing import Any, NamedTuple
 from fencepost.checkers.core.pace import Spend, paced
 from fencepost.checkers.linearizability.operation import Operation
 
-#: Given a level, the lowest from it on that an operation may be at.
+#: Maps a level to the lowest level, at or above it, that an operation may see.
 Choice = Callable[[int], int]
 
 
 class Contradiction(NamedTuple):
-    """`reached` returned before `below` was called; but it saw level `high`, and `below` a level under `low` <= `high`.
-    """
+    """`reached` saw level `high`, and returned before `below` was called. But `below` saw a level < `low` <= `high`."""
 
     reached: Operation
     high: int
@@ -30,7 +29,7 @@ class Contradiction(NamedTuple):
 
 
 class Ladder:
-    """The steps from level `first` (where it starts) to level `top`, and what operations tell of them."""
+    """The steps from the initial level `first` to level `top`, with the bounds that operations put on their times."""
 
     def __init__(self, first: int, top: int, spend: Spend) -> None:
         self._spend = spend
@@ -39,14 +38,14 @@ class Ladder:
         self._reached: list[Operation | None] = [None] * (top - first + 1)
 
     def below(self, level: int, operation: Operation) -> None:
-        """It saw a level below this one, or is what makes this one."""
+        """Record that the operation saw a level below this one, or produced this one."""
         place = level - self._first
         known = self._below[place]
         if known is None or operation.call > known.call:
             self._below[place] = operation
 
     def reached(self, level: int, operation: Operation) -> None:
-        """It saw this level or a higher one, or is what makes this one. One that crashed tells nothing by that."""
+        """Record that the operation saw this level or a higher one, or produced this one. A crashed one is ignored."""
         if operation.ret is None:
             return
         place = level - self._first
@@ -55,7 +54,7 @@ class Ladder:
             self._reached[place] = operation
 
     def contradiction(self) -> Contradiction | None:
-        """The first one; None if there are moments for all steps."""
+        """Return the first contradiction, or None if all steps have valid times."""
         latest: Operation | None = None
         low = 0
         for place, (below, reached) in enumerate(
@@ -66,17 +65,18 @@ class Ladder:
                 return Contradiction(reached, self._first + place, latest, self._first + low)
         return None
 
-    def unplaceable(self, choosy: Iterable[tuple[Operation, Choice]]) -> Operation | None:
-        """The first of the operations that finds no level that it may be at; None if all find one.
+    def unplaceable(self, constrained: Iterable[tuple[Operation, Choice]]) -> Operation | None:
+        """Return the first operation that has no possible level, or None.
 
-        Each in the order of calls takes the lowest level that its interval allows and that is not below one that an
-        operation before it had to take: all that they demand of each other are lower bounds, so the lowest is best.
+        In the order of calls, each operation takes the lowest level that its interval, its `Choice` and the operations
+        that returned earlier allow. This greedy choice is optimal, because operations put only lower bounds on each
+        other.
         """
         after = self._latest_calls()
         before = self._earliest_returns()
         running: list[tuple[int, int]] = []
         bound = 0
-        for operation, choice in paced(sorted(choosy, key=_called), self._spend):
+        for operation, choice in paced(sorted(constrained, key=_called), self._spend):
             if operation.ret is None:
                 continue
             while running and running[0][0] < operation.call:
@@ -89,7 +89,7 @@ class Ladder:
         return None
 
     def _latest_calls(self) -> list[float]:
-        """For each level the moment before which nobody can be at it."""
+        """Return the earliest time at which an operation can see each level."""
         latest = float("-inf")
         calls = []
         for below in paced(self._below, self._spend):
@@ -98,7 +98,7 @@ class Ladder:
         return calls
 
     def _earliest_returns(self) -> list[float]:
-        """For each level the moment after which nobody can be at it."""
+        """Return the latest time at which an operation can see each level."""
         earliest = float("inf")
         returns = []
         for reached in paced(reversed(self._reached), self._spend):
@@ -108,20 +108,20 @@ class Ladder:
         return returns[::-1]
 
 
-def _called(choosy: tuple[Operation, Choice]) -> int:
-    return choosy[0].call
+def _called(constrained: tuple[Operation, Choice]) -> int:
+    return constrained[0].call
 
 
 def avoiding(avoided: int) -> Choice:
-    """Any level but this one."""
+    """Return a `Choice` that allows every level except this one."""
     return lambda level: level + (level == avoided)
 
 
 @dataclass(frozen=True, slots=True)
-class Spare:
-    """An operation that may have made a level that nobody is known to have made.
+class UnplacedWrite:
+    """A write whose level is unknown. It may fill a hole: a level with no known writer.
 
-    value: what it put there. level: the only one that it can have made; None for any.
+    value: the value that it wrote. level: the only level that it can have produced, or None for any.
     """
 
     operation: Operation
@@ -130,59 +130,60 @@ class Spare:
 
 
 @dataclass(frozen=True, slots=True)
-class Filled:
-    """Who made the levels that nobody was known to have made.
+class HoleAssignment:
+    """An assignment of writes to holes.
 
-    makers: by level. unfilled: the first level for which there is nobody.
-    exact: whether no other choice could have been better.
-    left: the operations that made none of these levels.
+    makers: level -> its write. unfilled: the first hole that no write can fill.
+    exact: whether no other assignment could be better.
+    left: the writes that fill no hole.
     """
 
-    makers: Mapping[int, Operation]
+    writers: Mapping[int, Operation]
     unfilled: int | None
     exact: bool
     left: Sequence[Operation]
 
 
-def fill(holes: Sequence[int], known: Mapping[int, Any], spares: Sequence[Spare]) -> Filled:
-    """Choose makers for the levels `holes` (ascending), of which `known` have a value that was seen.
+def fill(holes: Sequence[int], known: Mapping[int, Any], candidates: Sequence[UnplacedWrite]) -> HoleAssignment:
+    """Assign writes to the levels `holes` (ascending). `known` has the values that were read at some levels.
 
-    A level whose value was seen takes an operation that put that value; what is left goes by the earliest call to the
-    lowest level, which is best among operations that could all have made any of them.
+    A level with a known value gets a write of that value. The other levels get the remaining writes in the order of
+    their calls. That is optimal if each of these writes could have produced any of these levels.
     """
-    by_value: dict[Any, list[Spare]] = {}
-    for spare in sorted(spares, key=lambda spare: spare.operation.call):
-        by_value.setdefault(spare.value, []).append(spare)
-    makers: dict[int, Operation] = {}
+    by_value: dict[Any, list[UnplacedWrite]] = {}
+    for candidate in sorted(candidates, key=lambda candidate: candidate.operation.call):
+        by_value.setdefault(candidate.value, []).append(candidate)
+    writers: dict[int, Operation] = {}
     exact = True
     for level in holes:
         if level in known:
-            able = [spare for spare in by_value.get(known[level], ()) if spare.level in (None, level)]
+            able = [candidate for candidate in by_value.get(known[level], ()) if candidate.level in (None, level)]
             if not able:
-                return Filled(makers, level, exact, ())
+                return HoleAssignment(writers, level, exact, ())
             exact = exact and len(able) == 1
-            makers[level] = able[0].operation
+            writers[level] = able[0].operation
             by_value[known[level]].remove(able[0])
-    left = sorted((spare for able in by_value.values() for spare in able), key=lambda spare: spare.operation.call)
-    anywhere = [spare for spare in left if spare.level is None]
-    at_level: dict[int, list[Spare]] = {}
-    for spare in left:
-        if spare.level is not None:
-            at_level.setdefault(spare.level, []).append(spare)
+    left = sorted(
+        (candidate for able in by_value.values() for candidate in able), key=lambda candidate: candidate.operation.call)
+    anywhere = [candidate for candidate in left if candidate.level is None]
+    at_level: dict[int, list[UnplacedWrite]] = {}
+    for candidate in left:
+        if candidate.level is not None:
+            at_level.setdefault(candidate.level, []).append(candidate)
     used = 0
     for level in holes:
-        if level in makers:
+        if level in writers:
             continue
         tied = at_level.get(level)
         if tied:
             exact = exact and len(tied) == 1 and not anywhere
-            makers[level] = tied.pop(0).operation
+            writers[level] = tied.pop(0).operation
         elif used < len(anywhere):
-            # The rule of the earliest call is proved for operations that may return at any time.
+            # The order of calls is proved optimal only for crashed writes, which have no deadline.
             exact = exact and anywhere[used].operation.ret is None
-            makers[level] = anywhere[used].operation
+            writers[level] = anywhere[used].operation
             used += 1
         else:
-            return Filled(makers, level, exact, ())
-    unused = [*anywhere[used:], *(spare for tied in at_level.values() for spare in tied)]
-    return Filled(makers, None, exact, [spare.operation for spare in unused])
+            return HoleAssignment(writers, level, exact, ())
+    unused = [*anywhere[used:], *(candidate for tied in at_level.values() for candidate in tied)]
+    return HoleAssignment(writers, None, exact, [candidate.operation for candidate in unused])

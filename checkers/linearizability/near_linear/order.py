@@ -1,4 +1,4 @@
-"""A known order against real time."""
+"""Checks a known order of operations against real time."""
 
 from collections.abc import Iterable
 
@@ -6,10 +6,10 @@ from fencepost.checkers.linearizability.operation import Operation
 
 
 def out_of_order(groups: Iterable[Iterable[Operation]]) -> tuple[Operation, Operation] | None:
-    """(earlier, later) where the earlier must come in or before the later's group, but the groups' order says after.
+    """Return (earlier, later) if `earlier` returned before `later` was called, but is in a later group. Else None.
 
-    Groups follow each other; within one, operations may come in any order. An order that real time allows exists
-    exactly if no operation returned before one of an earlier group was called.
+    The groups are in their required order. The operations inside a group may be in any order. Real time allows this
+    exactly if there is no such pair.
     """
     latest: Operation | None = None
     for group in groups:

@@ -1,14 +1,14 @@
-"""FIFO queues whose elements are told apart: four patterns are all that can be wrong.
+"""Checks FIFO queues with unique elements, by looking for the few patterns that make such a history invalid.
 
-Henzinger, Sezgin and Vafeiadis, "Aspect-oriented linearizability proofs" (CONCUR 2013): a history in which every
-element is enqueued once is linearizable unless
-    an element is dequeued that nobody enqueued, or before it was enqueued, or twice;
-    a was enqueued before b, and b was dequeued though a never was, or before a was;
-    a dequeue found the queue empty though at every moment of its interval some element was certainly in it.
+Henzinger, Sezgin and Vafeiadis, "Aspect-oriented linearizability proofs" (CONCUR 2013): if every element is enqueued
+once, the history is linearizable unless:
+- an element is dequeued twice, or before it was enqueued, or was never enqueued;
+- a was enqueued before b, and b was dequeued before a, or a was never dequeued;
+- a dequeue found the queue empty, but some element was certainly in the queue throughout its interval.
 
-Crashed enqueues whose element was dequeued took effect, the others need not have. A crashed dequeue may have taken an
-element that no other took; what is wrong only because nobody took an element is then not decided. Elements enqueued
-twice are not decided either.
+A crashed enqueue took effect if its element was dequeued; otherwise it may not have. A crashed dequeue may have taken
+any element that no other dequeue took. So if there is one, the checker does not decide a violation that depends on an
+element never being dequeued. It also does not decide a history that enqueues an element twice.
 """
 
 from bisect import bisect_left
@@ -23,22 +23,22 @@ NAME = "queue order"
 
 
 class _Element(NamedTuple):
-    """enqueued: None for one that was there from the start. dequeued: None if nobody is known to have taken it."""
+    """enqueued: None for an initial element. dequeued: None if no dequeue returned the element."""
 
     enqueued: Operation | None
     dequeued: Operation | None
-    #: The enqueue's interval; those of the first elements are before all time, one after the other.
+    #: The enqueue's interval. Initial elements come before all other times.
     call: float
     ret: float
 
     @property
     def taken(self) -> float:
-        """The moment before which it cannot have been taken."""
+        """The earliest time at which it can have been dequeued."""
         return inf if self.dequeued is None else self.dequeued.call
 
 
 def decide(operations: Iterable[Operation], initial: tuple[Any, ...], spend: Spend) -> PartOutcome | None:
-    """Judge enqueues and dequeues of a queue that starts with these elements, the oldest first."""
+    """Check the enqueues and dequeues of a queue that starts with the elements `initial`, oldest first."""
     enqueued: dict[Any, Operation | None] = dict.fromkeys(initial)
     if len(enqueued) != len(initial):
         return None
@@ -73,7 +73,7 @@ def _element_by_element(
 ) -> PartOutcome | None:
     for element, dequeue in paced(dequeued.items(), spend):
         if element not in enqueued:
-            return _invalid(f"{dequeue.words()}, but nobody enqueued {element!r}", dequeue)
+            return _invalid(f"{dequeue.words()}, but {element!r} was never enqueued", dequeue)
         enqueue = enqueued[element]
         if enqueue is not None and dequeue.ret is not None and dequeue.ret < enqueue.call:
             return _invalid(f"{dequeue.words()} returned at {dequeue.ret}, before {enqueue.words()} was called at "
@@ -89,7 +89,7 @@ def _in_order(
     for place, (element, enqueue) in enumerate(paced(enqueued.items(), spend)):
         dequeue = dequeued.get(element)
         if enqueue is None:
-            # Before all other time, one after the other.
+            # Initial elements come before all other times, in their order.
             elements.append((_Element(None, dequeue, -inf, -inf), place - first))
         elif enqueue.ret is not None:
             elements.append((_Element(enqueue, dequeue, enqueue.call, enqueue.ret), 0))
@@ -108,8 +108,10 @@ def _in_order(
 
 
 def _overtaken(elements: list[tuple[_Element, int]], spend: Spend) -> tuple[_Element, _Element] | None:
-    """(older, newer): the newer was enqueued after the older and surely taken before it; one whose older element was
-    taken at all, where there is one."""
+    """Return (older, newer) if `newer` was enqueued after `older`, but certainly dequeued before it.
+
+    A pair whose older element was dequeued is preferred.
+    """
     by_ret = sorted(elements, key=lambda item: (item[0].ret, item[1]))
     by_call = sorted(elements, key=lambda item: (item[0].call, item[1]))
     for takers in (True, False):
@@ -130,19 +132,20 @@ def _overtaken(elements: list[tuple[_Element, int]], spend: Spend) -> tuple[_Ele
 
 def _overtaking(older: _Element, newer: _Element) -> PartOutcome:
     assert newer.dequeued is not None
-    first = "the oldest element was there from the start" if older.enqueued is None else \
+    first = "an older element was in the initial queue" if older.enqueued is None else \
         f"{older.enqueued.words()} returned at {older.ret}, before " + (
             "" if newer.enqueued is None else f"{newer.enqueued.words()} was called at {newer.call}")
     then = "was never dequeued" if older.dequeued is None else f"was dequeued no earlier than {older.dequeued.call}"
     operations = [operation for operation in (older.enqueued, newer.enqueued, older.dequeued, newer.dequeued)
                   if operation is not None]
     operations.sort(key=lambda operation: operation.call)
-    return _invalid(f"{first}; but the former {then}, and {newer.dequeued.words()} returned at {newer.dequeued.ret}",
+    return _invalid(
+        f"{first}; but the older element {then}, and {newer.dequeued.words()} returned at {newer.dequeued.ret}",
                     *operations)
 
 
 def _never_empty(elements: list[_Element], empty: list[Operation]) -> Operation | None:
-    """The first dequeue that found nothing and whose whole interval is covered by elements that were surely there."""
+    """Return the first dequeue that found the queue empty although it certainly was not, throughout the interval."""
     starts: list[float] = []
     ends: list[float] = []
     for start, end in sorted((element.ret, element.taken) for element in elements if element.ret < element.taken):

@@ -1,20 +1,28 @@
-"""Registers whose every value was written once, with compare-and-set: zones.
+"""Checks registers with compare-and-set in which every value is written at most once.
 
-What concerns one value stands together, and a compare-and-set that succeeded ties the value that it expected to the one
-that it set, for nothing can stand between: see `blocks`.
+The operations on one value are adjacent in a linearization. A successful compare-and-set also makes its expected value
+adjacent to its new value. See `blocks`.
 
-    write(1) over [0, 2], cas((1, 2)) over [1, 5], read() -> 1 over [3, 4]       allowed: the cas is after the reading
-    write(1) over [0, 2], cas((1, 2)) over [1, 5], read() -> 1 over [6, 7]       refused
+    write(1) over [0, 2], cas((1, 2)) over [1, 5], read() -> 1 over [3, 4]       valid: the cas follows the read
+    write(1) over [0, 2], cas((1, 2)) over [1, 5], read() -> 1 over [6, 7]       invalid
 
-Crashed writes whose value nobody saw may be left out. Values written twice are not decided, nor are refused
-compare-and-sets that find no place in the order that was constructed, for another order may have one.
+A crashed write whose value was never seen is dropped. The checker does not decide a history that writes a value twice.
+It also gives up if a failed compare-and-set does not fit into the order that was constructed, because it may fit into
+another order.
 """
 
 from collections.abc import Iterable
 from typing import Any
 
 from fencepost.checkers.core.pace import Spend, paced
-from fencepost.checkers.linearizability.near_linear.blocks import Block, Value, between, block_of, in_order, inside
+from fencepost.checkers.linearizability.near_linear.blocks import (
+    Block,
+    Value,
+    block_of,
+    conflict_between,
+    conflict_inside,
+    in_order,
+)
 from fencepost.checkers.linearizability.near_linear.ladder import Ladder, avoiding
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
 
@@ -24,15 +32,15 @@ NAME = "zones"
 def decide(
     operations: Iterable[Operation], initial: Any, nil_proves_nothing: bool, spend: Spend,
 ) -> PartOutcome | None:
-    """Judge reads, writes and compare-and-sets of a register that starts with this value."""
+    """Check the reads, writes and compare-and-sets of a register that starts with `initial`."""
     values: dict[Any, Value] = {initial: Value(initial, None)}
-    readings: list[Operation] = []
+    reads: list[Operation] = []
     swaps: list[Operation] = []
     refused: list[Operation] = []
     for operation in paced(operations, spend):
         if operation.f == "read":
             if operation.ret is not None and not (nil_proves_nothing and operation.result is None):
-                readings.append(operation)
+                reads.append(operation)
             continue
         if operation.f == "write":
             written = operation.argument
@@ -47,23 +55,24 @@ def decide(
         if written in values:
             return None
         values[written] = Value(written, operation)
-    found = _attribute(values, paced(readings, spend), paced(swaps, spend))
+    found = _attribute(values, paced(reads, spend), paced(swaps, spend))
     if found is not None:
         return found
     blocks = _blocks(values, initial, spend)
-    return _circular(values, blocks) or inside(NAME, paced(blocks, spend)) or between(NAME, blocks, spend) or (
+    return _cas_cycle(values, blocks) or conflict_inside(NAME, paced(blocks, spend)) or conflict_between(
+        NAME, blocks, spend) or (
         _with_refusals(blocks, refused, spend))
 
 
 def _attribute(
-    values: dict[Any, Value], readings: Iterable[Operation], swaps: Iterable[Operation],
+    values: dict[Any, Value], reads: Iterable[Operation], swaps: Iterable[Operation],
 ) -> PartOutcome | None:
-    """Tie readings and compare-and-sets to the values that they saw."""
-    for reading in readings:
-        seen = values.get(reading.result)
+    """Link each read and compare-and-set to the value that it saw. Return a violation if that is impossible."""
+    for read in reads:
+        seen = values.get(read.result)
         if seen is None:
-            return _invalid(f"{reading.words()}, but nobody wrote {reading.result!r}", reading)
-        seen.readings.append(reading)
+            return _invalid(f"{read.words()}, but {read.result!r} was never written", read)
+        seen.reads.append(read)
     crashed = []
     for swap in swaps:
         if swap.ret is None:
@@ -72,7 +81,7 @@ def _attribute(
         found = _replace(values, swap)
         if found is not None:
             return found
-    # A crashed one took effect if its value was seen; what saw it may be another crashed one, so from the back.
+    # A crashed cas took effect if its value was seen, possibly by another crashed cas. So follow each chain backwards.
     waiting = [swap for swap in crashed if _seen(values[swap.argument[1]])]
     happened = dict.fromkeys(swap.argument[1] for swap in waiting)
     while waiting:
@@ -91,7 +100,7 @@ def _replace(values: dict[Any, Value], swap: Operation) -> PartOutcome | None:
     expected = swap.argument[0]
     seen = values.get(expected)
     if seen is None:
-        return _invalid(f"{swap.words()} took effect, but nobody wrote {expected!r}", swap)
+        return _invalid(f"{swap.words()} took effect, but {expected!r} was never written", swap)
     if seen.replaced_by is not None:
         return _invalid(f"{seen.replaced_by.words()} and {swap.words()} both replaced {expected!r}, which was written "
                         "once", seen.replaced_by, swap)
@@ -100,11 +109,11 @@ def _replace(values: dict[Any, Value], swap: Operation) -> PartOutcome | None:
 
 
 def _seen(value: Value) -> bool:
-    return bool(value.readings) or value.replaced_by is not None
+    return bool(value.reads) or value.replaced_by is not None
 
 
 def _blocks(values: dict[Any, Value], initial: Any, spend: Spend) -> list[Block]:
-    """The chains, each from a plain write or the first value on."""
+    """Return the blocks. Each starts with a plain write or with the initial value."""
     blocks = []
     for value in paced(values.values(), spend):
         writer = value.writer
@@ -117,8 +126,8 @@ def _blocks(values: dict[Any, Value], initial: Any, spend: Spend) -> list[Block]
     return blocks
 
 
-def _circular(values: dict[Any, Value], blocks: list[Block]) -> PartOutcome | None:
-    """Whether compare-and-sets expected each other's values, so that none can have been the first."""
+def _cas_cycle(values: dict[Any, Value], blocks: list[Block]) -> PartOutcome | None:
+    """Return a violation if compare-and-sets expect each other's values in a cycle, so that none can be first."""
     tied = {link.value for block in blocks for link in block.values}
     loose = [value.replaced_by for value in values.values() if value.replaced_by and value.value not in tied]
     if not loose:
@@ -128,7 +137,7 @@ def _circular(values: dict[Any, Value], blocks: list[Block]) -> PartOutcome | No
 
 
 def _with_refusals(blocks: list[Block], refused: list[Operation], spend: Spend) -> PartOutcome | None:
-    """Whether the refused compare-and-sets find places in the order of blocks; None if they do not."""
+    """Return a valid outcome if the failed compare-and-sets fit into the order of the blocks; otherwise None."""
     links = [link for block in in_order(blocks, spend) for link in block.values]
     levels = {link.value: level for level, link in enumerate(links)}
     ladder = Ladder(0, len(links) - 1, spend)
@@ -136,13 +145,13 @@ def _with_refusals(blocks: list[Block], refused: list[Operation], spend: Spend) 
         if link.writer is not None:
             ladder.below(level, link.writer)
             ladder.reached(level, link.writer)
-        for reading in link.readings:
-            ladder.reached(level, reading)
+        for read in link.reads:
+            ladder.reached(level, read)
             if level + 1 < len(links):
-                ladder.below(level + 1, reading)
-    choosy = [(operation, avoiding(levels[operation.argument[0]]))
+                ladder.below(level + 1, read)
+    constrained = [(operation, avoiding(levels[operation.argument[0]]))
               for operation in refused if operation.argument[0] in levels]
-    return PartOutcome(NAME, True) if ladder.unplaceable(choosy) is None else None
+    return PartOutcome(NAME, True) if ladder.unplaceable(constrained) is None else None
 
 
 def _invalid(reason: str, *operations: Operation) -> PartOutcome:

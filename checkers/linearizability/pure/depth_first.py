@@ -1,9 +1,9 @@
-"""Depth first and lazily: linearize only what the next return needs, what fits only now first, and go on.
+"""A lazy depth-first search: it linearizes only what the next return needs.
 
-At the return of r, a configuration in which r is done goes on without it; any other explores the sequences of pending
-operations that end in r. Every linearization can be delayed into this form (Lowe, "Testing for linearizability", 2017),
-so the search is complete. Configurations that were tried at a return are remembered and not tried again. When
-everything is tried the history is not linearizable, and the furthest return reached is the one that nothing survives.
+At the return of operation r, a configuration that has linearized r moves on to the next return. Any other configuration
+explores the sequences of pending operations that end in r. Every linearization can be delayed into this form (Lowe,
+"Testing for linearizability", 2017), so the search is complete. A configuration is visited at most once at each return.
+If no configuration is left, the history is not linearizable, and it fails at the furthest return reached.
 """
 
 from collections.abc import Iterator
@@ -14,29 +14,25 @@ from fencepost.checkers.linearizability.pure.preparation import Part
 from fencepost.checkers.linearizability.pure.window import Window
 from fencepost.checkers.linearizability.search.interface import FailurePoint, Progress, SteppedSearch, Steps
 
-#: A remembered configuration with its share of the path and the stack, nearly.
-_BYTES = 400
+#: The approximate size of a visited configuration, with its share of the path and the stack.
+_CONFIGURATION_BYTES = 400
 
 
 class DepthFirst(SteppedSearch):
-    """See above."""
-
     def __init__(self, part: Part) -> None:
         super().__init__()
         self._part = part
         self._window = Window(part)
         self._expansion = Expansion(part, self._window)
         self._furthest: list[Configuration] = []
-        #: By return, state and returning operations done: the crashed operations used, none within another.
+        #: (return, state, done mask) -> the masks of crashed operations used. No mask is a subset of another.
         self._tried: dict[tuple[int, int, int], list[int]] = {}
 
     @property
     def memory_bytes(self) -> int:
-        """See `Search`."""
-        return _BYTES * len(self._tried)
+        return _CONFIGURATION_BYTES * len(self._tried)
 
     def failure_point(self) -> FailurePoint:
-        """See `Search`."""
         self._window.go_to(self.placed)
         return failure_point_at(self._part, self._window, self._furthest)
 
@@ -44,7 +40,7 @@ class DepthFirst(SteppedSearch):
         return (yield from self._search_from(self._expansion.first()))
 
     def _search_from(self, start: Configuration) -> Steps:
-        """Try everything that goes on from a configuration that entered the window's return."""
+        """Explore everything that follows from a configuration that has just reached the window's return."""
         window = self._window
         stack: list[tuple[int, Iterator[Configuration]]] = []
         configuration: Configuration | None = start
@@ -63,7 +59,7 @@ class DepthFirst(SteppedSearch):
         return Progress.REJECTED
 
     def _settle(self, configuration: Configuration) -> Configuration:
-        """Go on to the first return whose operation is not done yet."""
+        """Skip the returns of operations that are already linearized."""
         window = self._window
         while (returning := window.returning) is not None and configuration.done & returning.bit:
             state, done, crashed, path = configuration
@@ -74,7 +70,7 @@ class DepthFirst(SteppedSearch):
         return configuration
 
     def _remember(self, configuration: Configuration, entered: bool) -> bool:
-        """False when a configuration that covers this one was tried at this return (DOM)."""
+        """Mark the configuration as visited. Return False if a visited one dominates it (DOM)."""
         place = self._window.place
         state, done, crashed, _ = configuration
         self.explored += 1
@@ -92,11 +88,11 @@ class DepthFirst(SteppedSearch):
         return True
 
     def _moves(self, configuration: Configuration) -> list[Configuration]:
-        """What to try from here."""
+        """Return the successors, in the order in which to try them."""
         return self._expansion.successors(configuration)
 
     def _next(self, stack: list[tuple[int, Iterator[Configuration]]]) -> Configuration | None:
-        """The next untried move, the window moved back to its return; None when all are tried."""
+        """Return the next untried configuration and move the window to its return. Return None if none is left."""
         while stack:
             place, moves = stack[-1]
             configuration = next(moves, None)

@@ -1,18 +1,18 @@
-"""Configurations, and the moves that lead from one to others.
+"""Configurations, and the moves between them.
 
-A configuration is what a partial linearization amounts to: the object's state, and which pending operations are done.
-Not every move is tried. Each rule has its argument why it loses no linearization:
+A configuration summarizes a partial linearization: the object's state, and which pending operations are done
+(linearized). Three rules prune the moves. None of them loses a linearization:
 
-READ - pending pure operations that fit the state are linearized at once. Such an operation is pending and changes
-nothing, so moving it earlier breaks no order. Pure means pure in every state, not "left this state unchanged": a write
-of the value that is held anyway may be needed later.
+READ: a pending pure (read-only) operation is linearized as soon as it is legal. It changes nothing, so moving it
+earlier breaks no order. It must be pure in every state: a write of the current value is not, and may be needed later.
 
-SYM - among pending operations that are alike, only the one with the earliest deadline is tried, crashed ones (no
-deadline) last, those in the order of their calls. In any completion the two can be swapped.
+SYM: of the pending operations of one class, only the one with the earliest deadline is tried. Crashed operations have
+no deadline and come last, in the order of their calls. Two operations of one class can be swapped in any linearization.
 
-DOM - a configuration is not tried when another had the same state and the same returning operations done, but used
-fewer crashed ones: a crashed operation need never be linearized. One that would leave the state as it is, is not used,
-nor is a crashed blind overwrite directly before another overwrite.
+DOM: a configuration is skipped if a visited one has the same state and the same returning operations done, and used a
+subset of its crashed operations. This is safe because a crashed operation never has to be linearized. For the same
+reason, a crashed operation is not used if it leaves the state unchanged, or if it is a blind overwrite directly before
+another overwrite.
 """
 
 from collections.abc import Callable
@@ -23,16 +23,17 @@ from fencepost.checkers.linearizability.pure.preparation import Part, Pending
 from fencepost.checkers.linearizability.pure.transitions import REFUSED
 from fencepost.checkers.linearizability.pure.window import Window
 
-#: A bit that no crashed operation has.
+#: A bit of `Configuration.crashed` that belongs to no operation. It is set directly after a crashed overwrite.
 IDLE = 1
 
 
 class Configuration(NamedTuple):
-    """See above.
+    """The summary of a partial linearization.
 
-    state: number of the object's state. done: slots of the returning operations that are done. crashed: bits of the
-    crashed operations used, and `IDLE` directly after a crashed overwrite. path: the order that led here, the last
-    first, as (index, path before).
+    state: the number of the object's state.
+    done: a mask of the slots of the returning operations that are linearized.
+    crashed: a mask of the crashed operations used, and `IDLE`.
+    path: the linearization as a linked list, newest first: (operation index, earlier path).
     """
 
     state: int
@@ -41,12 +42,12 @@ class Configuration(NamedTuple):
     path: Any
 
 
-#: `Configuration(*fields)` from a tuple of the fields, at half the cost: millions of them are made.
+#: Builds a `Configuration` from a tuple, at half the cost of the constructor. A search creates millions.
 new_configuration: Callable[[tuple[int, int, int, Any]], Configuration] = partial(tuple.__new__, Configuration)
 
 
 class Expansion:
-    """The moves from configurations of one part."""
+    """Generates the moves between the configurations of one part."""
 
     def __init__(self, part: Part, window: Window) -> None:
         self._part = part
@@ -55,11 +56,11 @@ class Expansion:
         self._memo = part.transitions.memo
 
     def first(self) -> Configuration:
-        """The configuration at the start."""
+        """Return the initial configuration."""
         return self.enter(Configuration(self._part.initial, 0, 0, None), self._window.pure)
 
     def enter(self, configuration: Configuration, pures: list[Pending]) -> Configuration:
-        """READ: of these pure operations, linearize those that fit."""
+        """Linearize those of the pure operations that are legal (READ)."""
         state, done, crashed, path = configuration
         for pending in pures:
             if not done & pending.bit and self._after(state, pending.class_id) != REFUSED:
@@ -69,10 +70,10 @@ class Expansion:
         return new_configuration((state, done, crashed, path))
 
     def successors(self, configuration: Configuration) -> list[Configuration]:
-        """Linearize one more pending operation, in every way worth trying.
+        """Return the configurations with one more operation linearized, in the order in which to try them.
 
-        In the order in which they should be tried: the returning operation, then by deadline first those that may not
-        fit later, then blind overwrites, which always fit.
+        The returning operation comes first. Next, by deadline, come operations that may be illegal later. Blind
+        overwrites come last, because they are always legal.
         """
         state, done, crashed, path = configuration
         window = self._window

@@ -1,4 +1,4 @@
-"""Configurations at a death, told by the operations that they consist of."""
+"""Describes the configurations at the return where a search failed."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -8,12 +8,12 @@ from fencepost.checkers.linearizability.pure.preparation import Part
 from fencepost.checkers.linearizability.pure.window import Window
 from fencepost.checkers.linearizability.search.interface import FailurePoint, FrontierEntry
 
-#: So many configurations are told; the rest is counted.
+#: Further configurations are only counted.
 MAX_FRONTIER_ENTRIES = 8
 
 
 def failure_point_at(part: Part, window: Window, frontier: Sequence[Configuration]) -> FailurePoint:
-    """The death at the window's return, which nothing of the frontier survives."""
+    """Return the failure point at the window's return, which no configuration of the frontier allows."""
     assert window.returning is not None
     ordered = sorted(frontier, key=lambda one: (one.crashed.bit_count(), one.state, one.done, one.crashed))
     pending = sorted([*window.pure, *window.active], key=lambda one: one.operation)

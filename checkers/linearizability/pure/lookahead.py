@@ -1,17 +1,17 @@
-"""Looking ahead: which configurations have no future because a state that is still needed cannot come again.
+"""Detects configurations that must fail, because a state that is still needed cannot occur again.
 
-Most operations need one state or give one: a read needs the value that it returned, a write gives its own, a successful
-compare-and-set does both. Their intervals are known beforehand. So when a state is left, two questions tell a mistake
-at once that would otherwise show a hundred returns later:
+Most operations need one state or produce one. A read needs the value that it returned, a write produces its value, and
+a successful compare-and-set does both. All intervals are known in advance. So after each change of state, two tests can
+detect a wrong move that would otherwise fail a hundred returns later:
 
-    is it lost?   an operation that needs the state returns before another that gives it is even called
-    is it stuck?  the state must last until an operation that needs it is called, and before that one returns which
-                  needs another state
+    lost    An operation that needs the old state returns before the next operation that produces it is called.
+    stuck   The new state must last until an operation that needs it is called, but an operation that needs another
+            state returns before that.
 
     write(1) over [0, 9], read() -> 1 over [1, 2], read() -> 1 over [4, 5], write(2) over [0, 9]
-    After write(1), read() -> 1, write(2) the state 1 is lost.
+    After write(1), read() -> 1, write(2), the state 1 is lost.
 
-"Lost" is certain; "stuck" looks at pending operations only, and is certain too.
+Neither test gives false positives. The test for "stuck" considers only pending operations.
 """
 
 from bisect import bisect_right
@@ -23,20 +23,21 @@ from fencepost.checkers.linearizability.pure.preparation import Part, Pending
 from fencepost.checkers.linearizability.pure.transitions import REFUSED
 from fencepost.checkers.linearizability.pure.window import Window
 
-#: With more states, or more questions to the model, it does not apply.
-_STATES = 512
-_QUESTIONS = 400_000
-#: Behind the last event.
+#: Lookahead is not used for a part that has more states, or needs more model calls.
+_MAX_STATES = 512
+_MAX_MODEL_CALLS = 400_000
+#: A position after the last event.
 _NEVER = 1 << 62
-#: No state, or none in particular.
+#: No state, or no single state.
 _NONE = -1
 
 
 class Timeline(NamedTuple):
-    """When a state can come and when it is needed, as places among the part's events.
+    """The positions, among the part's events, at which one state is produced and needed.
 
-    supplies: the calls of the operations that give it. calls, deadlines: of the returning operations that need it, by
-    call. soonest: the earliest of the deadlines from there on, and `_NEVER` behind the last.
+    supplies: the calls of the operations that produce the state.
+    calls, deadlines: the calls and returns of the returning operations that need it, sorted by call.
+    soonest: the minimum of `deadlines` from each index on, followed by `_NEVER`.
     """
 
     supplies: list[int]
@@ -46,7 +47,7 @@ class Timeline(NamedTuple):
 
 
 class Lookahead:
-    """See above; `learn` first."""
+    """The tests for "lost" and "stuck" states. Run `learn` to its end first."""
 
     def __init__(self, part: Part, window: Window) -> None:
         self._part = part
@@ -56,9 +57,9 @@ class Lookahead:
         self._timelines: dict[int, Timeline] = {}
 
     def learn(self) -> Generator[int, None, bool]:
-        """Ask the model what every class does in every state there is; yields the number of questions now and then.
+        """Compute the transition of every class in every reachable state. Yield the number of model calls per state.
 
-        False when there are too many, or a class that leads to several states, so that what it gives is not known.
+        Return False if there are too many transitions, or if a class produces more than one state.
         """
         transitions = self._part.transitions
         classes = dict.fromkeys(one.class_id for one in (*self._part.pendings, *self._part.crashed) if one is not None)
@@ -68,7 +69,7 @@ class Lookahead:
         states = [self._part.initial]
         known = {self._part.initial: True}
         for state in states:
-            if len(states) > _STATES or len(states) * len(classes) > _QUESTIONS:
+            if len(states) > _MAX_STATES or len(states) * len(classes) > _MAX_MODEL_CALLS:
                 return False
             yield len(classes)
             for class_id in classes:
@@ -89,10 +90,10 @@ class Lookahead:
         for class_id, count in accepted.items():
             if count > 1 or len(states) == 1:
                 self._needs[class_id] = _NONE
-        self._draw_timelines(states)
+        self._build_timelines(states)
         return True
 
-    def _draw_timelines(self, states: list[int]) -> None:
+    def _build_timelines(self, states: list[int]) -> None:
         part = self._part
         self._timelines = {state: Timeline([], [], [], []) for state in states}
         for place, event in enumerate(part.events):
@@ -114,11 +115,11 @@ class Lookahead:
             timeline.soonest.reverse()
 
     def is_hopeless(self, before: Configuration, after: Configuration) -> bool:
-        """Whether a move from one configuration to another was a mistake. Moves at the window's return only."""
+        """Return whether this move must fail later. The move must be at the window's current return."""
         return after.state != before.state and (self._is_lost(after, before.state) or self._is_stuck(after))
 
     def _is_lost(self, configuration: Configuration, state: int) -> bool:
-        """Whether the state, which is not the configuration's, is needed before it can come again."""
+        """Return whether `state`, which the configuration has left, is needed before it can occur again."""
         if self._is_supplied(configuration, state):
             return False
         timeline = self._timelines[state]
@@ -130,7 +131,7 @@ class Lookahead:
                    for one in self._pending())
 
     def _is_stuck(self, configuration: Configuration) -> bool:
-        """Whether the configuration's state must last longer than a pending operation can wait."""
+        """Return whether the configuration's state must last longer than a pending operation can wait."""
         if self._is_supplied(configuration, configuration.state):
             return False
         timeline = self._timelines[configuration.state]
@@ -147,7 +148,7 @@ class Lookahead:
             and self._needs[one.class_id] not in (_NONE, configuration.state) for one in self._pending())
 
     def _is_supplied(self, configuration: Configuration, state: int) -> bool:
-        """Whether a pending operation that gives the state is not done yet."""
+        """Return whether a pending operation that produces the state is not linearized yet."""
         if any(self._gives[one.class_id] == state and not configuration.done & one.bit for one in self._window.active):
             return True
         for crashed, called in zip(self._part.crashed, self._window.called, strict=True):

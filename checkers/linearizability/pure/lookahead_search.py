@@ -1,10 +1,9 @@
-"""Depth first with foresight: what accepts at high concurrency over many values, where plain depth first loses its way.
+"""A depth-first search with lookahead and restarts, for histories with high concurrency and many values.
 
-It turns back from a configuration without a future as soon as that is certain (see `foresight`), not where it runs
-aground. Where it gets no further in spite of that, the mistake lies further back than the moves made last, so it does
-not try all of these. It keeps a configuration every so many returns, goes back to one of them, at first a few times to
-the last, then further and further, and makes some moves in another order. What it leaves behind stays untried, so it
-can only accept; else it gives up.
+It backtracks as soon as `Lookahead` shows that a configuration must fail. If it still makes no progress, the wrong move
+was probably made long ago, so it does not try all recent alternatives. Instead it restarts from a checkpoint and
+randomizes some moves. The first few restarts use the latest checkpoint; later ones go further back. The search is
+incomplete, so it can only accept a history or give up.
 """
 
 from collections.abc import Iterator
@@ -15,38 +14,36 @@ from fencepost.checkers.linearizability.pure.lookahead import Lookahead
 from fencepost.checkers.linearizability.pure.preparation import Part
 from fencepost.checkers.linearizability.search.interface import Progress, Steps
 
-#: It keeps a configuration every so many returns.
+#: The number of returns between two checkpoints.
 _SPAN = 32
-#: After so many configurations without getting further it goes back.
+#: The search restarts after this many configurations without progress.
 _PATIENCE = 64
-#: From one return it goes back so often: so many times equally far, then twice as far.
+#: The most restarts without progress, and the number of restarts after which their distance doubles.
 _TRIES = 64
 _EQUALLY = 4
-#: One in so many times a move is made out of turn: one of so many behind the first.
+#: After a restart, one expansion in `_ODDS` first tries one of the `_BEHIND` moves that follow the best move.
 _ODDS = 4
 _BEHIND = 3
-#: As many questions to the model are as much work as looking at one configuration.
-_QUESTIONS = 16
+#: This many model calls count as one explored configuration.
+_MODEL_CALLS_PER_WORK = 16
 
 
 class LookaheadSearch(DepthFirst):
-    """See above."""
-
     def __init__(self, part: Part) -> None:
         super().__init__(part)
         self._lookahead = Lookahead(part, self._window)
-        self._kept: list[tuple[int, Configuration] | None] = [None] * (part.returns // _SPAN + 1)
+        self._checkpoints: list[tuple[int, Configuration] | None] = [None] * (part.returns // _SPAN + 1)
         self._reached = -1
         self._tries = 0
         self._limit = 0
         self._has_left = False
-        self._drawn = 0
+        self._random_state = 0
 
     def _steps(self) -> Steps:
         learning = self._lookahead.learn()
         while True:
             try:
-                self._spent += 1 + next(learning) // _QUESTIONS
+                self._spent += 1 + next(learning) // _MODEL_CALLS_PER_WORK
             except StopIteration as stop:
                 if not stop.value:
                     return Progress.GAVE_UP
@@ -57,16 +54,16 @@ class LookaheadSearch(DepthFirst):
         while progress is Progress.REJECTED:
             if not self._has_left or self._tries == _TRIES:
                 return Progress.GAVE_UP
-            progress = yield from self._search_from(self._back())
+            progress = yield from self._search_from(self._restart())
         return progress
 
-    def _back(self) -> Configuration:
-        """Go back to one of the configurations that were kept."""
+    def _restart(self) -> Configuration:
+        """Restart from a checkpoint."""
         number = max(0, self._reached // _SPAN - (1 << self._tries // _EQUALLY) + 1)
-        kept = self._kept[number]
+        kept = self._checkpoints[number]
         while kept is None:
             number -= 1
-            kept = self._kept[number]
+            kept = self._checkpoints[number]
         self._tries += 1
         place, configuration = kept
         self._limit = self.explored + _PATIENCE + 2 * (self._reached - place)
@@ -82,9 +79,9 @@ class LookaheadSearch(DepthFirst):
             self._tries = 0
         is_new = super()._remember(configuration, entered)
         if is_new and entered:
-            kept = self._kept[place // _SPAN]
+            kept = self._checkpoints[place // _SPAN]
             if kept is None or place <= kept[0]:
-                self._kept[place // _SPAN] = place, configuration
+                self._checkpoints[place // _SPAN] = place, configuration
         return is_new
 
     def _next(self, stack: list[tuple[int, Iterator[Configuration]]]) -> Configuration | None:
@@ -98,11 +95,11 @@ class LookaheadSearch(DepthFirst):
         self._spent += len(found) // 4
         is_hopeless = self._lookahead.is_hopeless
         moves = [move for move in found if not is_hopeless(configuration, move)]
-        if self._tries and len(moves) > 1 and self._draw() % _ODDS == 0:
-            moves.insert(0, moves.pop(1 + self._draw() % min(_BEHIND, len(moves) - 1)))
+        if self._tries and len(moves) > 1 and self._next_random() % _ODDS == 0:
+            moves.insert(0, moves.pop(1 + self._next_random() % min(_BEHIND, len(moves) - 1)))
         return moves
 
-    def _draw(self) -> int:
-        """Numbers without much order in them, always the same (a linear congruential generator, Knuth's MMIX)."""
-        self._drawn = (self._drawn * 6364136223846793005 + 1442695040888963407) % 2**64
-        return self._drawn >> 33
+    def _next_random(self) -> int:
+        """Return the next number of a fixed pseudo-random sequence (Knuth's MMIX linear congruential generator)."""
+        self._random_state = (self._random_state * 6364136223846793005 + 1442695040888963407) % 2**64
+        return self._random_state >> 33

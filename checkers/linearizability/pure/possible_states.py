@@ -1,13 +1,14 @@
-"""A search that can only refuse, but does so in polynomial time: which states are possible at all?
+"""A polynomial-time search that can only prove a history invalid. It over-approximates the possible states.
 
-Instead of configurations it keeps, for each state that the object may be in, which pending operations may be done there
-and which may be open, each on its own. From a state in which q may be open, q leads to another; what may be done and
-open goes along. At the return of r only the states in which r may be done are left. That forgets how the operations
-hang together, and how often a crashed operation was used, so it allows too much and never too little: when no state is
-left, the history is not linearizable, however many configurations a search would have to try.
+For each state that the object may be in, it keeps two sets of pending operations: those that may be done (linearized)
+there, and those that may be open. If q may be open in a state, q leads to another state, which inherits both sets. At
+the return of r, only the states in which r may be done remain.
 
-It says at which return. If a search got that far, that is the first return that nothing survives, and the
-configurations which that search has there are the counterexample's.
+This ignores dependencies between operations, and how often a crashed operation was used. So it may allow too much, but
+never too little. If no state remains, the history is not linearizable.
+
+The search reports the return at which this happened. If another search reached that return, it is the first one that
+fails, and that search's configurations give the counterexample.
 """
 
 from fencepost.checkers.linearizability.pure.failure_point import failure_point_at
@@ -16,14 +17,14 @@ from fencepost.checkers.linearizability.pure.transitions import REFUSED
 from fencepost.checkers.linearizability.pure.window import Window
 from fencepost.checkers.linearizability.search.interface import FailurePoint, Progress, SteppedSearch, Steps
 
-#: With more states than this it gives up.
-_STATES = 2_000
-#: So many looks at a state and an operation are as much work as looking at one configuration.
+#: The search gives up if there are more states.
+_MAX_STATES = 2_000
+#: This many (state, operation) pairs count as one explored configuration.
 _LOOKS = 64
 
 
 class PossibleStates(SteppedSearch):
-    """See above; it ends with REFUTED or GAVE_UP."""
+    """Ends with REFUTED or GAVE_UP."""
 
     def __init__(self, part: Part) -> None:
         super().__init__()
@@ -36,11 +37,10 @@ class PossibleStates(SteppedSearch):
 
     @property
     def memory_bytes(self) -> int:
-        """See `Search`."""
         return 200 * len(self._done)
 
     def failure_point(self) -> FailurePoint:
-        """See `Search`; without configurations."""
+        """Return the failure point, which has no configurations."""
         return failure_point_at(self._part, self._window, [])
 
     def _steps(self) -> Steps:
@@ -51,7 +51,7 @@ class PossibleStates(SteppedSearch):
             for state in self._open:
                 self._open[state] |= called
             yield from self._close()
-            if len(self._done) > _STATES:
+            if len(self._done) > _MAX_STATES:
                 break
             bit = returning.bit
             self._open = {state: self._open[state] & ~bit for state, done in self._done.items() if done & bit}
@@ -65,13 +65,13 @@ class PossibleStates(SteppedSearch):
         return Progress.GAVE_UP
 
     def _close(self) -> Steps:
-        """Follow all moves until nothing new is possible."""
+        """Apply all moves until a fixed point is reached."""
         window, memo, ask = self._window, self._part.transitions.memo, self._part.transitions.ask
         moves = [(one.bit, one.class_id) for one in (*window.pure, *window.active)]
         moves += [
             (0, crashed.class_id) for crashed, called in zip(self._part.crashed, window.called, strict=True) if called]
         changed = list(self._done)
-        while changed and len(self._done) <= _STATES:
+        while changed and len(self._done) <= _MAX_STATES:
             state = changed.pop()
             self._looks += 1 + len(moves)
             for bit, class_id in moves:

@@ -1,9 +1,9 @@
-"""From a list of operations to what the searches walk: parts, classes, slots and events in the order of time.
+"""Prepares operations for the searches: parts, classes, slots, and events sorted by time.
 
-Each operation that returns gets a slot from its call to its return, reused afterwards, so that the mask of a
-configuration is as wide as the concurrency. Crashed operations of one class get neighbouring bits in the order of their
-calls; as they are used in that order (SYM), used ones fill their class's bits from the lowest. Crashed pure operations
-prove nothing and are left out.
+An operation that returns occupies a slot from its call to its return. Slots are reused, so a configuration's mask is
+only as wide as the concurrency. Crashed operations of one class get adjacent bits in the order of their calls. They are
+used in that order (SYM), so the used ones fill the bits from the lowest up. Crashed pure operations prove nothing and
+are dropped.
 """
 
 from collections.abc import Hashable, Iterable
@@ -17,10 +17,10 @@ from fencepost.checkers.linearizability.pure.transitions import Transitions
 
 
 class Pending(NamedTuple):
-    """An operation as the searches see it while it is pending.
+    """A pending operation, as the searches see it.
 
-    deadline: the place of its return among the part's events. bit: its slot. class_id: see Transitions. operation: its
-    index in the part's operations.
+    deadline: the position of its return among the part's events. bit: its slot.
+    class_id: see `Transitions`. operation: its index in the part's operations.
     """
 
     deadline: int
@@ -30,7 +30,7 @@ class Pending(NamedTuple):
 
 
 class CrashedClass(NamedTuple):
-    """Crashed operations that are alike: the lowest of their bits, their indexes by call, and what they are."""
+    """The crashed operations of one class: their lowest bit, their indexes sorted by call, and the class."""
 
     shift: int
     members: list[int]
@@ -39,13 +39,14 @@ class CrashedClass(NamedTuple):
 
 @dataclass(slots=True)
 class Part:
-    """One part of the history, ready to be searched.
+    """One part of the history, prepared for the searches.
 
-    operations: its operations as they were given. initial: its first state's number.
-    pendings: those that return, by index (crashed ones have None).
-    events: index of an operation for its call, -1 - index for its return. returns: how many of the latter.
-    width: how many may be pending at a time, crashed ones included. explored: configurations, at the glance.
-    crashed: the classes of crashed operations; crashed_class: by operation, which of them.
+    operations: the operations, as the caller gave them. initial: the number of the initial state.
+    pendings: a `Pending` for each operation, or None for a crashed one.
+    events: an operation's index for its call, and -1 - index for its return. returns: the number of returns.
+    width: the most operations that are pending at once, including crashed ones.
+    explored: the number of configurations that the probe explored.
+    crashed: the classes of crashed operations. crashed_class: operation index -> index in `crashed`.
     """
 
     key: Hashable
@@ -62,15 +63,16 @@ class Part:
 
     @property
     def size(self) -> int:
-        """See `SearchablePart`."""
         return len(self.operations)
 
 
 def prepare(
     operations: Iterable[Operation], model: Model, per_key: bool, spend: Spend,
 ) -> list[Part]:
-    """The parts, in the order in which they first appear. Raises ValueError for an operation that returns before it is
-    called, and what `spend` raises."""
+    """Split the operations into parts, in the order of their first appearance.
+
+    Raises ValueError if an operation returns before it is called, and whatever `spend` raises.
+    """
     transitions = Transitions(model)
     members: dict[Hashable, list[Operation]] = {}
     keys: dict[Hashable, Hashable] = {}
@@ -115,7 +117,7 @@ def _prepare_part(part: Part, spend: Spend) -> Part:
             continue
         bit = free.pop() if free else 1 << width
         width += bit == 1 << width
-        part.pendings[event] = tuple.__new__(Pending, (deadlines[event], bit, class_id, event))  # at half the cost
+        part.pendings[event] = tuple.__new__(Pending, (deadlines[event], bit, class_id, event))  # twice as fast
     part.events, part.width = ordered, width + sum(map(len, crashed.values()))
     part.returns = len(deadlines)
     shift = 1  # see IDLE in expansion.py
@@ -127,7 +129,7 @@ def _prepare_part(part: Part, spend: Spend) -> Part:
 
 
 def _events(part: Part, classes: list[int], spend: Spend) -> list[int]:
-    """Calls and returns in the order of time; at one time calls come first, then the order of the operations."""
+    """Return the calls and returns sorted by time. Ties: calls first, then the order of the operations."""
     count = len(part.operations)
     keys = []
     for index, (call, ret, *_) in enumerate(paced(part.operations, spend)):

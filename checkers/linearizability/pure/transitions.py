@@ -1,7 +1,7 @@
-"""Classes of operations, states as small integers, and the model's answers remembered.
+"""Numbers the classes of operations and the states, and caches the model's transitions.
 
-Operations alike in f, argument, result and whether they crashed are one class. The model is asked once a class and
-state; on each of these answers the hints of the class are checked, so that a wrong one is told and not believed.
+Operations are in one class if they are equal in f, argument, result and whether they crashed. The model is called once
+for each class and state. Each transition is checked against the class's hints, so a wrong hint raises an error.
 """
 
 from collections.abc import Hashable
@@ -13,12 +13,12 @@ REFUSED = -1
 
 
 class Transitions:
-    """One model's classes, states and transitions, shared by the parts of a history.
+    """One model's classes, states and transitions. All parts of a history share them.
 
-    samples, pure, target: by class: an operation of it, whether it is read-only, and the state that it leaves if it is
-        a blind overwrite (else None).
+    samples: one operation of each class. pure: whether each class is read-only.
+    target: for each class, the state after it if it is a blind overwrite; otherwise None.
     states, values: the number of each state, and the state of each number.
-    memo: by class, the state after for each state before; `REFUSED` where the model refuses.
+    memo: for each class, state -> next state, or `REFUSED` if the operation is illegal there.
     """
 
     def __init__(self, model: Model) -> None:
@@ -34,7 +34,7 @@ class Transitions:
         self.initial = self.number(model.init())
 
     def class_of(self, operation: Operation) -> int:
-        """The operation's class."""
+        """Return the number of the operation's class."""
         key = (operation.f, operation.argument, operation.result, operation.ret is None)
         class_id = self._classes.get(key)
         if class_id is None:
@@ -46,27 +46,26 @@ class Transitions:
             if self._overwrites is not None and self._overwrites(operation):
                 self.target[class_id] = self.ask(self.initial, class_id)
                 if self.target[class_id] == REFUSED:
-                    raise self._wrong("overwriting", operation, self.initial, "it is refused")
+                    raise self._wrong("overwriting", operation, self.initial, "it is illegal")
         return class_id
 
     def ask(self, state: int, class_id: int) -> int:
-        """The state after an operation of the class, asked of the model for the first time. Raises ValueError when the
-        answer shows a hint to be wrong."""
+        """Get a transition from the model and cache it. Raises ValueError if it contradicts a hint."""
         sample = self.samples[class_id]
         after = self.model.step(self.values[state], sample)
         refused = isinstance(after, Inconsistent)
         number = REFUSED if refused else self.number(after)
         if self.pure[class_id] and number not in (REFUSED, state):
-            raise self._wrong("readonly", sample, state, f"it turns this into {after!r}")
+            raise self._wrong("readonly", sample, state, f"it changes the state to {after!r}")
         target = self.target[class_id]
         if target is not None and number != target:
-            words = "it is refused" if refused else f"it turns this into {after!r}, not {self.values[target]!r}"
+            words = "it is illegal" if refused else f"it changes the state to {after!r}, not {self.values[target]!r}"
             raise self._wrong("overwriting", sample, state, words)
         self.memo[class_id][state] = number
         return number
 
     def number(self, value: Any) -> int:
-        """The state's number."""
+        """Return the state's number. A new state gets the next number."""
         number = self.states.get(value)
         if number is None:
             number = self.states[value] = len(self.values)
@@ -79,7 +78,7 @@ class Transitions:
 
 
 def refuse_hint(model: Model, operation: Operation, state: Any) -> None:
-    """Raise the ValueError that says which hint of the model this operation shows to be wrong in this state."""
+    """Raise the ValueError for the hint that this transition contradicts. The compiled engine calls this."""
     transitions = Transitions(model)
     transitions.ask(transitions.number(state), transitions.class_of(operation))
-    raise ValueError(f"model {model.name} answers {operation.words()} in state {state!r} otherwise than before")
+    raise ValueError(f"model {model.name} is not deterministic for {operation.words()} in state {state!r}")

@@ -1,4 +1,4 @@
-"""What is pending at one return event; moved along the events, forwards and backwards."""
+"""The operations that are pending at one return. The window moves forwards and backwards over the events."""
 
 from bisect import bisect_left
 
@@ -8,11 +8,11 @@ from fencepost.checkers.linearizability.pure.preparation import Part, Pending
 class Window:
     """The pending operations just before a return.
 
-    returning: the operation that returns; None behind the last return.
-    place: how many returns have passed. position: its place among the part's events.
-    pure: pending pure operations, as called; from `fresh` on those called since the return before.
-    active: the other pending operations that will return, the earliest deadline first.
-    called: by class of crashed operations, how many are called.
+    returning: the operation that returns; None after the last return.
+    place: the number of earlier returns. position: the index of this return among the part's events.
+    pure: the pending pure operations. Those from index `fresh` on were called after the previous return.
+    active: the other pending operations that will return, sorted by deadline.
+    called: for each class of crashed operations, the number that have been called.
     """
 
     def __init__(self, part: Part) -> None:
@@ -28,7 +28,7 @@ class Window:
         self._call()
 
     def advance(self) -> None:
-        """Past the return, up to the next one."""
+        """Move to the next return."""
         assert self.returning is not None
         self._remove(self.returning)
         self.position += 1
@@ -37,7 +37,7 @@ class Window:
         self._call()
 
     def go_to(self, place: int) -> None:
-        """Forward to a later return, or back to an earlier one, or stay."""
+        """Move forwards or backwards to return number `place`."""
         if self.place == place:
             return
         while self.place < place:
@@ -55,7 +55,7 @@ class Window:
         self.fresh = 0
 
     def _call(self) -> None:
-        """Take the calls up to the next return."""
+        """Process the calls up to the next return."""
         events, pendings = self._part.events, self._part.pendings
         for position in range(self.position, len(events)):
             event = events[position]

@@ -1,4 +1,4 @@
-"""From where a search died to the counterexample: operations for numbers, and the model asked for its reasons."""
+"""Builds a counterexample from a search's failure point: it resolves indexes and gets the reasons from the model."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -7,12 +7,11 @@ from fencepost.checkers.linearizability.counterexample import Counterexample, Fr
 from fencepost.checkers.linearizability.operation import Inconsistent, Model, Operation
 from fencepost.checkers.linearizability.search.interface import FailurePoint
 
-#: So many reasons, and pending operations tried first, are reported.
-_REASONS = 8
+#: The most reasons, and the most attempts, in a counterexample.
+_MAX_REASONS = 8
 
 
 def build_counterexample(failure: FailurePoint, operations: Sequence[Operation], model: Model) -> Counterexample:
-    """The counterexample."""
     operation = operations[failure.operation]
     first = failure.frontier_entries[0].rest if failure.frontier_entries else []
     linearization = tuple(operations[index] for index in first)
@@ -21,31 +20,31 @@ def build_counterexample(failure: FailurePoint, operations: Sequence[Operation],
         then = tuple(operations[index] for index in entry.rest)
         state = entry.state
         refusal = model.step(state, operation)
-        assert isinstance(refusal, Inconsistent), f"{model.name}.step answers otherwise than before"
+        assert isinstance(refusal, Inconsistent), f"{model.name}.step is not deterministic"
         done = {*entry.taken, *entry.crashed_used, failure.operation}
         pending = tuple(operations[index] for index in failure.pending if index not in done)
         frontiers.append(Frontier(
             state, tuple(operations[index] for index in entry.taken), pending,
             tuple(operations[index] for index in entry.crashed_used), refusal.reason,
             _attempts(model, state, pending, operation), entry.shared, then))
-    reasons = tuple(dict.fromkeys(frontier.reason for frontier in frontiers))[:_REASONS]
+    reasons = tuple(dict.fromkeys(frontier.reason for frontier in frontiers))[:_MAX_REASONS]
     if not frontiers:
-        reasons = ("in none of the states that the object may be in is it allowed",)
+        reasons = ("it is illegal in every state that the object may be in",)
     return Counterexample(operation, failure.returned, linearization, tuple(frontiers), reasons, failure.more)
 
 
 def _attempts(
     model: Model, state: Any, pending: Sequence[Operation], operation: Operation,
 ) -> tuple[tuple[Operation, str], ...]:
-    """For pending operations that change something: why putting them first does not help either."""
+    """For each pending operation that is illegal or changes the state, say why linearizing it first does not help."""
     attempts: list[tuple[Operation, str]] = []
     for first in pending:
-        if len(attempts) == _REASONS:
+        if len(attempts) == _MAX_REASONS:
             break
         after = model.step(state, first)
         if isinstance(after, Inconsistent):
             attempts.append((first, after.reason))
         elif after != state:
             refusal = model.step(after, operation)
-            attempts.append((first, refusal.reason if isinstance(refusal, Inconsistent) else "then nothing follows"))
+            attempts.append((first, refusal.reason if isinstance(refusal, Inconsistent) else "the search fails later"))
     return tuple(attempts)

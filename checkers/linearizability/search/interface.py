@@ -1,4 +1,4 @@
-"""What a search is to the portfolio: work done a piece at a time, until it accepts, rejects or gives up."""
+"""The interface between the portfolio and a search. A search runs in slices until it accepts, rejects or gives up."""
 
 from collections.abc import Generator
 from enum import Enum
@@ -6,10 +6,10 @@ from typing import Any, NamedTuple, Protocol
 
 
 class Progress(Enum):
-    """Where a search stands after a piece of work.
+    """The status of a search after a slice of work.
 
-    GAVE_UP: it can say neither yes nor no any more. REFUTED: the history is not linearizable, and nothing survives
-    return number `placed`, but it knows of no configurations before that.
+    GAVE_UP: the search can no longer decide.
+    REFUTED: the history is not linearizable at return number `placed`, but the search has no configurations to show.
     """
 
     RUNNING = 0
@@ -19,14 +19,15 @@ class Progress(Enum):
     REFUTED = 4
 
 
-#: The members by their numbers.
+#: The members by value, for the compiled engine.
 PROGRESS = tuple(Progress)
 
 class FrontierEntry(NamedTuple):
-    """One configuration just before the return that nothing survives. All numbers are indexes of the part's operations.
+    """One configuration just before the failing return. Operations are indexes into the part's operations.
 
-    state: the object's state. taken: pending operations done. crashed_used: crashed operations used.
-    shared, rest: the order that leads here: so many operations as in the first standing's order, then these.
+    state: the object's state. taken: the pending operations that are linearized.
+    crashed_used: the crashed operations that are linearized.
+    shared, rest: the linearization is the first `shared` operations of the first entry's, then `rest`.
     """
 
     state: Any
@@ -37,9 +38,13 @@ class FrontierEntry(NamedTuple):
 
 
 class FailurePoint(NamedTuple):
-    """Where a search rejected: the operation whose return nothing survives, how many returned before it, what else was
-    pending, the first few configurations before it (those that used the fewest crashed operations first), and how many
-    more there are."""
+    """The return at which a search failed.
+
+    operation: the operation whose return no configuration allows. returned: the number of earlier returns.
+    pending: the other pending operations.
+    frontier_entries: the first few configurations before the return, sorted by the number of crashed operations used.
+    more: the number of omitted configurations.
+    """
 
     operation: int
     returned: int
@@ -53,25 +58,27 @@ class Search(Protocol):
 
     @property
     def explored(self) -> int:
-        """Configurations looked at."""
+        """The number of configurations explored."""
 
     @property
     def placed(self) -> int:
-        """How many returns some configuration survives."""
+        """The most returns that a configuration got past."""
 
     @property
     def memory_bytes(self) -> int:
-        """What it holds, nearly."""
+        """The approximate memory use."""
 
     def advance(self, work: int) -> Progress:
-        """Do about so much work, in configurations."""
+        """Explore about `work` configurations."""
 
     def failure_point(self) -> FailurePoint:
-        """Called after REJECTED, after REFUTED (without configurations), or where another search refuted the return
-        before which this one stands."""
+        """Describe the failing return.
+
+        Call it after REJECTED or REFUTED, or if another search refuted the return that this search has reached.
+        """
 
 
-#: A search written as a generator yields whenever its allowance is used up, and returns its outcome.
+#: A search written as a generator. It yields at the end of each slice, and returns its outcome.
 Steps = Generator[None, None, Progress]
 
 
@@ -89,7 +96,6 @@ class SteppedSearch:
         raise NotImplementedError
 
     def advance(self, work: int) -> Progress:
-        """See `Search`."""
         self._allowed = self._spent + work
         try:
             next(self._running)

@@ -1,10 +1,12 @@
-"""Which search gets how much work: all parts in turn, and in each part the searches in turn, with doubling budgets.
+"""Schedules the searches: round-robin over the parts and over each part's searches, with turns that double in length.
 
-No search is best everywhere: depth first decides most quickly, with foresight it accepts also where very many are
-pending, and the possible states refuse where there are too many configurations to try. As their turns grow alike, the
-portfolio costs no more than a few times what the best of them would alone, and a bad part answers early however hard
-the others are. Then the verdict is known, and what is left gets only about as much work again as that took. The budget
-is asked every few milliseconds.
+No search is best for all histories. The depth-first search is usually the fastest. The lookahead search accepts
+histories with very high concurrency. The search of possible states refutes histories that have too many configurations
+to try. All turns grow at the same rate, so the portfolio costs only a small multiple of the best search, and an invalid
+part is found early even if other parts are hard.
+
+After one part is found invalid, the verdict is known. The remaining work is then limited to about as much as was
+already done. The budget is checked every few milliseconds.
 """
 
 from collections.abc import Callable, Hashable, Sequence
@@ -16,30 +18,31 @@ from fencepost.checkers.core.pace import Spend
 from fencepost.checkers.linearizability.operation import Model, Operation
 from fencepost.checkers.linearizability.search.interface import Progress, Search
 
-#: The unit of the first turns, in configurations: so many, and so many for each operation.
+#: The length of the first turn, in configurations: a constant, plus an amount per operation.
 _FIRST_TURN = 500
 _FIRST_TURN_PER_OPERATION = 4
 #: Each turn is this many times as long as the one before.
 _GROWTH = 2
-#: Once a part is refused, at least so many configurations, and so many for each operation, are spent on the others and
-#: on a counterexample.
-_AFTERWARDS = 2_000
-_AFTERWARDS_PER_OPERATION = 2
-#: A part with fewer operations is mostly decided before what is for crowds has begun.
+#: After a part is found invalid, at least this many configurations are spent on the other parts and on the
+#: counterexample: a constant, plus an amount per operation.
+_AFTER_VIOLATION = 2_000
+_AFTER_VIOLATION_PER_OPERATION = 2
+#: In a part with fewer operations, the lookahead search runs last, because the others usually decide it first.
 _SMALL = 500
-#: Where so many operations are pending at a time, foresight is worth its price.
+#: The lookahead search pays off only if at least this many operations are pending at once.
 HIGH_CONCURRENCY = 13
 
 
-#: How to begin a search on a part.
+#: Starts a search on a part.
 Begin = Callable[[Any], Search]
 
 
 class SearchStrategy(NamedTuple):
-    """A search worth trying.
+    """One search in the portfolio.
 
-    share: of each turn. only_refutes: then what it passes is not placed. crowd: it is
-        tried only where so many operations may be pending at a time.
+    share: its turns are this many times the basic length.
+    only_refutes: it can only prove a part invalid, so its progress does not count as linearized operations.
+    min_concurrency: it runs only on parts in which at least this many operations can be pending at once.
     """
 
     begin: Begin
@@ -49,36 +52,36 @@ class SearchStrategy(NamedTuple):
 
 
 class SearchablePart(Protocol):
-    """A part of a history, in whichever engine."""
+    """A part of a history, as either engine prepares it."""
 
     @property
     def key(self) -> Hashable:
-        """Its name."""
+        """The part's name."""
 
     @property
     def size(self) -> int:
-        """How many operations it has."""
+        """The number of operations."""
 
     @property
     def width(self) -> int:
-        """How many operations may be pending at a time, crashed ones included."""
+        """The most operations that are pending at once, including crashed ones."""
 
     @property
     def operations(self) -> Sequence[Operation]:
-        """Its operations, as they were given."""
+        """The operations, as the caller gave them."""
 
     @property
     def explored(self) -> int:
-        """How many configurations the glance looked at."""
+        """The number of configurations that the probe explored."""
 
 
 class SearchEngine(NamedTuple):
-    """The parts of a history, and the searches on them.
+    """An implementation of the searches.
 
-    parts: prepares them; raises ValueError, and what `Spend` raises.
-    glance: what a depth-first search on a part says that does no more work than this.
-    slice_work: how much work takes a few milliseconds.
-    entrants: the searches, in the order of their turns.
+    parts: splits a history into parts. Raises ValueError, and whatever `Spend` raises.
+    probe: runs a depth-first search on a part, with a limit on its work.
+    slice_work: the amount of work that takes a few milliseconds.
+    strategies: the searches, in the order of their turns.
     """
 
     name: str
@@ -89,19 +92,20 @@ class SearchEngine(NamedTuple):
 
 
 def strategies(depth_first: Begin, possible_states: Begin, lookahead_search: Begin) -> tuple[SearchStrategy, ...]:
-    """An engine's three searches, with their shares of the work."""
+    """Return an engine's three searches, with their shares of the work."""
     return (SearchStrategy(lookahead_search, 1, min_concurrency=HIGH_CONCURRENCY), SearchStrategy(depth_first, 1),
             SearchStrategy(possible_states, 4, only_refutes=True))
 
 
 @dataclass(slots=True, eq=False)
 class PartSearch:
-    """One part and the searches on it.
+    """One part and the state of its searches.
 
-    decided: ACCEPTED or REJECTED once known, GAVE_UP when its searches hold too much, RUNNING before.
-    by: the search that decided. refuter: one that knows that the part is not linearizable, but not from which
-        configurations; the others are then given some time to get as far as it did.
-    explored, placed: over all of its searches.
+    decided: RUNNING at first; then ACCEPTED, REJECTED, or GAVE_UP if its searches need too much memory.
+    by: the search that decided.
+    refuter: a search that proved the part invalid, but has no configurations for a counterexample. The other searches
+        then get some time to reach the same return.
+    explored, placed: the sum and the maximum over its searches.
     """
 
     part: SearchablePart
@@ -117,7 +121,7 @@ class PartSearch:
 
 
 class Portfolio:
-    """All parts of a history."""
+    """Runs the searches on all parts of a history."""
 
     def __init__(self, parts: Sequence[SearchablePart], engine: SearchEngine, budget: Budget) -> None:
         self.tasks = [
@@ -130,24 +134,26 @@ class Portfolio:
         self._budget = budget
         self._held_bytes = 0
         self._spent = 0
-        self._most: int | None = None
+        self._work_limit: int | None = None
 
-    def refuse(self) -> None:
-        """The history is known not to be linearizable: from now on only so much is worth doing."""
-        if self._most is None:
+    def mark_invalid(self) -> None:
+        """Note that the history is not linearizable, and limit the remaining work."""
+        if self._work_limit is None:
             size = sum(task.part.size for task in self.tasks)
-            self._most = 2 * self._spent + _AFTERWARDS + _AFTERWARDS_PER_OPERATION * size
+            self._work_limit = 2 * self._spent + _AFTER_VIOLATION + _AFTER_VIOLATION_PER_OPERATION * size
 
     def round(self) -> None:
-        """A turn for every search of every open part. Raises Exhausted when the budget does, and when it is no longer
-        worth going on."""
+        """Give each search of each open part one turn.
+
+        Raises Exhausted if the budget runs out, or the limit set by `mark_invalid` is reached.
+        """
         for task in self.open:
             self._turn(task)
             task.turn *= _GROWTH
         self.close()
 
     def close(self) -> None:
-        """Take the decided parts out."""
+        """Remove the decided parts from `open`."""
         self.open = [task for task in self.open if task.decided is Progress.RUNNING]
 
     def _turn(self, task: PartSearch) -> None:
@@ -165,7 +171,7 @@ class Portfolio:
         return self._advance(task, search, strategy, turn)
 
     def _advance(self, task: PartSearch, search: Search, strategy: SearchStrategy, turn: int) -> bool:
-        """One search's turn, in slices; True when the part is out of the round."""
+        """Run one turn of a search, in slices. Return True if the part needs no more turns."""
         left = strategy.share * turn
         while left > 0:
             explored = search.explored
@@ -179,53 +185,53 @@ class Portfolio:
                 task.placed = max(task.placed, search.placed)
             if progress is Progress.REFUTED:
                 task.refuter, progress = search, Progress.GAVE_UP
-                self.refuse()
-            by = self._explained(task)
+                self.mark_invalid()
+            by = self._explaining_search(task)
             if by is not None:
                 progress = Progress.REJECTED
             if progress in (Progress.ACCEPTED, Progress.REJECTED):
                 task.decided, task.by = progress, by or search
                 task.begun.clear()
                 task.waiting.clear()
-                self._hold(task)
+                self._update_memory(task)
                 if progress is Progress.REJECTED:
-                    self.refuse()
+                    self.mark_invalid()
                 return True
-            gone = search if progress is Progress.GAVE_UP else self._too_much(task)
+            gone = search if progress is Progress.GAVE_UP else self._search_to_evict(task)
             if gone is not None:
                 self._drop(task, gone)
             self._budget.spend(explored)
-            if self._most is not None and self._spent > self._most:
-                raise Exhausted("the work that is done once a history is refused")
+            if self._work_limit is not None and self._spent > self._work_limit:
+                raise Exhausted("the work limit that applies after the first violation")
             if gone is search:
                 return task.decided is Progress.GAVE_UP
         return False
 
     @staticmethod
-    def _explained(task: PartSearch) -> Search | None:
-        """A search that stands before the return that is refuted."""
+    def _explaining_search(task: PartSearch) -> Search | None:
+        """Return a search that has reached the refuted return, and can therefore give a counterexample."""
         if task.refuter is None:
             return None
         return next((search for search, _ in task.begun
                      if search is not task.refuter and search.placed == task.refuter.placed), None)
 
-    def _hold(self, task: PartSearch) -> None:
+    def _update_memory(self, task: PartSearch) -> None:
         held = sum(search.memory_bytes for search, _ in task.begun)
         self._held_bytes += held - task.held_bytes
         task.held_bytes = held
 
-    def _too_much(self, task: PartSearch) -> Search | None:
-        """The part's search that holds most, when all together hold more than they may."""
+    def _search_to_evict(self, task: PartSearch) -> Search | None:
+        """Return the part's largest search if all searches together exceed the memory limit."""
         limit = self._budget.memory_bytes
         if limit is None:
             return None
-        self._hold(task)
+        self._update_memory(task)
         if self._held_bytes <= limit:
             return None
         return max((search for search, _ in task.begun), key=lambda search: search.memory_bytes)
 
     def _drop(self, task: PartSearch, gone: Search) -> None:
         task.begun = [(search, strategy) for search, strategy in task.begun if search is not gone]
-        self._hold(task)
+        self._update_memory(task)
         if not task.begun and not task.waiting:
             task.decided = Progress.GAVE_UP

@@ -271,7 +271,7 @@ def test_a_budget_says_which_limit_it_was() -> None:
     (GOOD, ["--model", "register", "--initial", "x"],
      "--initial x: not JSON; a text needs quotation marks, as in '\"a\"'"),
     (GOOD, ["--model", "mutex", "--whole"],
-     "mutex cannot be judged as a whole: each key is an object of its own; leave --whole out"),
+     "mutex cannot be checked as a whole: each key is a separate object; remove --whole"),
     (GOOD, ["--model", "register", "--per-key"],
      "{path} line 1: with --per-key the value of write should be [key value] where there is no key field, but is 3"),
     (GOOD, ["--model", "register", "--only", "read,sync"],
