@@ -1,1 +1,1 @@
-"""What happened in a run: the event record, the vocabulary of observations, and the store of run directories."""
+"""Histories: the events of a run, the store of run directories, and readers for the histories of other tools."""

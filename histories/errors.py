@@ -1,34 +1,34 @@
-"""The one tree of errors that Fencepost raises on purpose. Each has an exit code and a message of one line.
+"""The errors that Fencepost raises on purpose. Each has an exit code and a one-line message.
 
-Whatever is not in this tree and reaches the command line is a crash: exit code 255.
+Any other exception that reaches the command line is a crash, with exit code 255.
 """
 
-#: What a command's exit code means (Jepsen's).
+#: The exit codes of commands, as in Jepsen.
 EXIT_VALID, EXIT_INVALID, EXIT_UNKNOWN, EXIT_BAD_ARGUMENTS, EXIT_CRASH = 0, 1, 2, 254, 255
-#: Of a program whose reader went away before it had written all: as if SIGPIPE had ended it. No verdict.
+#: The output pipe was closed early. This is the code of a process that SIGPIPE ended; it is not a verdict.
 EXIT_CLOSED_PIPE = 141
 EXIT_CODES = {"valid": EXIT_VALID, "invalid": EXIT_INVALID, "unknown": EXIT_UNKNOWN}
 
 
 class FencepostError(Exception):
-    """Anything that Fencepost refuses or fails to do; the message says what was done, why it fails and what to do."""
+    """The base class of these errors. The message says what failed, why, and what to do."""
 
     exit_code = EXIT_CRASH
 
     def lines(self) -> list[str]:
-        """The message as it is told: one line, whatever a file or an argument put into it."""
+        """Return the message for printing, as one line even if an input put line breaks into it."""
         return [" ".join(str(self).split())]
 
 
 class InputError(FencepostError):
-    """What the user gave (an argument, a file) cannot be used."""
+    """An argument or a file from the user cannot be used."""
 
     exit_code = EXIT_BAD_ARGUMENTS
 
 
 class HistoryError(InputError):
-    """A stored history cannot be read; the message names the file and the line."""
+    """A stored history cannot be read. The message names the file and the line."""
 
 
 class StoreError(FencepostError):
-    """The store cannot be written or read: a full disk, a missing permission."""
+    """The store cannot be written or read, for example because the disk is full or a permission is missing."""

@@ -1,4 +1,4 @@
-"""Text from an input, made safe to show: the one definition of what is escaped, and how.
+"""Escapes text from an input, so that it is safe to print. All output uses this one definition.
 
 A control character can clear a terminal or forge a line, and a bidirectional mark reverses the text that follows it.
 """

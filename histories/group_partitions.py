@@ -1,4 +1,4 @@
-"""The topic that stores the offsets of consumer groups, and the partition of it that a group uses."""
+"""Maps a consumer group to its partition of __consumer_offsets. Clients, brokers and checkers all use this."""
 
 from functools import lru_cache
 
@@ -7,7 +7,7 @@ OFFSETS_TOPIC = "__consumer_offsets"
 
 @lru_cache
 def java_hash(text: str) -> int:
-    """String.hashCode of Java: over UTF-16 code units, as a signed 32-bit integer."""
+    """Return Java's String.hashCode: a signed 32-bit hash of the UTF-16 code units."""
     value = 0
     encoded = text.encode("utf-16-be")
     for place in range(0, len(encoded), 2):
@@ -16,5 +16,5 @@ def java_hash(text: str) -> int:
 
 
 def group_partition(group_id: str, partitions: int) -> int:
-    """Return the group's partition of the offsets topic: the hash of its id without the sign bit, modulo the count."""
+    """Return the group's partition: the hash of its id without the sign bit, modulo the number of partitions."""
     return (java_hash(group_id) & 0x7FFFFFFF) % partitions

@@ -1,23 +1,20 @@
-"""Pairing: from lines to calls. Each completion is that of its process's open invocation.
+"""Pairs each completion with the open invocation of its process, to form calls.
 
-Refused, with the file and the line: a completion that nothing was open for, one of another function or key than what
-is open, an invocation by a process that has one open (by the order of the lines, or by their times), and a completion
-earlier than its invocation. A process that got `info` may go on, because some writers reuse its name; its operation
-never returned all the same.
+These are errors: a completion without an open invocation, or with another function or key than that invocation; a
+completion that is earlier than its invocation; and an invocation by a process that still has one open, by line order or
+by time. A process may continue after `info`, because some writers reuse its name. Its operation stays indeterminate.
 
-Where lines name no process, several operations may be open: a completion is that of the open one with its function and
-value, or of the only one with its function. Each is then taken for one of a process of its own.
+If lines name no process, several operations may be open. A completion then belongs to the open operation with the same
+function and value, or to the only one with the same function. Each operation gets its own process.
 
-What came first is told by the times of the lines, and for lines of one time by their order, as in Jepsen, Knossos and
-Elle. A line without a time follows the lines before it. If the lines are not in the order of their times, as in files
-put together from each client's, lines of one time overlap, but for those of one process. Where no line has one, or all
-have the same (-1 or 0, as Jepsen and Elle write where there are none), the order of the lines is all there is. Notes
-say which of this was so.
+Events are ordered by time, and events with equal times by line order, as in Jepsen, Knossos and Elle. A line without a
+time follows the lines before it. If the lines are not sorted by time, as when each client's file was concatenated,
+events with equal times overlap unless they belong to one process. If no line has a time, or all have the same (Jepsen
+and Elle then write -1 or 0), only line order counts. A note says which case applied.
 
-Where a line is a whole operation, with its call and its return (Porcupine's), lines have no order: intervals are
-closed, so that one that returns at 5 and one that is called at 5 overlap. There a client's name may mean nothing, for
-Go writes 0 where none was given: if one client does several things at a time, each operation is taken for a client of
-its own.
+In Porcupine's format a line is a whole operation, so line order means nothing. Intervals are closed: an operation that
+returns at 5 overlaps one that is called at 5. Go writes client 0 if none was set. So if a client has overlapping
+operations, each operation gets its own client.
 """
 
 from collections.abc import Iterable, Sequence
@@ -34,16 +31,16 @@ __all__ = ["FAIL", "INFO", "OK", "Call", "Clock", "pair"]
 class Call(NamedTuple):
     """One operation of a client, from its invocation to its completion.
 
-    call, ret: when it was invoked and when it completed, as times, moments (see `clock`) or positions; ret None where
-        nobody knows whether it took effect (`info`, or still open at the end).
+    call, ret: when it was invoked and completed, as times, moments (see `clock`) or positions. `ret` is None if the
+        operation is indeterminate: `info`, or still open at the end.
     type: `ok`, `fail` or `info`.
-    process, f, key: see `HistoryOp`; the key of either line.
-    argument, result: the invocation's and the completion's value; result None where there is no completion.
-    error: the completion's.
+    process, f, key: as in `HistoryOp`. The key may come from either line.
+    argument, result: the values of the invocation and of the completion. `result` is None without a completion.
+    error: the completion's error.
     extra_invoke, extra_ok: the other fields of the invocation and of the completion.
-    index, line: of the invocation.
-    completion_index: of the completion; None if it is still open at the end.
-    clock: the history's, which turns moments into its times.
+    index, line: the invocation's index and line number.
+    completion_index: the completion's index; None if the operation is still open at the end.
+    clock: converts moments to the history's times.
     """
 
     call: int
@@ -57,43 +54,43 @@ class Call(NamedTuple):
     error: Any
     extra_invoke: dict[str, Any]
     extra_ok: dict[str, Any]
-    index: int  # type: ignore[assignment]  # shadows tuple.index, which nobody needs of a call
+    index: int  # type: ignore[assignment]  # shadows tuple.index, which is not needed
     line: int
     completion_index: int | None = None
     clock: Clock = PLAIN_CLOCK
 
 
 def pair(ops: Iterable[HistoryOp], name: str = "history", notes: list[str] | None = None) -> list[Call]:
-    """The calls, in the order in which they were invoked; the nemesis's lines are left out.
+    """Return the calls in the order of their invocations. Lines of the nemesis are skipped.
 
-    name: the file's, for messages.
-    notes: gets what a reader should know of how the order came about, in words.
-    Raises HistoryError, in one line, for what the module's docstring lists.
+    name: the file's name, for messages.
+    notes: a list to which notes are added about how the order was determined.
+    Raises HistoryError, with the file and the line, for the errors that the module's docstring lists.
     """
-    said: list[str] = [] if notes is None else notes
-    lines, positions, completions = _matched(ops, name, said)
+    notes_out: list[str] = [] if notes is None else notes
+    lines, positions, completions = _matched(ops, name, notes_out)
     whole = any(isinstance(line, IntervalOp) for line in lines)
-    moments, clock = moments_of(lines, whole, said)
+    moments, clock = moments_of(lines, whole, notes_out)
     calls = [_call(lines, positions, moments or positions, place, completions.get(place), clock)
              for place, line in enumerate(lines) if line.type == INVOKE]
     calls.sort(key=_invoked)
-    return calls if moments is None else _without_overlaps(name, calls, whole, said)
+    return calls if moments is None else _without_overlaps(name, calls, whole, notes_out)
 
 
 def _matched(
     ops: Iterable[HistoryOp], name: str, notes: list[str]
 ) -> tuple[list[HistoryOp], list[int], dict[int, int]]:
-    """The clients' lines, the position of each in the history, and the place of each invocation's completion."""
+    """Return the clients' lines, their positions in the history, and a map from invocation to completion."""
     lines: list[HistoryOp] = []
     positions: list[int] = []
     completions: dict[int, int] = {}
     open_by_process: dict[Any, int] = {}
     unnamed: list[int] = []
-    most_unnamed = of_nemesis = 0
+    most_unnamed = nemesis_lines = 0
     for position, op in enumerate(ops):
-        type_, process = op[2], op[3]  # by position: there are many
+        type_, process = op[2], op[3]  # indexing is faster than attribute access
         if process == NEMESIS:
-            of_nemesis += 1
+            nemesis_lines += 1
             continue
         place = len(lines)
         if type_ == INVOKE:
@@ -119,16 +116,16 @@ def _matched(
                 f"{name} line {op.line}: type {type_!r} must be one of {', '.join((INVOKE, *COMPLETIONS))}")
         lines.append(op)
         positions.append(position)
-    if of_nemesis:
-        notes.append(f"{of_nemesis:,} line{' is' if of_nemesis == 1 else 's are'} the nemesis's and passed over")
+    if nemesis_lines:
+        notes.append(f"{nemesis_lines:,} line{'' if nemesis_lines == 1 else 's'} of the nemesis skipped")
     if most_unnamed > 1:
-        notes.append("lines name no process: each operation is taken for one of a process of its own")
+        notes.append("lines name no process: each operation is treated as a separate process")
         return _named(lines, completions), positions, completions
     return lines, positions, completions
 
 
 def _named(lines: list[HistoryOp], completions: dict[int, int]) -> list[HistoryOp]:
-    """The lines, each operation without a process by one of its own."""
+    """Return the lines with a new process for each operation that has none."""
     named = list(lines)
     number = 0
     for place, line in enumerate(lines):
@@ -140,12 +137,15 @@ def _named(lines: list[HistoryOp], completions: dict[int, int]) -> list[HistoryO
 
 
 def _open_unnamed(name: str, lines: Sequence[HistoryOp], unnamed: list[int], op: HistoryOp) -> int | None:
-    """Take the open invocation without a process that this completion belongs to, or one that it cannot belong to."""
+    """Remove and return the open invocation without a process that matches this completion.
+
+    If none matches, return any open one, so that the caller reports the mismatch.
+    """
     alike = [place for place in unnamed if lines[place].f == op.f]
     exact = [place for place in alike if lines[place].value == op.value]
     if len(alike) > 1 and not exact:
         raise HistoryError(f"{name} line {op.line}: {op.type} of {op.f}, of which {len(alike)} are open: give each "
-                           "line a process, or nobody can tell which of them this is")
+                           "line a process, so that the completion can be matched")
     found = next(iter(exact or alike or unnamed), None)
     if found is not None:
         unnamed.remove(found)
@@ -169,14 +169,14 @@ def _check_completion(name: str, invocation: HistoryOp, completion: HistoryOp) -
 
 
 def _without_overlaps(name: str, calls: list[Call], whole: bool, notes: list[str]) -> list[Call]:
-    """Times may say what the order of the lines does not: that a process did two things at a time."""
+    """Raise HistoryError if, by their times, two calls of one process overlap. For intervals, split the clients."""
     last: dict[Any, Call] = {}
     for call in calls:
         before = last.get(call.process)
         if before is not None and before.ret is not None and before.ret > call.call:
             if whole:
-                notes.append(f"client {call.process} does several things at a time: each operation is taken for a "
-                             "client of its own")
+                notes.append(f"client {call.process} has overlapping operations: each operation is treated as a "
+                             "separate client")
                 return [one._replace(process=f"operation {number}") for number, one in enumerate(calls)]
             time = call.clock.time
             raise HistoryError(

@@ -1,4 +1,4 @@
-"""What to say to somebody who typed a name that there is not: one way for all names, those of faults to those of files.
+"""Suggests a correction for an unknown name. All messages about unknown names use this.
 
     >>> did_you_mean("KAFKA-7359", ["KAFKA-7395", "KAFKA-1211"], listed_by="fencepost bugs")
     'did you mean KAFKA-7395? (`fencepost bugs` lists them all)'
@@ -11,43 +11,44 @@
 import difflib
 from collections.abc import Iterable, Mapping
 
-#: A list of names is shown if it has no more characters than this.
-_SHORT = 120
-#: So much alike must a name be, from 0 to 1; two letters that changed places in a word of seven come to 0.7.
-_ALIKE = 0.6
-#: Fewer letters are a part of too many names.
-_PART = 3
+#: The known names are listed if the list has at most this many characters.
+_MAX_LIST_CHARACTERS = 120
+#: The minimum similarity, from 0 to 1. Swapping two letters in a word of seven gives 0.7.
+_MIN_SIMILARITY = 0.6
+#: A shorter input is a substring of too many names.
+_MIN_SUBSTRING = 3
 _MOST_SHOWN = 3
 
 
 def nearest(name: object, known: Iterable[str], other_words: Mapping[str, tuple[str, ...]] | None = None) -> list[str]:
-    """The known names that may be meant: by another word for the thing, by a part of the name, or by spelling.
+    """Return the known names that the user may have meant: by synonym, by substring, or by similar spelling.
 
-    other_words: common words -> the names here for them, which count if they are known.
+    other_words: a common word -> our names for it. Only names in `known` are returned.
     """
     typed = str(name).strip().lower().replace("_", "-").replace(" ", "-")
     names = {one.lower(): one for one in known}
     meant = [one for one in (other_words or {}).get(typed, ()) if one.lower() in names]
     if meant:
         return meant
-    parts = [one for one in names if len(typed) >= _PART and typed in one]
-    near = parts if 0 < len(parts) <= _MOST_SHOWN else difflib.get_close_matches(typed, names, n=1, cutoff=_ALIKE)
+    parts = [one for one in names if len(typed) >= _MIN_SUBSTRING and typed in one]
+    near = parts if 0 < len(parts) <= _MOST_SHOWN else difflib.get_close_matches(
+        typed, names, n=1, cutoff=_MIN_SIMILARITY)
     return [names[one] for one in near]
 
 
 def did_you_mean(
     name: object, known: Iterable[str], *, listed_by: str = "", other_words: Mapping[str, tuple[str, ...]] | None = None
 ) -> str:
-    """The end of a message about an unknown name: what may be meant, or what there is.
+    """Return the end of a message about an unknown name: a suggestion, or the known names.
 
-    listed_by: the command that lists the names; needed where they are many.
+    listed_by: the command that lists the names. Give it if there are many.
     """
     names = list(known)
     near = nearest(name, names, other_words)
     if near:
         return f"did you mean {_either(near)}?" + (f" (`{listed_by}` lists them all)" if listed_by else "")
     listed = ", ".join(names)
-    if not listed_by or len(listed) <= _SHORT:
+    if not listed_by or len(listed) <= _MAX_LIST_CHARACTERS:
         return f"must be one of {listed}"
     return f"`{listed_by}` lists them all"
 

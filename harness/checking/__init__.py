@@ -1,1 +1,1 @@
-"""Checking the history of any system against a model."""
+"""Checks the history of any system against a model."""

@@ -1,6 +1,6 @@
-"""Checking anybody's history against a model: read, paired, understood, checked within limits, and decided once.
+"""Checks any history against a model: reads it, pairs and interprets it, checks it within limits, decides the verdict.
 
-A model is an object (linearizability) or a kind of history with known anomalies.
+A model is either an object (for linearizability) or a workload with known anomalies.
 """
 
 import gc
@@ -36,16 +36,16 @@ from fencepost.histories.suggestions import did_you_mean
 if TYPE_CHECKING:
     from fencepost.checkers.anomalies.report import AnomalyModel
 
-#: The limits look at the clock every so many lines while a history is read.
-_LINES_A_LOOK = 1_000
-#: What people, Jepsen and Porcupine call the models.
+#: The number of lines between two checks of the limits.
+_LINES_PER_CHECK = 1_000
+#: Other common names for the models, for suggestions.
 MODEL_SYNONYMS = {
     "linearizable-register": ("cas-register",), "compare-and-set": ("cas-register",), "cas": ("cas-register",),
     "key-value": ("kv",), "map": ("kv",), "dict": ("kv",), "lock": ("mutex",), "append": ("list-append",),
     "elle": ("list-append", "rw-register"), "txn": ("list-append", "rw-register"), "wr": ("rw-register",),
     "log-append": ("log", "kafka"), "fifo": ("fifo-queue",),
 }
-#: The further fields that the anomaly models read.
+#: The anomaly models of registers. `_FIELDS` has the extra fields that each anomaly model reads.
 _REGISTERS = ("sequential", "monotonic-reads", "read-your-writes", "monotonic-writes", "writes-follow-reads",
               "bounded-staleness")
 _FIELDS = {"kafka": ("seek-to-beginning?", "rebalance-log"),
@@ -57,18 +57,18 @@ _TIMELESS = (*_REGISTERS[:-1], "bank", "long-fork", "unique-ids", "g2")
 
 @dataclass(frozen=True, slots=True)
 class CheckRequest:
-    """What is to be judged, and by what.
+    """A history, and how to check it.
 
-    source: a path, or "-" for standard input. format: one of the formats' names; None: recognised.
-    model: a contract's name.
-    per_key: True: values are [key value] where there is no key field; False: the object as one whole; None: as the
-        contract has it, and as True where every read is asked with [key nil].
-    initial: the object's first content, plain data; None: the model's own.
-    only: the functions to keep; empty: all.
-    engine: which search (see `linearizable`).
-    options: "name=value" of each option of the anomalies that are looked for (see `AnomalyModel`).
-    explain: the report's `words` tell the whole counterexample.
-    names: what `--field` and `--function` say.
+    source: a path, or "-" for standard input. format: a format's name, or None to detect it.
+    model: the model's name.
+    per_key: True if values are [key value] where there is no key field. False checks all keys as one object. None uses
+        the model's default, or True if every read is invoked with [key nil].
+    initial: the object's initial value as plain data, or None for the model's default.
+    only: the functions to keep; empty for all.
+    engine: the search engine (see `linearizable`).
+    options: "name=value" for each option of an anomaly model (see `AnomalyModel`).
+    explain: put the full counterexample into the report's `words`.
+    names: the `--field` and `--function` options.
     """
 
     source: Path | str
@@ -84,12 +84,12 @@ class CheckRequest:
 
     @property
     def name(self) -> str:
-        """What messages call the source."""
+        """The source's name in messages."""
         return "standard input" if str(self.source) == "-" else str(self.source)
 
 
-class _Watched:
-    """A budget that tells a watch of the work."""
+class _ReportingBudget:
+    """A budget that also reports progress to a listener."""
 
     def __init__(self, budget: Budget, watch: ProgressListener) -> None:
         self.memory_bytes = budget.memory_bytes
@@ -98,7 +98,6 @@ class _Watched:
         self._explored = 0
 
     def spend(self, configurations: int) -> None:
-        """See `Budget`."""
         self._budget.spend(configurations)
         if configurations:
             self._explored += configurations
@@ -106,21 +105,21 @@ class _Watched:
 
 
 def model_descriptions() -> list[tuple[str, str]]:
-    """Every contract's name and what it is, in one line each."""
+    """Return the name and the one-line description of every model."""
     return [(kind.name, kind.summary) for kind in MODELS.values()] + [
         (name, model.description) for name, model in _anomaly_models().items()]
 
 
 def _anomaly_models() -> "dict[str, AnomalyModel]":
-    """By name; imported only where one may be meant, for they take as long as to judge a short history."""
+    """Import the anomaly models on demand, because the import takes as long as checking a short history."""
     from fencepost.checkers.anomaly_models import ANOMALY_MODELS
 
     return ANOMALY_MODELS
 
 
 @dataclass(slots=True)
-class _Outcome:
-    """What is known so far; it outlives a check that ends early."""
+class _PartialReport:
+    """The results so far. They are kept even if the check ends early."""
 
     data: dict[str, Any]
     evidence: Evidence = field(default_factory=Evidence)
@@ -129,15 +128,16 @@ class _Outcome:
 
 
 def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = NO_PROGRESS) -> dict[str, Any]:
-    """The report: `verdict`, `evidence`, `model`, `operations`, `engine`, `violations`, and more of the model's own.
+    """Check the history and return the report as JSON data.
 
-    Raises InputError or HistoryError, in one line, for what cannot be checked.
+    It has `verdict`, `evidence`, `model`, `operations`, `engine`, `violations`, and fields specific to the model.
+    Raises InputError or HistoryError if the request or the history cannot be used.
     """
     request = replace(request, model=_model_name(request.model))
     options = _check_options(request)
-    watched = _Watched(budget, watch)
+    watched = _ReportingBudget(budget, watch)
     reading = ReadContext(request.names, lambda: watched.spend(0))
-    outcome = _Outcome({"model": request.model, "history": request.name, "operations": 0, "engine": "none",
+    outcome = _PartialReport({"model": request.model, "history": request.name, "operations": 0, "engine": "none",
                         "violations": [], "words": "", "notes": []})
     ended = ""
     try:
@@ -162,14 +162,14 @@ def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = N
     reasons = evidence.gaps if outcome.violated else evidence.reasons
     if reasons and not outcome.violated and not data.get("undecided") and not data.get("allowed"):
         data["words"] = "\n".join(map(printable, reasons))
-    told = data["words"].splitlines()
-    notes = [note for note in reasons if ended or printable(note) not in told] + reading.notes + data["notes"]
+    printed = data["words"].splitlines()
+    notes = [note for note in reasons if ended or printable(note) not in printed] + reading.notes + data["notes"]
     return {"verdict": decide(outcome.violated, evidence), **data, "notes": [*dict.fromkeys(notes)],
             "evidence": {**evidence.to_json(), "gaps": reasons}}
 
 
 def lines_as_checked(request: CheckRequest) -> list[HistoryOp]:
-    """The lines of the history, with the functions named as the model names them. Raises as `read_operations` does."""
+    """Return the history's lines with the model's names for functions. Raises the errors of `read_operations`."""
     lines = list(_lines(request, ReadContext(request.names)))
     if request.model not in MODELS:
         return lines
@@ -183,9 +183,9 @@ def _lines(request: CheckRequest, reading: ReadContext) -> Iterator[HistoryOp]:
 
 def _check(
     request: CheckRequest, options: dict[str, Any], reading: ReadContext, budget: Budget, watch: ProgressListener,
-        outcome: _Outcome
+        outcome: _PartialReport
 ) -> None:
-    with _uncollected():
+    with _gc_disabled():
         watch.begin("reading", "lines")
         calls = _calls(request, reading, watch)
     outcome.data["operations"], outcome.is_read = len(calls), True
@@ -197,7 +197,7 @@ def _check(
 
 
 def _model_name(name: str) -> str:
-    """Our name for the model. Raises InputError."""
+    """Return the model's canonical name. Raises InputError for an unknown model."""
     if name in MODELS or name in OTHER_NAMES or name in _anomaly_models():
         return name if name in MODELS else OTHER_NAMES.get(name, name)
     theirs = next((theirs for theirs in MODEL_ALIASES if theirs.name == name and theirs.ours), None)
@@ -210,7 +210,7 @@ def _model_name(name: str) -> str:
 
 
 def _check_options(request: CheckRequest) -> dict[str, Any]:
-    """Refuse what cannot be judged before a long history is read; the options of the anomalies that are looked for."""
+    """Validate the request before a long history is read, and return the anomaly model's options."""
     if request.engine == "compiled" and not compiled.is_available():
         raise InputError("--engine compiled: it was not built here; install with a C compiler, or leave --engine out")
     if request.model not in MODELS:
@@ -218,7 +218,7 @@ def _check_options(request: CheckRequest) -> dict[str, Any]:
         options = model.read_options(request.options)
         if request.initial is not None:
             if "initial" not in model.options:
-                raise InputError(f"--initial: {request.model} has no first content; leave --initial out")
+                raise InputError(f"--initial: {request.model} has no initial value; remove --initial")
             options["initial"] = request.initial
         if "implied_keys" in model.options:
             options.setdefault("implied_keys", True)
@@ -244,9 +244,8 @@ def _calls(request: CheckRequest, reading: ReadContext, watch: ProgressListener)
 
 
 @contextmanager
-def _uncollected() -> Iterator[None]:
-    """All that a history is read into is kept, and all that is inferred from it: to look for garbage in these again and
-    again costs half of the time."""
+def _gc_disabled() -> Iterator[None]:
+    """Disable garbage collection. The history and its analysis stay alive, and scanning them takes half of the time."""
     was_enabled = gc.isenabled()
     gc.disable()
     try:
@@ -259,20 +258,20 @@ def _uncollected() -> Iterator[None]:
 
 def _watched(ops: Iterator[HistoryOp], reading: ReadContext, watch: ProgressListener) -> Iterator[HistoryOp]:
     for number, op in enumerate(ops, 1):
-        if number % _LINES_A_LOOK == 0:
+        if number % _LINES_PER_CHECK == 0:
             reading.spend()
             watch.at(number)
-        if op[3] == NEMESIS:  # by position: there are many
+        if op[3] == NEMESIS:  # indexing is faster than attribute access
             reading.left_out["lines of the nemesis"] += 1
         yield op
 
 
 def _linearizability(
-    request: CheckRequest, calls: list[Call], reading: ReadContext, budget: Budget, outcome: _Outcome
+    request: CheckRequest, calls: list[Call], reading: ReadContext, budget: Budget, outcome: _PartialReport
 ) -> None:
     whole = request.per_key is False
     model = make_model(request.model, request.initial, whole)
-    with _uncollected():
+    with _gc_disabled():
         operations = MODELS[request.model].read.read(calls, reading, request.per_key)
     outcome.evidence = evidence_of(operations, model, operations.failed)
     if reading.has_not_found_read and request.model in ("register", "cas-register") and _nil_after_write(operations):
@@ -283,7 +282,8 @@ def _linearizability(
     outcome.violated = analysis.verdict == INVALID
     if calls and calls[0].clock.unit > 1:
         analysis.counterexamples[:] = [
-            (part, _timed(counterexample, calls[0].clock)) for part, counterexample in analysis.counterexamples]
+            (part, _with_history_times(counterexample, calls[0].clock)) for part,
+            counterexample in analysis.counterexamples]
     outcome.evidence.gap(*(f"undecided within {undecided.reason}" for undecided in analysis.undecided))
     data = analysis.to_json()
     del data["verdict"]
@@ -292,7 +292,7 @@ def _linearizability(
 
 
 def _nil_after_write(operations: Sequence[Operation]) -> bool:
-    """Whether a read that returned nil was called after a write of a value to its key had returned."""
+    """Return whether a read of nil was called after a write of a value to the same key had returned."""
     written: dict[object, int] = {}
     for one in operations:
         if one.f == "write" and one.ret is not None and one.argument is not None:
@@ -301,22 +301,23 @@ def _nil_after_write(operations: Sequence[Operation]) -> bool:
                and written.get(one.key, one.call) < one.call for one in operations)
 
 
-def _timed(told: Any, clock: Clock) -> Any:
-    """A counterexample, or a part of one, with the history's own times for moments."""
-    if isinstance(told, Operation):
-        return told._replace(call=clock.time(told.call), ret=None if told.ret is None else clock.time(told.ret))
-    if isinstance(told, tuple):
-        return tuple([_timed(part, clock) for part in told])
-    if isinstance(told, Counterexample | Frontier):
-        return replace(told, **{field.name: _timed(getattr(told, field.name), clock) for field in fields(told)})
-    return told
+def _with_history_times(value: Any, clock: Clock) -> Any:
+    """Return a counterexample, or a piece of one, with moments converted to the history's own times."""
+    if isinstance(value, Operation):
+        return value._replace(call=clock.time(value.call), ret=None if value.ret is None else clock.time(value.ret))
+    if isinstance(value, tuple):
+        return tuple([_with_history_times(part, clock) for part in value])
+    if isinstance(value, Counterexample | Frontier):
+        return replace(
+            value, **{field.name: _with_history_times(getattr(value, field.name), clock) for field in fields(value)})
+    return value
 
 
 def _anomalies(
     request: CheckRequest, calls: list[Call], options: dict[str, Any], reading: ReadContext, budget: Budget,
-    outcome: _Outcome
+    outcome: _PartialReport
 ) -> None:
-    with _uncollected():
+    with _gc_disabled():
         used = (*_FIELDS.get(request.model, ()), *options.get("transaction_order", ()))
         calls = interpret_calls(calls, reading, request.per_key, used)
         report = _anomaly_models()[request.model].analyse(calls, **options, budget=budget)

@@ -15,7 +15,7 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.histories.escaping import printable
 from fencepost.histories.foreign.names import NameMapping
 
-#: The limits where none is given.
+#: The default limits.
 TIMEOUT_S, MEMORY_BYTES = 60.0, 2 * 1024**3
 
 
@@ -24,9 +24,9 @@ class HistoryResult:
     """The result of `check_history`.
 
     verdict: `valid`, `invalid` or `unknown`.
-    evidence: what was checked, what was left out, and why the verdict cannot be `valid`.
+    evidence: what was checked, what was left out, and any reasons why the verdict cannot be `valid`.
     violations: each violation as plain data.
-    data: all of it, as `fencepost check --json` prints it.
+    data: the full report, as `fencepost check --json` prints it.
     """
 
     verdict: str
@@ -35,7 +35,7 @@ class HistoryResult:
     data: dict[str, Any]
 
     def words(self) -> str:
-        """The reason for the verdict, and the notes."""
+        """Return the reason for the verdict, followed by the notes."""
         return "\n".join(dict.fromkeys([*self.data["words"].splitlines(), *map(printable, self.data["notes"])]))
 
     def __bool__(self) -> bool:
@@ -50,15 +50,15 @@ def check_history(
     engine: Engine = "auto", timeout_s: float | None = TIMEOUT_S, memory_bytes: int | None = MEMORY_BYTES,
     explain: bool = False, watch: ProgressListener = NO_PROGRESS,
 ) -> HistoryResult:
-    """Read a history in any format and check it against a model that `fencepost check --models` lists.
+    """Read a history in any format, and check it against a model that `fencepost check --models` lists.
 
-    path: a file, gzipped or not, a run directory, or "-" for standard input.
-    format, per_key, initial, only, engine, explain: as the command's options; `per_key=False` is `--whole`.
-    fields, functions: as `--field` and `--function`, such as {"Payload": "value"}.
-    options: as `--option`, such as ["consistency_models=serializable"] or {"linearizable_keys": False}.
-    timeout_s, memory_bytes: beyond them the verdict is `unknown`; None for no limit.
-    watch: gets the progress.
-    Raises InputError, in one line, for arguments or a history that cannot be understood.
+    path: a file (may be gzipped), a run directory, or "-" for standard input.
+    format, per_key, initial, only, engine, explain: like the command's options; `per_key=False` is `--whole`.
+    fields, functions: like `--field` and `--function`, such as {"Payload": "value"}.
+    options: like `--option`, such as ["consistency_models=serializable"] or {"linearizable_keys": False}.
+    timeout_s, memory_bytes: if one is exceeded, the verdict is `unknown`. None means no limit.
+    watch: receives progress reports.
+    Raises InputError if the arguments or the history cannot be used.
     """
     if isinstance(options, Mapping):
         options = [f"{name}={_option_text(value)}" for name, value in options.items() if value is not None]

@@ -22,7 +22,7 @@ def name_options(command: Command) -> Command:
 
 
 @contextmanager
-def refusing_without_memory(history: Path) -> Iterator[None]:
+def memory_error_as_input_error(history: Path) -> Iterator[None]:
     """Turn a MemoryError into an InputError that says the history is too large."""
     try:
         yield

@@ -1,4 +1,4 @@
-"""One reading of one history: the user's names, the limits, and the account of what was not read."""
+"""The state of reading one history: the user's name mapping, the limits, and a record of what was not read."""
 
 from collections import Counter
 from collections.abc import Callable
@@ -9,14 +9,14 @@ from fencepost.histories.foreign.names import NameMapping
 
 @dataclass(slots=True)
 class ReadContext:
-    """What all steps from the file to the model's operations share.
+    """The state that all steps from the file to the model's operations share.
 
-    names: see `NameMapping`.
-    pace: called every few milliseconds, also while a pipe is silent; it raises to end the reading. None: no limits.
-    notes: what the user should know of how the history was understood.
-    left_out: counts of what is known to prove nothing, by a plural noun.
-    gaps: why the history cannot be called valid, even if no violation is found.
-    says_not_found: some read says that it found nothing, by an error or a field; its result is nil.
+    names: the user's `--field` and `--function` options.
+    pace: called every few milliseconds, even while a pipe is idle. It raises to stop the reading. None means no limits.
+    notes: messages for the user about how the history was interpreted.
+    left_out: counts of things that were skipped because they prove nothing. The keys are plural nouns.
+    gaps: reasons why the history cannot be valid, even if no violation is found.
+    has_not_found_read: a read reported "not found" by an error or a field, and got the result nil.
     """
 
     names: NameMapping = field(default_factory=NameMapping)
@@ -27,15 +27,15 @@ class ReadContext:
     has_not_found_read: bool = False
 
     def note(self, words: str) -> None:
-        """Keep a note, once."""
+        """Add a note, unless it is already there."""
         if words not in self.notes:
             self.notes.append(words)
 
     def spend(self, _: int = 0) -> None:
-        """Look at the limits, if there are any."""
+        """Check the limits, if there are any."""
         if self.pace is not None:
             self.pace()
 
     def leave_out_field(self, name: object, count: int = 1) -> None:
-        """Count the values of a field that nothing reads."""
+        """Count ignored values of a field."""
         self.left_out[f"values of the field {name}"] += count

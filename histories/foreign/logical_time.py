@@ -1,6 +1,6 @@
-"""When each line of a history was: from its time and its place in the file to moments that can be compared.
+"""Gives each line of a history a logical time (a moment), from its timestamp and its position in the file.
 
-`fencepost.histories.pairing` says what the rules are.
+`fencepost.histories.pairing` describes the rules.
 """
 
 from collections.abc import Sequence
@@ -12,9 +12,9 @@ from fencepost.histories.foreign.operations import HistoryOp
 
 
 class Clock(NamedTuple):
-    """How the moments of calls follow from the times of a history.
+    """Converts moments back to the history's own times.
 
-    unit: so many moments are one unit of time: 1, or more where lines of one time are told apart by their order.
+    unit: the number of moments in one unit of time. It is above 1 if lines with equal times are ordered by position.
     origin: the time of moment 0.
     """
 
@@ -22,7 +22,7 @@ class Clock(NamedTuple):
     origin: int = 0
 
     def time(self, moment: int) -> int:
-        """The time that the history has for a moment."""
+        """Return the history's time for a moment."""
         return moment // self.unit + self.origin
 
 
@@ -30,25 +30,28 @@ PLAIN_CLOCK = Clock()
 
 
 def moments_of(lines: Sequence[HistoryOp], whole: bool, notes: list[str]) -> tuple[list[int] | None, Clock]:
-    """When each line was, so that a return comes before a later call exactly if it is less; None: by positions."""
+    """Return the moment of each line and the clock. The moments are None if only the order of the lines counts.
+
+    A return precedes a call exactly if its moment is smaller. `whole` says that the lines come from intervals.
+    """
     times = [line.time for line in lines]
     known = {time for time in times if time is not None}
     if len(known) < 2 and not whole:
         if lines:
-            notes.append("no line has a time of its own: the order of the lines tells what came first")
+            notes.append("the lines have no distinct times: their order in the file is used")
         return None, PLAIN_CLOCK
     filled = _filled(lines, notes)
     if whole or len(known) == len(filled):
         return filled, PLAIN_CLOCK
-    return _told_apart(lines, filled, notes)
+    return _break_ties(lines, filled, notes)
 
 
 def _filled(lines: Sequence[HistoryOp], notes: list[str]) -> list[int]:
-    """The times; a line without one has the latest time before it."""
+    """Return the time of each line. A line without a time gets the latest time before it."""
     missing = [line.line for line in lines if line.time is None]
     if missing:
         have = "line {} has" if len(missing) == 1 else f"{len(missing):,} lines, first line {{}}, have"
-        notes.append(f"{have.format(missing[0])} no time: taken to follow the lines before")
+        notes.append(f"{have.format(missing[0])} no time: assumed to follow the previous lines")
     latest = next(line.time for line in lines if line.time is not None)
     filled = []
     for line in lines:
@@ -60,22 +63,22 @@ def _filled(lines: Sequence[HistoryOp], notes: list[str]) -> list[int]:
     return filled
 
 
-def _told_apart(lines: Sequence[HistoryOp], times: list[int], notes: list[str]) -> tuple[list[int], Clock]:
-    """Moments in which lines of one time follow each other, where a call comes after a return."""
+def _break_ties(lines: Sequence[HistoryOp], times: list[int], notes: list[str]) -> tuple[list[int], Clock]:
+    """Return moments that order the lines of equal time, wherever a call follows a return."""
     is_sorted = all(before <= after for before, after in pairwise(times))
     steps = _steps_of_lines(lines, times) if is_sorted else steps_of_processes(lines, times)
     unit = max(steps) + 1
     if unit == 1:
         return times, PLAIN_CLOCK
-    notes.append("lines of the same time are taken in their order" if is_sorted else
-                 "the lines are not in the order of their times: of the same time, only those of one process follow "
-                 "each other")
+    notes.append("lines with the same time are read in file order" if is_sorted else
+                 "the lines are not sorted by time: operations with the same time overlap, unless they belong to one "
+                 "process")
     clock = Clock(unit, min(times))
     return [(time - clock.origin) * unit + step for time, step in zip(times, steps, strict=True)], clock
 
 
 def _steps_of_lines(lines: Sequence[HistoryOp], times: Sequence[int]) -> list[int]:
-    """Of each line, how many times a call had followed a return at its time."""
+    """For each line, count how often a call has followed a return at the same time."""
     steps = []
     before, step, has_returned = None, 0, False
     for line, time in zip(lines, times, strict=True):
@@ -90,9 +93,9 @@ def _steps_of_lines(lines: Sequence[HistoryOp], times: Sequence[int]) -> list[in
 
 
 def steps_of_processes(lines: Sequence[HistoryOp], times: Sequence[int]) -> list[int]:
-    """Of each line, how many times its process had returned before at that time; a last return is as late as any line.
+    """For each line, count the earlier returns of its process at the same time. A last return gets the highest count.
 
-    So the operations of one process keep their order, and all others of one time overlap.
+    The operations of one process then keep their order, and all other operations with the same time overlap.
     """
     steps = [0] * len(lines)
     last: dict[Any, int] = {}

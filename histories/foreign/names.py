@@ -1,25 +1,7 @@
-"""Names of fields and functions: how they are compared, and how `--field` and `--function` map them.
+"""Compares the names of fields and functions, and applies `--field` and `--function`.
 
-Case, `_`, `-` and a final `?` do not count in a name: `ClientId`, `client_id` and `:client-id` are the same.
-Linearizability models also read the usual synonyms of their functions, such as `get` for `read`, `put` or `set` for
-`write`, `compare_and_swap` for `cas` and `lock` for `acquire`. Other names are mapped by options:
-
-    --field Payload=value       read the field Payload as the value
-    --field output.N=value      only in outputs or completions; `input.N` only in inputs or invocations
-    --field Shard=ignore        leave the field out, and count it
-    --field put.result=ignore   leave out what put returns; `read.argument` is what read is invoked with
-    --function store=write      read the function store as write; also in the micro-operations of a transaction
-    --function stats=ignore     leave these operations out, and count them
-
-| a field can be read as | meaning |
-| --- | --- |
-| `type`, `process`, `f`, `key`, `value`, `error`, `time`, `index` | Jepsen's fields |
-| `call`, `return`, `input`, `output` | Porcupine's fields |
-| `expected` | the value that a compare-and-set expects; `value` is then the new one |
-| `applied` | true or "ok": it took effect; false or "rejected": it did not; any other word: indeterminate |
-| `found` | false: the read found nothing |
-| `unknown` | true, or any text: the operation is indeterminate |
-| `version`, `expected_version`, `offset`, `generation`, `session`, `ephemeral`, `final?` | fields of some models |
+Case, `_`, `-` and `?` are ignored in a name, so `ClientId`, `client_id` and `:client-id` are equal.
+docs/reference/formats.md describes the options and the meaning of each target.
 """
 
 import re
@@ -33,12 +15,12 @@ from fencepost.histories.suggestions import did_you_mean
 IGNORE = "ignore"
 #: Fields that only some models read.
 MODEL_FIELDS = ("version", "expected_version", "offset", "generation", "session", "ephemeral", "final?")
-#: What a field can be read as.
+#: The fields that `--field` can map to.
 TARGETS = ("type", "process", "f", "key", "value", "error", "time", "index", "call", "return", "input", "output",
            "expected", "applied", "found", "unknown", *MODEL_FIELDS, IGNORE)
 INPUT, OUTPUT = "input", "output"
 _SIDES = {"input": INPUT, "invoke": INPUT, "output": OUTPUT, "completion": OUTPUT}
-#: Names of one function. A model reads each of them as the one that it has.
+#: Groups of synonyms for one function. A model accepts any of them for its own name.
 _SYNONYMS = (
     ("read", "get", "load", "readinit"), ("write", "put", "set", "store"), ("cas", "compareandset", "compareandswap"),
     ("delete", "del", "remove"), ("acquire", "lock", "trylock"), ("release", "unlock"), ("enqueue", "enq", "offer"),
@@ -48,35 +30,35 @@ _SEPARATORS = re.compile(r"[\s_?-]")
 
 @lru_cache(maxsize=4_096)
 def normalize_name(name: str) -> str:
-    """The name as it is compared: in lower case, without separators."""
+    """Return the name in lower case and without separators."""
     return _SEPARATORS.sub("", name).lower()
 
 
 @lru_cache(maxsize=4_096)
 def synonyms(f: str) -> tuple[str, ...]:
-    """The plain names of a function, its own first."""
+    """Return the normalized name of a function, followed by its synonyms."""
     own = normalize_name(f)
     return (own, *next((names for names in _SYNONYMS if own in names), ()))
 
 
 def spellings(**names: str) -> dict[str, str]:
-    """A table from each spelling to its name: `spellings(key="k")` is {"key": "key", "k": "key"}."""
+    """Return a table from each spelling to its name: `spellings(key="k")` is {"key": "key", "k": "key"}."""
     return {normalize_name(one): name.rstrip("_") for name, others in names.items() for one in (name, *others.split())}
 
 
 class NameMapping:
-    """The user's mapping of names.
+    """The user's `--field` and `--function` options.
 
-    fields, functions: the history's name -> the name to read it as, or "ignore".
-    Raises InputError for a field that is mapped to a name that no field has.
+    fields, functions: the name in the history -> the name to read it as, or "ignore".
+    Raises InputError if a field is mapped to an unknown target.
     """
 
     def __init__(self, fields: Mapping[str, str] | None = None, functions: Mapping[str, str] | None = None) -> None:
-        #: (INPUT, OUTPUT or "" for both; the plain name) -> one of TARGETS.
+        #: (INPUT, OUTPUT or "" for both; normalized name) -> one of TARGETS.
         self.fields: dict[tuple[str, str], str] = {}
         self.functions = {
             normalize_name(str(theirs).lstrip(":")): ours.lstrip(":") for theirs, ours in (functions or {}).items()}
-        #: The plain names of the functions whose results, and whose arguments, are left out.
+        #: The normalized names of the functions whose results, or whose arguments, are ignored.
         self.ignored_results: list[str] = []
         self.ignored_arguments: list[str] = []
         for theirs, ours in (fields or {}).items():
@@ -96,21 +78,21 @@ class NameMapping:
             self.fields["", normalize_name(theirs.lstrip(":"))] = target
 
     def field(self, name: Any, side: str = "", known_as: str | None = None) -> str | None:
-        """What the user said that the field is, on this side of an operation; None if they said nothing.
+        """Return the target of a field on this side of an operation, or None if the user did not map it.
 
-        known_as: our name for this spelling. Messages propose options with some of these, such as `error` for `Err`.
+        known_as: our name for this spelling. It also matches where messages suggest it, such as `error` for `Err`.
         """
         small = normalize_name(str(name))
         found = self.fields.get((side, small)) or self.fields.get(("", small))
         return found or (self.field(known_as, side) if known_as in ("error", "ok", "new", "expected") else None)
 
     def function(self, name: Any) -> str | None:
-        """What the user said that the function is; None if they said nothing."""
+        """Return the name that the user mapped the function to, or None."""
         return self.functions.get(normalize_name(str(name))) if self.functions else None
 
 
 def mapping_of(option: str, given: Iterable[str]) -> dict[str, str]:
-    """The mapping that texts such as "put=write" or "a=b,c=d" stand for. Raises InputError, naming the option."""
+    """Parse option values such as "put=write" or "a=b,c=d". Raises InputError, which names the option."""
     mapping: dict[str, str] = {}
     for text in (part for several in given for part in several.split(",")):
         theirs, _, ours = (part.strip() for part in text.rpartition("="))

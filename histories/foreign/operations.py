@@ -1,20 +1,20 @@
-"""One line of anybody's history: a client's invocation or completion, in Jepsen's terms.
+"""One line of a history from any tool: a client's invocation or completion, in Jepsen's terms.
 
-Every reader in `fencepost.histories.formats` gives these, whatever the file looked like, and `pairing` makes calls of
-them. Values are plain data: None, bool, int, float, str, list, dict. What another tool writes as a keyword is a str
-without its colon; sets are sorted lists; tagged literals are the data behind the tag.
+Every reader in `fencepost.histories.formats` yields these, and `pairing` combines them into calls. Values are plain
+data: None, bool, int, float, str, list, dict. A keyword becomes a str without its colon, a set becomes a sorted list,
+and a tagged literal becomes its data.
 """
 
 from typing import Any, NamedTuple
 
-#: The process that stands for the nemesis in Jepsen's histories; its lines are not operations of clients.
+#: The process name of the nemesis in Jepsen's histories. Its lines are not client operations.
 NEMESIS = "nemesis"
-#: The field of `extra` with what a command returned in Porcupine's form, which is not the value that it wrote.
+#: The key in `extra` for the output of a command in Porcupine's format. That output is not the value written.
 ANSWER = "output"
 
 
 class StructField(str):
-    """The name of an unknown field of an operation in Porcupine's form, where every field is there for the model."""
+    """The name of an unknown field in Porcupine's format. There, any field may matter to the model."""
 
     __slots__ = ()
 
@@ -22,19 +22,19 @@ class StructField(str):
 class HistoryOp(NamedTuple):
     """An invocation or a completion.
 
-    index: the history's own index of this line, else its position, from 0.
-    time: when, in the history's own unit; None where the history has no times and its order is all there is.
+    index: the line's own index, or else its position, from 0.
+    time: its time in the history's unit; None if the history has only an order.
     type: `invoke`, `ok`, `fail` or `info`.
-    process: the client, of any hashable kind; None where the history names none, which makes all of it one process.
-    f: the function's name; the nemesis's may be a list of names.
-    key: what it is about, where the history has a field of its own for that.
-    value: the argument of an invocation, the result of a completion.
-    error: why it failed, or why nobody knows.
-    extra: every other field of the line, such as `version` or `expected_version`.
-    line: the line of the file at which it begins, from 1.
+    process: the client, any hashable value; None if the line names none.
+    f: the function's name. For the nemesis it may be a list of names.
+    key: the object that it addresses, if the history has a field for that.
+    value: the argument of an invocation, or the result of a completion.
+    error: why it failed, or why it is indeterminate.
+    extra: all other fields of the line, such as `version` or `expected_version`.
+    line: the line number at which it begins in the file, from 1.
     """
 
-    index: int  # type: ignore[assignment]  # shadows tuple.index, which nobody needs of an operation
+    index: int  # type: ignore[assignment]  # shadows tuple.index, which is not needed
     time: int | None
     type: str
     process: Any
@@ -42,11 +42,11 @@ class HistoryOp(NamedTuple):
     key: Any = None
     value: Any = None
     error: Any = None
-    extra: dict[str, Any] = {}  # noqa: RUF012  # shared and never changed: most lines have nothing to put there
+    extra: dict[str, Any] = {}  # noqa: RUF012  # shared and never changed; most lines have no extra fields
     line: int = 0
 
 
 class IntervalOp(HistoryOp):
-    """One end of an operation of which the file has call and return together, so that its lines tell no order."""
+    """One end of an operation that the file gives as an interval. The order of such lines means nothing."""
 
     __slots__ = ()

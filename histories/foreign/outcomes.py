@@ -1,4 +1,4 @@
-"""The words with which clients report how an operation ended."""
+"""Classifies the values and errors with which clients report the outcome of an operation."""
 
 import re
 from typing import Any
@@ -6,12 +6,12 @@ from typing import Any
 from fencepost.histories.event import FAIL, INFO, OK
 from fencepost.histories.foreign.names import normalize_name
 
-#: Functions that change something and return no value of the object.
+#: Functions that change the object and return none of its values.
 COMMANDS = frozenset({"write", "put", "set", "store", "cas", "compareandset", "compareandswap", "enqueue", "push",
                       "delete"})
-#: Functions that may or may not succeed, and say so with true or false.
+#: Functions that return true or false to say whether they succeeded.
 ATTEMPTS = frozenset({"cas", "compareandset", "compareandswap", "acquire", "lock", "trylock"})
-#: Functions that take no argument but a key, and return what they find.
+#: Functions that take no argument except a key, and return what they find.
 QUERIES = frozenset({"read", "syncread", "get", "load", "dequeue", "pop"})
 
 _SUCCESS = frozenset({
@@ -20,45 +20,46 @@ _NO_ERROR = frozenset({"", "nil", "<nil>", "null", "none", "noerror", "noerr", "
 _NOT_FOUND = re.compile(r"nokey|notfound|nosuchkey|keydoesnotexist|keyerror|^(err)?(queue)?empty$")
 _REFUSED = re.compile(r"errversion|badversion|mismatch|preconditionfailed|comparefailed|casfailed|didnotsucceed|"
                       r"notequal|nonode|nodeexists|alreadyexists|illegalgeneration|^fail(ed)?$|^rejected$")
-_TROUBLE = re.compile(r"^err|error|fail|timeout|timedout|deadline|abort|reject|refus|denied|unknown|indeterminate|"
+_FAILURE_WORDS = re.compile(
+    r"^err|error|fail|timeout|timedout|deadline|abort|reject|refus|denied|unknown|indeterminate|"
                       r"maybe|unavailable|conflict|exception|cancel|^false$")
-#: No more of a text is looked at.
-_LONGEST = 300
+#: Only this many characters of a string are examined.
+_MAX_CHARACTERS = 300
 
 
 def _word(value: Any) -> str:
-    return normalize_name(str(value)[:_LONGEST])
+    return normalize_name(str(value)[:_MAX_CHARACTERS])
 
 
 def is_success(value: Any) -> bool:
-    """Whether the value only says that all went well: true, or a word such as "OK"."""
+    """Return whether the value is only an acknowledgment: true, or a word such as "OK"."""
     return value is True or (isinstance(value, str) and _word(value) in _SUCCESS)
 
 
 def is_error(value: Any) -> bool:
-    """Whether the content of an error field is an error. Go writes most errors as {}, and none as null or ""."""
+    """Return whether an error field holds an error. Go writes most errors as {}, and no error as null or ""."""
     if isinstance(value, str):
         return _word(value) not in _NO_ERROR and not is_success(value)
     return value not in (None, 0, [])
 
 
 def is_not_found(error: Any) -> bool:
-    """Whether the error says that the key does not exist, or that the queue is empty."""
+    """Return whether the error says that the key does not exist, or that the queue is empty."""
     return _NOT_FOUND.search(_word(error)) is not None
 
 
 def is_refusal(error: Any) -> bool:
-    """Whether the error proves that the operation had no effect."""
+    """Return whether the error proves that the operation had no effect."""
     return _REFUSED.search(_word(error)) is not None or is_not_found(error)
 
 
 def type_of(applied: Any) -> str:
-    """The type of a completion with this outcome: true or false, or a word such as "OK", "rejected" or "timeout"."""
+    """Return the completion type for an outcome: true, false, or a word such as "OK", "rejected" or "timeout"."""
     if applied is None or is_success(applied) or applied in (1, 200, 201, 204):
         return OK
     return FAIL if applied in (0, "false") or is_refusal(applied) else INFO
 
 
-def is_trouble(value: Any) -> bool:
-    """Whether a text, or the name of a field, speaks of a failure or a timeout."""
-    return isinstance(value, str) and (_TROUBLE.search(_word(value)) is not None or is_refusal(value))
+def suggests_failure(value: Any) -> bool:
+    """Return whether a string, or the name of a field, suggests a failure or a timeout."""
+    return isinstance(value, str) and (_FAILURE_WORDS.search(_word(value)) is not None or is_refusal(value))

@@ -1,25 +1,7 @@
-"""Histories that others wrote, read as one: whatever the file looks like, out come `HistoryOp`s.
+"""Reads the histories of other tools. Every format yields `HistoryOp`s.
 
-| format | what it is |
-| --- | --- |
-| `edn` | Jepsen's, Knossos', Elle's and Maelstrom's EDN: a map an operation, or one vector of them |
-| `jsonl` | the same fields in JSON Lines, or in one JSON array |
-| `intervals` | Porcupine's operations (`call`, `return`, `input`, `output`) or events in JSON |
-| `log` | what Jepsen prints: `history.txt`, `jepsen.log` |
-| `fencepost` | our own run directories and `history.jsonl`, of which only the clients' operations are read |
-
-The format is recognised from the first lines, gzip from the first bytes. Files are read line by line, so that memory
-does not grow with them; only a JSON array is held as a whole.
-
-| limit | value | beyond it |
-| --- | --- | --- |
-| a line | 512 MiB, so that a whole history fits into one | refused |
-| nesting of lists and maps | 200 levels | refused |
-| an EDN string over several lines | 100,000 characters | refused |
-| a whole number | 4,300 digits; a time has 64 bits | refused |
-| the whole history | `--memory` (2 GiB: one to two million operations) and `--timeout` (60 s) | unknown |
-
-Both options hold while the history is read. If the system runs out of memory first, the verdict is unknown too.
+The format is detected from the first lines, and gzip from the first bytes. Files are read line by line; only a JSON
+array is held in memory as a whole. docs/reference/formats.md describes the formats and their limits.
 
     >>> import io
     >>> [op] = read_operations(io.BytesIO(b'{:process 0, :type :invoke, :f :write, :value 3}'))
@@ -45,7 +27,7 @@ from fencepost.histories.suggestions import did_you_mean
 
 __all__ = ["FORMATS", "RUN", "format_of", "read_operations", "write_edn", "write_json_lines"]
 
-#: name -> its reader
+#: The reader of each format.
 FORMATS: dict[str, Callable[[Lines], Iterator[HistoryOp]]] = {
     EDN: read_edn, JSON_LINES: read_json_lines, INTERVALS: read_intervals, LOG: read_log_lines, RUN: read_run_history,
 }
@@ -55,15 +37,16 @@ def read_operations(
     source: Source, format: str | None = None, name: str | None = None, notes: list[str] | None = None,  # noqa: A002
     *, reading: ReadContext | None = None,
 ) -> Iterator[HistoryOp]:
-    """The operations of a history, in the order in which they are written.
+    """Yield the operations of a history, in file order.
 
-    source: a path (of a file, gzipped or not, or of a run directory), "-" for standard input, or a binary stream.
-    format: one of `FORMATS`; recognised if it is None.
-    name: what messages call the source.
-    notes: gets, after the last operation, what was passed over and what else a reader should know, in words.
-    reading: the user's names and limits; it gets the notes, and the counts of what was left out.
-    Raises, from the first operation on, InputError for what cannot be opened and HistoryError (one line, with file and
-    line) for what cannot be understood.
+    source: the path of a file (may be gzipped) or of a run directory, "-" for standard input, or a binary stream.
+    format: one of `FORMATS`, or None to detect it.
+    name: the source's name in messages.
+    notes: a list that receives notes, such as which lines were skipped. It is complete after the last operation.
+    reading: the user's name mapping and limits. If given, it receives the notes and the counts of skipped data.
+
+    During iteration, raises InputError if the source cannot be opened, and HistoryError (with file and line) if it
+    cannot be parsed.
     """
     if format is not None and format not in FORMATS:
         raise InputError(f"unknown format {format!r}; {did_you_mean(format, FORMATS)}")
@@ -91,12 +74,12 @@ def read_operations(
 
 
 def _with_fields(ops: Iterator[HistoryOp], lines: Lines) -> Iterator[HistoryOp]:
-    """The operations of a format whose fields have no names of their own, mapped under Jepsen's."""
+    """Apply `--field` to a format without field names, by using Jepsen's names."""
     return (operation_of(lines, op.line, op.index, fields_of(op)) for op in ops)
 
 
 def format_of(source: Source) -> str | None:
-    """The format of a history, None where there is nothing in it. Raises as `read_operations` does."""
+    """Return the format of a history, or None if it is empty. Raises the same errors as `read_operations`."""
     lines = open_lines(parts_of(source)[0])
     try:
         return recognise(lines) if any(True for _ in lines.look_ahead(1)) else None

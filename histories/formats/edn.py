@@ -1,20 +1,20 @@
 r"""EDN, the notation of Jepsen's, Knossos' and Maelstrom's histories (https://github.com/edn-format/edn).
 
-A reader of our own, for three reasons: it streams (the one library on PyPI, `edn_format`, wants the whole text), knows
-the line at which each form begins, and takes every tagged literal as the data behind the tag, where the library refuses
-a tag that was not registered. It is also several times faster. Nothing is ever evaluated.
+Fencepost has its own reader instead of the library `edn_format`, for three reasons. It streams. It knows the line at
+which each form begins. It reads every tagged literal as its data, whereas the library rejects unregistered tags. It is
+also several times faster. Nothing is ever evaluated.
 
 | EDN | here |
 | --- | --- |
 | `nil`, `true`, `12`, `12N`, `0x1f`, `1.5M`, `##Inf` | None, bool, int, int, int, float, float |
 | `"text"`, `\a`, `:keyword`, `symbol` | str; a keyword without its colon, a namespace stays (`:a/b` is "a/b") |
 | `[1 2]`, `(1 2)` | list |
-| `#{2 1}` | sorted list, for the order of a set means nothing |
+| `#{2 1}` | sorted list |
 | `{:a 1}` | dict; a key that is a collection becomes a tuple |
 | `#tag form`, `#_ form`, `; text` | the form; nothing; nothing |
 
-What was a keyword is written as a keyword again, a set as a set, and a map's key that was a text as a text: they are
-read as `Keyword`, `Elements` and `TextKey`, which are a str, a list and a str in all else.
+Keywords, sets and string keys of maps are read as `Keyword`, `Elements` and `TextKey`. These subclasses of str and list
+let `write_form` restore the original notation.
 """
 
 import re
@@ -24,16 +24,16 @@ from typing import Any
 
 from fencepost.histories.formats.source import MAX_DEPTH, TOO_DEEP, Lines
 
-#: A text over several lines may be so long, in characters: a quotation mark that was lost must not swallow the file.
+#: The maximum length of a multi-line string, in characters. A missing quotation mark must not swallow the file.
 MAX_TEXT = 100_000
 _MAX_ATOMS = 10_000
-#: A line of more characters is split into tokens bit by bit, with a look at the limits after each `_TOKENS`.
+#: A line longer than `_LONG_LINE` is tokenized in batches of `_TOKENS`, with a check of the limits after each.
 _LONG_LINE, _TOKENS = 100_000, 10_000
 
 _TOKEN = re.compile(
     r"""[\s,]{0,8}+(
         ;[^\n]*                                # a comment
-        | "[^"\\]*+(?:\\.[^"\\]*+)*+(?:"|$)    # a text; one without its end goes on in the next line
+        | "[^"\\]*+(?:\\.[^"\\]*+)*+(?:"|$)    # a string; an unclosed one continues on the next line
         | \\.[^\s,"()\[\]{};]*                 # a character
         | \#[_{] | [()\[\]{}]
         | [^\s,"()\[\]{};\\]+                  # a number, keyword, symbol, or tag
@@ -53,19 +53,19 @@ _NOTHING = object()
 
 
 class Keyword(str):
-    """A text that is written as a keyword."""
+    """A string that EDN writes as a keyword."""
 
     __slots__ = ()
 
 
 class TextKey(str):
-    """A map's key that was a text; most keys are keywords, and JSON cannot tell the two apart."""
+    """A map key that was an EDN string. Most keys are keywords, and JSON cannot distinguish the two."""
 
     __slots__ = ()
 
 
 class _OtherKey(TextKey):
-    """A map's key that was a text, beside a keyword of the same name."""
+    """A string key in a map that also has a keyword of the same name. The two must not be equal."""
 
     __slots__ = ()
 
@@ -79,8 +79,8 @@ class _OtherKey(TextKey):
         return ~str.__hash__(self)
 
 
-def kept_apart(keys: list[Any]) -> list[Any]:
-    """The keys of a map, changed so that those that only Python takes for the same differ: :a and "a", 1 and true."""
+def distinct_keys(keys: list[Any]) -> list[Any]:
+    """Return the keys, changed so that keys that are equal only in Python differ: :a and "a", or 1 and true."""
     first: dict[Any, str] = {}
     for key in sorted(keys, key=lambda key: isinstance(key, TextKey)):
         first.setdefault(key, _notation(key))
@@ -93,7 +93,7 @@ def _notation(key: Any) -> str:
 
 
 class Elements(list[Any]):
-    """A list that is written as a set."""
+    """A list that EDN writes as a set."""
 
     __slots__ = ()
 
@@ -111,9 +111,9 @@ class _Frame:
 
 
 def read_forms(lines: Lines) -> Iterator[tuple[int, Any]]:
-    """The forms of a text, each with the line at which it begins.
+    """Yield each form with the line at which it begins. Raises HistoryError.
 
-    A text that is one vector or list gives that one's elements, as they are read. Raises HistoryError, in one line.
+    If the text is a single vector or list, yield its elements as they are read.
     """
     reader = _Reader(lines, streamed=True)
     for line in lines:
@@ -122,7 +122,7 @@ def read_forms(lines: Lines) -> Iterator[tuple[int, Any]]:
 
 
 def read_piece(text: str, lines: Lines) -> list[Any]:
-    """The forms in a piece of the line that was read last. Raises HistoryError, in one line."""
+    """Return the forms in a piece of the current line. Raises HistoryError."""
     reader = _Reader(lines, streamed=False)
     forms = [form for _, form in reader.feed(text)]
     reader.finish()
@@ -130,20 +130,20 @@ def read_piece(text: str, lines: Lines) -> list[Any]:
 
 
 class _Reader:
-    """Puts forms together from tokens. It has a stack of its own, so that no nesting can exhaust Python's."""
+    """Builds forms from tokens. It uses an explicit stack, so deep nesting cannot overflow Python's."""
 
     def __init__(self, lines: Lines, streamed: bool) -> None:
         self._lines = lines
         self._stack: list[_Frame] = []
         self._atoms: dict[str, Any] = dict(_NAMED)
         self._first, self._ended = streamed, False
-        #: The line of a tag whose form is still to come, else 0.
+        #: The line of a tag that still waits for its form, or 0.
         self._tag = 0
-        #: The beginning of a text that goes on in the next line, and its line.
+        #: The start of a string that continues on the next line, and its line number.
         self._text, self._text_line = "", 0
 
     def feed(self, text: str) -> Iterator[tuple[int, Any]]:
-        """Take one more piece of text; gives the forms that it completes."""
+        """Read more text, and yield the forms that it completes."""
         atoms, stack, number = self._atoms, self._stack, self._lines.number
         text = self._text + text if self._text else text
         for token in _TOKEN.findall(text) if len(text) < _LONG_LINE else self._tokens(text):
@@ -151,7 +151,7 @@ class _Reader:
             value = atoms.get(token, _NOTHING)
             if value is _NOTHING:
                 if token.isdecimal() and token.isascii() and len(token) < 20:
-                    value = int(token)  # long lists of these are most of many a history
+                    value = int(token)  # fast path: many histories are mostly long lists of integers
                 elif token in ("]", ")", "}"):
                     value, line = self._close(token)
                 else:
@@ -159,7 +159,7 @@ class _Reader:
                 if value is _NOTHING:
                     continue
             if self._ended:
-                raise self._lines.refusal(f"something follows the end of the history: {token[:40]!r}")
+                raise self._lines.error(f"something follows the end of the history: {token[:40]!r}")
             self._first, self._tag = False, 0
             if not stack or stack[-1].streamed:
                 yield line, value
@@ -175,77 +175,77 @@ class _Reader:
             yield from tokens
 
     def finish(self) -> None:
-        """The text ends here. Raises HistoryError if anything is still open."""
+        """Mark the end of the text. Raises HistoryError if a form is still open."""
         if self._text:
-            raise self._lines.refusal("torn: this text has no end", self._text_line)
+            raise self._lines.error("truncated: this string has no end", self._text_line)
         if self._stack:
             frame = self._stack[-1]
-            raise self._lines.refusal(
-                f"torn: the history ends within this {frame.opened!r} (its writer was killed or the disk was full)",
+            raise self._lines.error(
+                f"truncated: the history ends within this {frame.opened!r} (its writer was killed or the disk was full)",
                 frame.line)
         if self._tag:
-            raise self._lines.refusal("torn: a tag without its form", self._tag)
+            raise self._lines.error("truncated: a tag without its form", self._tag)
 
     def _begin(self, token: str, line: int) -> tuple[Any, int]:
-        """What a token that closes nothing means: a value, or the beginning of something."""
+        """Handle a token that is a value or opens a form."""
         first = token[0]
         if first == ";":
             return _NOTHING, line
         if token in _CLOSES or token == "#_":
             if self._ended:
-                raise self._lines.refusal(f"something follows the end of the history: {token!r}")
+                raise self._lines.error(f"something follows the end of the history: {token!r}")
             if len(self._stack) >= MAX_DEPTH:
-                raise self._lines.refusal(TOO_DEEP)
+                raise self._lines.error(TOO_DEEP)
             self._stack.append(_Frame(token, line, self._first and token in ("[", "(")))
             self._first, self._tag = False, 0
             return _NOTHING, line
         if first == '"':
-            return self._texted(token, line)
+            return self._string(token, line)
         if first == "#" and not token.startswith("##"):
             self._tag = line
             return _NOTHING, line
         value = _atom(token)
         if value is _NOTHING:
-            raise self._lines.refusal(f"not EDN: {token[:40]!r}")
+            raise self._lines.error(f"not EDN: {token[:40]!r}")
         if len(self._atoms) < _MAX_ATOMS and len(token) <= 40:
             self._atoms[token] = value
         return value, line
 
-    def _texted(self, token: str, line: int) -> tuple[Any, int]:
-        """A text, or the beginning of one that goes on in the next line."""
+    def _string(self, token: str, line: int) -> tuple[Any, int]:
+        """Handle a string, or the start of one that continues on the next line."""
         begun, self._text = self._text_line if self._text else line, ""
         if len(token) == 1 or token[-1] != '"' or _is_escaped(token):
             if len(token) > MAX_TEXT:
-                raise self._lines.refusal(f"this text has no end within {MAX_TEXT} characters", begun)
+                raise self._lines.error(f"this string has no end within {MAX_TEXT} characters", begun)
             self._text, self._text_line = token, begun
             return _NOTHING, begun
         content = token[1:-1]
         return (_ESCAPE.sub(_unescaped, content) if "\\" in content else content), begun
 
     def _close(self, token: str) -> tuple[Any, int]:
-        """The collection that ends here."""
+        """Return the collection that this token closes, and its first line."""
         frame = self._stack.pop() if self._stack else None
         if frame is None or _CLOSES.get(frame.opened) != token or self._tag:
             against = f"; line {frame.line} opened {frame.opened!r}" if frame is not None else ""
-            raise self._lines.refusal(f"{token!r} closes nothing{against}")
+            raise self._lines.error(f"{token!r} closes nothing{against}")
         if frame.streamed:
             self._ended = True
             return _NOTHING, frame.line
         items = frame.items
         if frame.opened == "{":
             if len(items) % 2:
-                raise self._lines.refusal("a map with a key that has no value", frame.line)
+                raise self._lines.error("a map with a key that has no value", frame.line)
             made = dict(zip(map(_hashable, items[::2]), items[1::2], strict=True))
             if 2 * len(made) < len(items):
-                made = dict(zip(kept_apart([*map(_hashable, items[::2])]), items[1::2], strict=True))
+                made = dict(zip(distinct_keys([*map(_hashable, items[::2])]), items[1::2], strict=True))
             if 2 * len(made) < len(items):
-                raise self._lines.refusal("a map with one key twice", frame.line)
+                raise self._lines.error("a map with one key twice", frame.line)
             return made, frame.line
         return (Elements(_sorted(items)) if frame.opened == "#{" else items), frame.line
 
 
 def _atom(token: str) -> Any:
-    """A number, keyword, character or symbol; `_NOTHING` for what is none."""
+    """Parse a number, keyword, character or symbol. Return `_NOTHING` for anything else."""
     first = token[0]
     if first == ":":
         return Keyword(token[1:]) if len(token) > 1 else _NOTHING
@@ -264,7 +264,7 @@ def _atom(token: str) -> Any:
 
 
 def _ratio(token: str) -> Any:
-    """Clojure's ratios stay texts; a number with letters in it is torn or mistyped."""
+    """Keep a Clojure ratio as a string. Return `_NOTHING` for any other malformed number."""
     return token if re.fullmatch(r"[+-]?[0-9]+/[0-9]+", token) else _NOTHING
 
 
@@ -282,13 +282,13 @@ def _unescaped(match: re.Match[str]) -> str:
 
 
 def _is_escaped(token: str) -> bool:
-    """Whether the quotation mark at its end belongs to the text."""
+    """Return whether the token's final quotation mark is escaped."""
     before = token[1:-1]
     return (len(before) - len(before.rstrip("\\"))) % 2 == 1
 
 
 def _hashable(value: Any) -> Any:
-    """A map's key: collections become tuples."""
+    """Return the value as a map key. Collections become tuples."""
     if type(value) is str:
         return TextKey(value)
     if isinstance(value, list):
@@ -299,7 +299,7 @@ def _hashable(value: Any) -> Any:
 
 
 def _sorted(items: list[Any]) -> list[Any]:
-    """A set's elements in one order, whatever they are."""
+    """Sort a set's elements, even if their types differ."""
     try:
         return sorted(items)
     except TypeError:
@@ -310,7 +310,7 @@ def _sorted(items: list[Any]) -> list[Any]:
 
 
 def write_form(value: Any) -> str:
-    """The value in EDN, in one line. Raises TypeError for what EDN has no notation for here."""
+    """Return the value as one line of EDN. Raises TypeError for an unsupported type."""
     if value is None:
         return "nil"
     if isinstance(value, bool):

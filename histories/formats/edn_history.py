@@ -1,15 +1,15 @@
-"""Histories in EDN, as Jepsen, Knossos, Elle and Maelstrom write them, and writing them.
+"""Reads and writes histories in EDN, the format of Jepsen, Knossos, Elle and Maelstrom.
 
     {:index 4, :time 81065, :type :invoke, :process 3, :f :cas, :value [1 4]}
     #jepsen.history.Op{:index 5, :time 90110, :type :ok, :process 3, :f :cas, :value [1 4]}
 
-One map an operation, each in a line of its own or over several, or one vector or list of them. `:type` is needed, all
-else may be missing: without `:process` all of it is one process, without `:time` the order is all there is, without
-`:f` it is a `txn`. Fields that have no name here (`:key` and `:error` have one) are kept as they are. Lines of the
-process `:nemesis` are no operations of clients; their `:f` may be a vector.
+Each operation is a map, on one line or several. The maps may be in one vector or list. Only `:type` is required.
+Without `:process` there is one process, without `:time` only the order counts, and without `:f` the function is `txn`.
+Unknown fields are kept in `extra`. Lines of the process `:nemesis` are not client operations, and their `:f` may be a
+vector.
 
-What is written is what those tools read: types, functions and micro-operations are keywords, also where the history
-comes from JSON, and what was a keyword, a set or a text in EDN is one again.
+The writer uses keywords for types, functions and micro-operations, even if the history came from JSON. Keywords, sets
+and strings that were read from EDN keep their notation.
 """
 
 from collections.abc import Iterable, Iterator
@@ -23,16 +23,15 @@ from fencepost.histories.formats.source import Lines
 
 
 def read_edn(lines: Lines) -> Iterator[HistoryOp]:
-    """The operations. Raises HistoryError, in one line."""
+    """Yield the operations. Raises HistoryError."""
     for position, (number, form) in enumerate(read_forms(lines)):
         yield operation_of(lines, number, position, form)
 
 
 def write_edn(ops: Iterable[HistoryOp], file: IO[str]) -> None:
-    """Write one map a line, which Jepsen's, Knossos' and Elle's tools read. Raises TypeError for values that are not
-    plain."""
+    """Write one map per line, as Jepsen, Knossos and Elle read it. Raises TypeError if a value is not plain data."""
     for op in ops:
-        # What was read from EDN has its keywords already.
+        # An operation that was read from EDN already has its keywords.
         in_edn = isinstance(op.f, Keyword) or not isinstance(op.f, str)
         fields: dict[str, Any] = {
             keyword(name): value if in_edn else with_keywords(value) for name, value in fields_of(op).items()}

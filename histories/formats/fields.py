@@ -1,4 +1,4 @@
-"""From the fields of one operation, as Jepsen names them, to a `HistoryOp` and back; EDN and JSON Lines share this."""
+"""Converts between Jepsen's fields and `HistoryOp`. EDN and JSON Lines both use this."""
 
 import re
 from typing import Any
@@ -10,27 +10,26 @@ from fencepost.histories.formats.source import Lines
 
 TYPES = (INVOKE, *COMPLETIONS)
 _TYPES = {name: name for name in TYPES}
-#: The fields that `HistoryOp` has names for; all others are its `extra`.
+#: The fields that are attributes of `HistoryOp`. All others go into `extra`.
 _NAMED = frozenset({"index", "time", "type", "process", "f", "key", "value", "error"})
 _NOTHING: dict[str, Any] = {}
-#: What an operation without an `f` is called: Elle's small examples leave it out.
+#: The function of an operation without `f`. Elle's small examples omit it.
 UNNAMED = "txn"
-#: Under which names people write times, where there is no `time`.
+#: Other names for the field `time`.
 _TIMES = ("timestamp", "ts", "time_ns", "time_us", "time_ms")
 _WHOLE = re.compile(r"\s*-?[0-9]{1,20}\s*")
-#: Times have 64 bits; the greatest number stands for "never" in columns of them.
+#: Times have 64 bits. The largest value is reserved for "never returned".
 FIRST_TIME, LAST_TIME = -2**63, 2**63 - 2
 
 
 def operation_of(lines: Lines, number: int, position: int, data: Any) -> HistoryOp:
-    """The operation that these fields describe.
+    """Return the operation with the fields `data`. Raises HistoryError.
 
-    lines, number: where they stand, for the message.
-    position: how many operations came before, which is the index of one that has none.
-    Raises HistoryError, in one line.
+    lines, number: the source and the line number, for messages.
+    position: the number of earlier operations. It is the default for the index.
     """
     if not isinstance(data, dict):
-        raise lines.refusal(
+        raise lines.error(
             f"an operation is expected, a map with type, process, f and value, not {str(data)[:60]!r}", number)
     extra = _NOTHING
     if not data.keys() <= _NAMED or lines.reading.names.fields:
@@ -42,19 +41,19 @@ def operation_of(lines: Lines, number: int, position: int, data: Any) -> History
         what = "an operation without a type" if given is None else f"type {given!r:.40}"
         other = next((name for name, value in data.items() if given is None and value in TYPES), None)
         hint = "" if other is None else f"; add --field {other}=type"
-        raise lines.refusal(f"{what}; the type must be one of {', '.join(TYPES)}{hint}", number)
+        raise lines.error(f"{what}; the type must be one of {', '.join(TYPES)}{hint}", number)
     f, process = data.get("f"), data.get("process")
     if f is None:
         f = UNNAMED
     elif isinstance(f, int):
         f = str(f).lower() if lines.reading.names.function(f) else f
-    if not isinstance(f, str) and process != NEMESIS:  # the nemesis's may be a vector, such as [:db :kill]
-        raise lines.refusal(f"f is {f!r:.40}, not a name" + (
+    if not isinstance(f, str) and process != NEMESIS:  # the nemesis may use a vector, such as [:db :kill]
+        raise lines.error(f"f is {f!r:.40}, not a name" + (
             f"; give it one, such as --function {f}=write" if isinstance(f, int) else ""), number)
     if isinstance(process, float) and process.is_integer():
         process = int(process)
     if not (process is None or isinstance(process, (int, str))):
-        raise lines.refusal(f"process is {process!r:.40}, not a number or a name", number)
+        raise lines.error(f"process is {process!r:.40}, not a number or a name", number)
     time, index = data.get("time"), data.get("index")
     if time is None and not data.keys().isdisjoint(_TIMES):
         time = _other_time(lines, data)
@@ -69,18 +68,18 @@ def operation_of(lines: Lines, number: int, position: int, data: Any) -> History
 
 
 def _other_time(lines: Lines, data: dict[str, Any]) -> int | None:
-    """The time under another name, if it is a whole number; either way it is remarked upon."""
+    """Return the time from a field with another name, if it is an integer. Add a note in either case."""
     name = next(name for name in _TIMES if name in data)
     time = data[name]
     if type(time) is int:
-        lines.remark(f'lines have no field "time": "{name}" is taken for it')
+        lines.remark(f'lines have no field "time": "{name}" is used instead')
         return time
-    lines.remark(f'lines have no field "time", and "{name}" is no whole number: it is not looked at')
+    lines.remark(f'lines have no field "time", and "{name}" is not a whole number: it is ignored')
     return None
 
 
 def fields_of(op: HistoryOp) -> dict[str, Any]:
-    """The operation's fields under Jepsen's names; what says nothing is left out, except the value."""
+    """Return the operation's fields under Jepsen's names. Fields that are None are omitted, except `value`."""
     fields: dict[str, Any] = {
         "index": op.index, "time": op.time, "type": op.type, "process": op.process, "f": op.f, "key": op.key}
     fields = {name: value for name, value in fields.items() if value is not None}
@@ -91,17 +90,17 @@ def fields_of(op: HistoryOp) -> dict[str, Any]:
 
 
 def whole(lines: Lines, number: int, name: str, value: Any) -> int | None:
-    """The value, if it is a whole number or None; spreadsheets write 3 as 3.0 or "3". Raises HistoryError."""
+    """Return the value as an integer, or None. Accept 3.0 and "3", as spreadsheets write. Raises HistoryError."""
     if value is None or (isinstance(value, int) and not isinstance(value, bool)):
         return value
     if (isinstance(value, float) and value.is_integer()) or (isinstance(value, str) and _WHOLE.fullmatch(value)):
         return int(value)
-    raise lines.refusal(f"{name} is {value!r:.40}, not a whole number", number)
+    raise lines.error(f"{name} is {value!r:.40}, not a whole number", number)
 
 
 def time_of(lines: Lines, number: int, name: str, value: Any) -> int | None:
-    """The value, if it is a time or None. Raises HistoryError, in one line."""
+    """Return the value as a 64-bit time, or None. Raises HistoryError."""
     time = whole(lines, number, name, value)
     if time is None or FIRST_TIME <= time <= LAST_TIME:
         return time
-    raise lines.refusal(f"{name} is {time!r:.40}, beyond 64 bits: count from the history's start", number)
+    raise lines.error(f"{name} is {time!r:.40}, beyond 64 bits: count from the history's start", number)

@@ -1,9 +1,10 @@
-"""Operations as Jepsen, Knossos and Elle want to read them: one event a line, in the order in which they happened.
+"""Prepares operations for Jepsen, Knossos and Elle: one event per line, in the order in which they happened.
 
-These tools go by the place of a line and not by its time, and a process of theirs is a number that does one thing at a
-time and is never used again after `info`. So events are put into the order of their times; those of one time keep their
-order, unless the file had none: then calls come before returns, for these overlap. Processes with names, or
-that break the rule, get new numbers; the name stays in the field `process-name`. A completion repeats what was done.
+These tools use line order and ignore times. They expect a process to be a number, to run one operation at a time, and
+never to be used again after `info`. So events are sorted by time. Events with equal times keep their order. If the file
+had no order, calls come before returns, because such operations overlap. A process that has a name or breaks these
+rules gets a new number, and keeps its name in the field `process-name`. The completion of a command repeats its
+argument.
 """
 
 from collections.abc import Iterable
@@ -15,14 +16,14 @@ from fencepost.histories.foreign.logical_time import steps_of_processes
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp, IntervalOp
 from fencepost.histories.formats.edn import Keyword
 
-#: What answers with no value: Knossos takes that of an `ok` completion for what was done.
+#: Commands without a result. Knossos reads the value of their `ok` completion as the argument.
 _COMMANDS = frozenset({"write", "put", "append", "cas", "add", "remove", "enqueue", "push", "transfer"})
 #: The field that keeps a process's name.
 PROCESS_NAME = "process-name"
 
 
 def in_order(ops: Iterable[HistoryOp]) -> list[HistoryOp]:
-    """The events in order; their indexes are new where that changed."""
+    """Return the events sorted by time. If the order changes, they get new indexes."""
     lines = list(ops)
     if any(isinstance(line, IntervalOp) for line in lines):
         lines = _one_at_a_time(lines)
@@ -39,31 +40,31 @@ def in_order(ops: Iterable[HistoryOp]) -> list[HistoryOp]:
 
 
 def _one_at_a_time(lines: list[HistoryOp]) -> list[HistoryOp]:
-    """Whole operations, call and return; those that overlap another of their client get a client of their own."""
+    """Give each interval that overlaps another one of the same client its own client."""
     busy: dict[Any, int] = {}
-    told = list(lines)
+    result = list(lines)
     begins = [place for place, line in enumerate(lines) if line.type == INVOKE]
     for place in sorted(begins, key=lambda place: lines[place].time or 0):
         call, ret = lines[place], lines[place + 1]
         if call.time is not None and busy.get(call.process, call.time - 1) >= call.time:
             name = f"operation {place // 2}"
-            told[place:place + 2] = [call._replace(process=name), ret._replace(process=name)]
+            result[place:place + 2] = [call._replace(process=name), ret._replace(process=name)]
         elif ret.time is not None:
             busy[call.process] = ret.time
-    return told
+    return result
 
 
 def as_in_jepsen(lines: list[HistoryOp]) -> list[HistoryOp]:
-    """The events with processes as Jepsen has them, and with the values of what was done in completions too."""
-    asked: dict[Any, Any] = {}
-    told = []
+    """Return the events with numbered processes, and with each command's argument repeated in its completion."""
+    arguments: dict[Any, Any] = {}
+    result = []
     for line in _with_numbers(lines):
         if line.type == INVOKE:
-            asked[line.process] = line.value
+            arguments[line.process] = line.value
         elif line.value is None and line.f in _COMMANDS and not isinstance(line.f, Keyword):
-            line = line._replace(value=asked.get(line.process))
-        told.append(line)
-    return told
+            line = line._replace(value=arguments.get(line.process))
+        result.append(line)
+    return result
 
 
 def _with_numbers(lines: list[HistoryOp]) -> list[HistoryOp]:
@@ -71,11 +72,11 @@ def _with_numbers(lines: list[HistoryOp]) -> list[HistoryOp]:
     new = count(max(numbers, default=-1) + 1)
     now: dict[Any, int] = {}
     retired: dict[Any, None] = {}
-    told = []
+    result = []
     for line in lines:
         process = line.process
         if process is None or process == NEMESIS:
-            told.append(line)
+            result.append(line)
             continue
         if line.type == INVOKE and (process in retired or (process not in now and type(process) is not int)):
             now[process] = next(new)
@@ -84,5 +85,5 @@ def _with_numbers(lines: list[HistoryOp]) -> list[HistoryOp]:
             retired[process] = None
         number = now.get(process, process)
         extra = line.extra if number == process else {**line.extra, PROCESS_NAME: process}
-        told.append(line if number == process else line._replace(process=number, extra=extra))
-    return told
+        result.append(line if number == process else line._replace(process=number, extra=extra))
+    return result

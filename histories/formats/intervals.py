@@ -1,24 +1,14 @@
-"""Operations with their intervals, as Porcupine's API has them, in JSON.
+"""Reads Porcupine's operations and events in JSON. docs/reference/formats.md lists all accepted variants.
 
-One object an operation: `call` and `return` (whole numbers of any unit; it never returned if `return` is missing, null,
-Go's greatest int64, or 0 though it was called later), `input` with `f` (or `op`), `key` and `value`, and `output`:
+An object is either a whole operation:
 
     {"client_id": 3, "call": 10, "return": 25, "input": {"op": "get", "key": "x"}, "output": {"value": "1"}}
 
-Or one object an event, in order: `kind` (or `type`: `call` or `return`), `id`, and as `value` the input or the output:
+or an event, whose `value` is the input or the output:
 
     {"kind": "call", "id": 7, "client_id": 3, "value": {"op": "get", "key": "x"}}
 
-Common spellings are read too: `ClientId`, `Start` and `End`, `Request` and `Response`, `Val` and `Arg`. A
-compare-and-set has `[expected, new]`, `Arg1` and `Arg2`, `From` and `To`, or `Old` and `New`. An operation's input may
-stand beside its `call`, without an object of its own. Functions may be the numbers of Porcupine's tests: with a key 0
-is get, 1 put, 2 append; without one 0 is read, 1 write, 2 cas. `--function 0=put` gives a number another meaning.
-
-Objects may stand in lines of their own, over several lines as json.MarshalIndent writes them, or in one array. An
-operation without a client is one of a client of its own.
-
-The reports of etcd's robustness tests are read too: there the input names its `Type`, and a folder has the operations
-of each client in a file, `client-N/operations.json`. `--model etcd-requests` checks them.
+This module also reads the reports of etcd's robustness tests, in which the input names its `Type`.
 """
 
 from collections.abc import Iterator
@@ -31,7 +21,7 @@ from fencepost.histories.foreign.outcomes import ATTEMPTS, QUERIES
 from fencepost.histories.formats import outputs
 from fencepost.histories.formats.fields import time_of
 from fencepost.histories.formats.json_values import read_values
-from fencepost.histories.formats.outputs import Output, output_of, settled
+from fencepost.histories.formats.outputs import Output, output_of, resolve_ok_fields
 from fencepost.histories.formats.source import Lines
 
 _CALL, _RETURN = "call", "return"
@@ -44,14 +34,14 @@ _INPUT = spellings(
 _AROUND = spellings(
     call="start starttime calltime begin", return_="end endtime returntime finish", process="client clientid",
     input="in request req", output="out result response resp reply", id="")
-#: The names of the fields by where they stand. Beside `call` may stand those of the input, and the outcome.
+#: The known field names, by location. The fields of the input and of the outcome may also appear next to `call`.
 _TABLES = {"": {**outputs.FIELDS, **_INPUT, **_AROUND}, INPUT: _INPUT, OUTPUT: outputs.FIELDS}
 _OUTCOME = frozenset({"error", "ok", "applied", "swapped", "found", "unknown"})
-#: Shared by all lines without further fields: an emptied dict keeps its memory.
+#: Shared by all lines without extra fields, because an emptied dict does not release its memory.
 _NOTHING: dict[str, Any] = {}
-#: The functions by the numbers that Porcupine's own tests give them: of a map, and of a register.
+#: The functions by their numbers in Porcupine's own tests: for a map, and for a register.
 _NUMBERED = (("get", "put", "append"), ("read", "write", "cas"))
-#: What stands in a `return` that never came.
+#: Values of `return` that mean "never returned".
 _NEVER = (2**63 - 1, 0, -1)
 _MOST_PLANS = 1_000
 
@@ -59,8 +49,8 @@ _Found = list[tuple[HistoryOp, bool | None]]
 
 
 def read_intervals(lines: Lines) -> Iterator[HistoryOp]:
-    """The operations, each as an invocation and a completion. Raises HistoryError, in one line."""
-    return settled(_Reader(lines).operations(), lines)
+    """Yield an invocation and a completion for each operation. Raises HistoryError."""
+    return resolve_ok_fields(_Reader(lines).operations(), lines)
 
 
 class _Reader:
@@ -69,24 +59,24 @@ class _Reader:
         self._number = self._position = 0
         self._open: dict[Any, HistoryOp] = {}
         self._busy: dict[Any, None] = {}
-        #: For each struct that was seen, the names that its fields are read as.
+        #: Caches the result of `_plan` for each combination of field names.
         self._plans: dict[tuple[str, ...], list[str]] = {}
 
     def operations(self) -> Iterator[tuple[HistoryOp, bool | None]]:
-        """Each invocation and completion, with `Output.ok`."""
-        for self._number, raw in read_values(self._lines):  # noqa: B020  # the line is that of every refusal
+        """Yield each invocation and completion, with its `Output.ok`."""
+        for self._number, raw in read_values(self._lines):  # noqa: B020  # error messages use this line number
             if not isinstance(raw, dict):
-                raise self._refusal(f"an object with call and return is expected, not {raw!r:.60}")
+                raise self._error(f"an object with call and return is expected, not {raw!r:.60}")
             data = self._named(raw, "")
             found = self._event(data) if "call" not in data and "type" in data else self._interval(data)
             yield from found
             self._position += len(found)
 
-    def _refusal(self, what: str) -> Exception:
-        return self._lines.refusal(what, self._number)
+    def _error(self, what: str) -> Exception:
+        return self._lines.error(what, self._number)
 
     def _named(self, data: dict[str, Any], side: str) -> dict[str, Any]:
-        """The fields under the names that they are read as; unknown ones keep theirs, as `StructField`."""
+        """Return the fields under our names. An unknown field keeps its name, as a `StructField`."""
         struct = (side, *data)
         plan = self._plans.get(struct)
         if plan is None:
@@ -101,7 +91,8 @@ class _Reader:
         return fields
 
     def _plan(self, names: list[str], side: str) -> list[str]:
-        """Of two fields with one meaning the user's choice is read, or the one with our name; the other is unread."""
+        """Return our name for each field. If two fields have one meaning, prefer the user's choice, then our own name.
+        """
         table, mapping = _TABLES[side], self._lines.reading.names
         chosen = {name: mapping.field(name, side, table.get(normalize_name(name))) for name in names}
         targets: dict[str, str] = {}
@@ -116,7 +107,7 @@ class _Reader:
     def _interval(self, data: dict[str, Any]) -> _Found:
         called = time_of(self._lines, self._number, "call", data.pop("call", None))
         if called is None:
-            raise self._refusal("an operation without its call" + _proposal(data, "call"))
+            raise self._error("an operation without its call" + _field_suggestion(data, "call"))
         returned = data.pop("return", None)
         if returned in _NEVER and returned != called:
             returned = None
@@ -126,16 +117,16 @@ class _Reader:
         beside = {} if _OUTCOME.isdisjoint(data) else {name: data.pop(name) for name in [*data] if name in _OUTCOME}
         has_input = "input" in data
         if has_input:
-            asked = data.pop("input")
-            if isinstance(asked, dict):
-                data = self._merged(self._named(asked, INPUT), data)
+            request_input = data.pop("input")
+            if isinstance(request_input, dict):
+                data = self._merged(self._named(request_input, INPUT), data)
             elif "f" in data and "value" not in data:
-                data["value"] = asked
+                data["value"] = request_input
             else:
-                raise self._refusal(f"the input is {asked!r:.60}; it must name the function as f or op")
+                raise self._error(f"the input is {request_input!r:.60}; it must name the function as f or op")
         invocation = IntervalOp._make(self._invocation(called, client, data))
         if answer is None and normalize_name(
-            invocation.f) in QUERIES and not has_input:  # one field for argument and result
+            invocation.f) in QUERIES and not has_input:  # `value` holds the result
             answer, invocation = invocation.value, invocation._replace(value=None)
         type_, result, error, extra, ok = self._output(invocation.f, answer, beside)
         if returned is None:
@@ -146,7 +137,7 @@ class _Reader:
 
     @staticmethod
     def _merged(fields: dict[str, Any], beside: dict[str, Any]) -> dict[str, Any]:
-        """The fields of a struct, and those that stand beside it."""
+        """Return the fields of a struct together with the fields next to it."""
         for name, value in beside.items():
             if name not in fields or fields[name] != value:
                 fields[StructField(f"{name}_") if name in fields else name] = value
@@ -155,23 +146,23 @@ class _Reader:
     def _event(self, data: dict[str, Any]) -> _Found:
         kind, identity, value = data.pop("type"), data.pop("id", None), data.pop("value", None)
         if not isinstance(kind, (str, bool)) or kind not in _KINDS or not isinstance(identity, (int, str)):
-            raise self._refusal(
+            raise self._error(
                 f"kind {kind!r:.20}, id {identity!r:.20}: the kind must be call or return, the id a number")
         client = data.pop("process", f"operation {identity}")
         if _KINDS[kind] == _RETURN:
             invocation = self._open.pop(identity, None)
             if invocation is None:
-                raise self._refusal(
+                raise self._error(
                     f"the return of {identity}, which no call opened; each completion needs an invoke before it")
             self._busy.pop(invocation.process, None)
             type_, result, error, extra, ok = self._output(invocation.f, data.pop("output", value), data)
             return [(invocation._replace(index=self._position, type=type_, value=result, error=error, extra=extra,
                                          line=self._number), ok)]
         if identity in self._open:
-            raise self._refusal(f"the call {identity} is open already")
+            raise self._error(f"the call {identity} is open already")
         if isinstance(client, (int, str)) and client in self._busy:
-            self._lines.remark(f"client {client} does several things at a time: what it begins meanwhile is taken for "
-                               "a client of its own")
+            self._lines.remark(f"client {client} has overlapping operations: each further one is treated as a "
+                               "separate client")
             client = f"operation {identity}"
         value = data.pop("input", value)
         fields = self._merged(self._named(value, INPUT), data) if isinstance(value, dict) else {**data, "value": value}
@@ -181,7 +172,7 @@ class _Reader:
 
     def _invocation(self, time: int | None, client: Any, fields: dict[str, Any]) -> HistoryOp:
         if not isinstance(client, (int, str)):
-            raise self._refusal(f"the client is {client!r:.40}, not a number or a name")
+            raise self._error(f"the client is {client!r:.40}, not a number or a name")
         f = fields.pop("f", None)
         if f is None:
             f = fields.pop("type", None)
@@ -198,29 +189,30 @@ class _Reader:
         elif value is None and normalize_name(f) not in QUERIES:
             value = fields.pop("new", None)
         for name in ("expected", "new") if fields else ():
-            if unread := fields.pop(name, None):  # Go writes zeros for the other functions
+            if unread := fields.pop(name, None):  # Go writes zero values here for the other functions
                 fields[StructField(name)] = unread
         key = fields.pop("key", None)
         return HistoryOp(self._position, time, INVOKE, client, f, key, value, None, fields or _NOTHING, self._number)
 
     def _function(self, f: Any, fields: dict[str, Any]) -> str:
         if f is None or not isinstance(f, (str, int)):
-            raise self._refusal("the input must name the function as f or op" + _proposal(fields, "f"))
+            raise self._error("the input must name the function as f or op" + _field_suggestion(fields, "f"))
         mapped = self._lines.reading.names.function(f)
         if mapped is not None or isinstance(f, str):
             return mapped or str(f).lower()
         if type(f) is not int or not 0 <= f < len(_NUMBERED[0]):
-            raise self._refusal(f"the function is {str(f).lower()}; give it a name, such as --function "
+            raise self._error(f"the function is {str(f).lower()}; give it a name, such as --function "
                                 f"{str(f).lower()}=write")
         return _NUMBERED["key" not in fields or "new" in fields][f]
 
     def _output(self, f: str, given: Any, beside: dict[str, Any]) -> Output:
-        if isinstance(given, dict) and ("Persisted" in given or "persisted" in given):  # etcd's, read by its model
+        if isinstance(given, dict) and (
+            "Persisted" in given or "persisted" in given):  # etcd's response, which its model parses
             return Output(INFO if given.get("Error", given.get("error")) else OK, given, None, {})
         fields = self._named(given, OUTPUT) if isinstance(given, dict) else {"value": given}
         return output_of(f, self._merged(fields, beside) if beside else fields, self._lines)
 
 
-def _proposal(fields: dict[str, Any], target: str) -> str:
+def _field_suggestion(fields: dict[str, Any], target: str) -> str:
     unknown = [name for name in fields if isinstance(name, StructField)]
     return f"; if it has another name, add an option such as --field {unknown[0][:40]}={target}" if unknown else ""

@@ -1,9 +1,9 @@
-"""Keywords in JSON, which has none: so that EDN that was written as JSON comes back as it was.
+"""Encodes EDN keywords in JSON, so that a history survives the conversion from EDN to JSON and back.
 
 | EDN | JSON |
 | --- | --- |
-| `:type :ok`, `:f :write`, `[[:append 9 1] [:r 9 nil]]` | plain texts, for their place says that they are keywords |
-| `:x` elsewhere | `":x"`; a text that begins with a colon has one more |
+| `:type :ok`, `:f :write`, `[[:append 9 1] [:r 9 nil]]` | plain strings; the position implies a keyword |
+| `:x` elsewhere | `":x"`; a string that begins with a colon gets a second one |
 | `{:from 0}`, `{0 10}`, `{"a" 1}` | `{"from": 0}`, `{"0": 10}`, `{"\\"a\\"": 1}` |
 | `#{1 2}` | `[1, 2]`: a set comes back as a list |
 """
@@ -14,23 +14,23 @@ import re
 from typing import Any
 
 from fencepost.histories.errors import HistoryError
-from fencepost.histories.formats.edn import Keyword, TextKey, kept_apart, read_piece, write_form
+from fencepost.histories.formats.edn import Keyword, TextKey, distinct_keys, read_piece, write_form
 from fencepost.histories.formats.source import Lines
 
-#: What micro-operations are called in Elle's, Knossos' and Jepsen's histories.
+#: The names of micro-operations in the histories of Elle, Knossos and Jepsen.
 _MICRO_OPERATIONS = frozenset({"r", "w", "append", "read", "write", "send", "poll"})
 _NAME = re.compile(r"[A-Za-z*!_?<>=+-][\w*!?<>=+./-]*")
 _NUMBER = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?")
 
 
 def has_marks(line: str) -> bool:
-    """Whether anything in this line of JSON may stand for a keyword or for a key of another kind."""
-    # How a text that begins with a colon or a quotation mark stands in JSON; one pattern for all is ten times slower.
+    """Return whether this line of JSON may contain an encoded keyword or an encoded key."""
+    # Look for a string that begins with a colon or a quotation mark. A regular expression is ten times slower.
     return '[":' in line or ',":' in line or ':":' in line or '{":' in line or ' ":' in line or '"\\"' in line
 
 
 def unmarked(value: Any) -> Any:
-    """A JSON value with its keywords."""
+    """Return a JSON value with its keywords decoded."""
     if isinstance(value, str):
         if value[:1] != ":":
             return value
@@ -40,7 +40,7 @@ def unmarked(value: Any) -> Any:
     if isinstance(value, dict):
         keys, items = [*map(_unmarked_key, value)], [*map(unmarked, value.values())]
         made = dict(zip(keys, items, strict=True))
-        return made if len(made) == len(keys) else dict(zip(kept_apart(keys), items, strict=True))
+        return made if len(made) == len(keys) else dict(zip(distinct_keys(keys), items, strict=True))
     return value
 
 
@@ -55,7 +55,7 @@ def _unmarked_key(key: str) -> str:
 
 
 def marked(value: Any) -> Any:
-    """A value as JSON can hold it. Micro-operations are known by their place: a list of lists that begin with one."""
+    """Return a value with its keywords encoded for JSON. The names of micro-operations stay plain strings."""
     if isinstance(value, list | tuple):
         return [[str(item[0]), *map(_marked_inside, item[1:])] if _is_micro_operation(item) else _marked_inside(item)
                 for item in value]
@@ -63,7 +63,7 @@ def marked(value: Any) -> Any:
 
 
 def keyword(name: str, otherwise: str | None = None) -> str:
-    """The keyword of this name; what has a blank in it, say, can be none and stays a text."""
+    """Return the name as a keyword. If it is not a valid one, return `otherwise`, or else the name as a string."""
     return Keyword(name) if _NAME.fullmatch(name) else name if otherwise is None else otherwise
 
 
@@ -88,7 +88,7 @@ def _marked_key(key: Any) -> str:
 
 
 def with_keywords(value: Any) -> Any:
-    """A value that came from JSON, or was made in Python, as Jepsen has it in EDN: keywords where their place is."""
+    """Return a value from JSON or Python with keywords in the positions where Jepsen's EDN has them."""
     if isinstance(value, list | tuple):
         return [[Keyword(item[0]), *map(_with_keys, item[1:])] if _is_micro_operation(item) else _with_keys(item)
                 for item in value]

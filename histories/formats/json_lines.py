@@ -1,11 +1,9 @@
-"""Jepsen's fields in JSON Lines: `{"index": 0, "time": 81065, "type": "invoke", "process": 3, "f": "read", ...}`.
+"""Reads and writes Jepsen's fields in JSON Lines.
 
-`key` and `error` have fields of their own; every other name (`version`, `expected_version`, ...) goes into `extra`.
-Objects over several lines, and one JSON array with all of them, are read as well. Where there is no `time`, a whole
-number called `timestamp`, `ts`, `time_ns`, `time_us` or `time_ms` is taken for it, and a note says so.
+    {"index": 0, "time": 81065, "type": "invoke", "process": 3, "f": "read"}
 
-Here and in EDN, a line that lacks one of Jepsen's fields may have it in a common spelling: `client` or `thread` for
-`process`, `op` or `method` for `f`, `val`, `arg` or `result` for `value`, `err` for `error`. Case does not count.
+An object may span several lines, and the objects may be in one JSON array. Unknown fields go into `extra`. `renamed`
+and `fields` handle other spellings of the fields.
 """
 
 import json
@@ -20,13 +18,13 @@ from fencepost.histories.formats.source import Lines
 
 
 def read_json_lines(lines: Lines) -> Iterator[HistoryOp]:
-    """The operations. Raises HistoryError, in one line."""
+    """Yield the operations. Raises HistoryError."""
     for position, (number, data) in enumerate(read_values(lines, unmarked)):
         yield operation_of(lines, number, position, data)
 
 
 def write_json_lines(ops: Iterable[HistoryOp], file: IO[str]) -> None:
-    """Write one object a line. Keywords, which JSON has not, are written as `json_keywords` says."""
+    """Write one object per line. Keywords are encoded as described in `json_keywords`."""
     for op in ops:
         fields = fields_of(op)
         normalize_name = {str(name): marked(value) for name, value in fields.items()}

@@ -1,4 +1,4 @@
-"""JSON objects from a text: one a line, one after the other over several lines, or the elements of one array."""
+"""Reads JSON objects from a text: one per line, spread over several lines, or as the elements of one array."""
 
 import json
 import re
@@ -9,7 +9,7 @@ from typing import Any
 from fencepost.histories.formats.json_keywords import has_marks
 from fencepost.histories.formats.source import MAX_DEPTH, TOO_DEEP, Lines
 
-#: What is done to each value of a line that may have keywords (see `json_keywords`).
+#: Decodes the keywords in a value (see `json_keywords`).
 Unmark = Callable[[Any], Any]
 
 _TEXT = re.compile(r'"[^"\\]*+(?:\\.[^"\\]*+)*+"?')
@@ -17,12 +17,12 @@ _BLANKS = re.compile(r"\s*")
 
 
 def read_values(lines: Lines, unmark: Unmark | None = None) -> Iterator[tuple[int, Any]]:
-    """Each value with the line at which it begins. An object is held at a time, or an array as a whole.
+    """Yield each value with the line at which it begins. Raises HistoryError.
 
-    Raises HistoryError, in one line.
+    Only one object is in memory at a time, but an array is read as a whole.
     """
     for line in lines:
-        if line[0] == "{":  # nearly every line, and there are many
+        if line[0] == "{":  # fast path: one object on one line
             try:
                 value, end = _SCAN(line, 0)
             except (ValueError, StopIteration, RecursionError):
@@ -52,18 +52,18 @@ def _read(lines: Lines, text: str, value: Any, unmark: Unmark | None) -> Any:
         check_depth(lines, text, value)
     if type(value) is dict and (names := text.count('":')) > len(value):
         inner = sum([len(item) for item in value.values() if type(item) is dict])
-        if names > len(value) + inner:  # rarely: only then can a name have been lost
+        if names > len(value) + inner:  # rare, and necessary for a duplicate name
             _check_names(lines, text)
     return value if unmark is None or not has_marks(text) else unmark(value)
 
 
 def _check_names(lines: Lines, text: str) -> None:
-    """Refuse an object that has one name twice, of which Python keeps only the last."""
+    """Raise HistoryError if an object has the same name twice. Python would silently keep only the last value."""
 
     def check(pairs: list[tuple[str, Any]]) -> None:
         if len(dict(pairs)) < len(pairs):
             ((name, _),) = Counter(name for name, _ in pairs).most_common(1)
-            raise lines.refusal(f"an object with the name {name!r:.40} twice; keep one of them")
+            raise lines.error(f"an object with the name {name!r:.40} twice; keep one of them")
 
     json.loads(text, object_pairs_hook=check)
 
@@ -78,35 +78,35 @@ def check_depth(lines: Lines, text: str, value: Any) -> None:
                  if isinstance(item, list | dict)]
         if not level:
             return
-    raise lines.refusal(TOO_DEEP)
+    raise lines.error(TOO_DEEP)
 
 
 def _whole_objects(lines: Lines, line: str) -> str:
-    """The line, with those that follow until every object in it has its end."""
+    """Return the line together with the following lines, up to the end of its objects."""
     parts, depth = [line], _depth(line)
     while depth > 0:
         ahead = next(lines.look_ahead(1), "")
         if not ahead or (ahead[0] == "{" and parts[-1].rstrip()[-1:] not in ("[", ",", "")):
-            break  # the next object begins: this one was torn
+            break  # the next object begins, so this one is truncated
         parts.append(next(lines))
         depth += _depth(ahead)
     return "".join(parts)
 
 
 def _depth(line: str) -> int:
-    """How many more objects and arrays the line opens than it closes."""
+    """Return how many more objects and arrays the line opens than it closes."""
     bare = _TEXT.sub("", line)
     return bare.count("{") + bare.count("[") - bare.count("}") - bare.count("]")
 
 
 def _next(lines: Lines, text: str, place: int, number: int) -> tuple[Any, int]:
-    """The value that begins at this place of the text and in this line, and the place after it."""
+    """Return the value at index `place` of the text, and the index after it. `number` is its line number."""
     try:
         return _DECODER.raw_decode(text, place)
     except ValueError:
-        raise lines.torn_or(text[place:], "not JSON", number) from None
+        raise lines.line_error(text[place:], "not JSON", number) from None
     except RecursionError:
-        raise lines.refusal(TOO_DEEP, number) from None
+        raise lines.error(TOO_DEEP, number) from None
 
 
 def _array(lines: Lines, first: str, unmark: Unmark | None) -> Iterator[tuple[int, Any]]:
@@ -123,11 +123,11 @@ def _array(lines: Lines, first: str, unmark: Unmark | None) -> Iterator[tuple[in
             value, end = _DECODER.raw_decode(text, place)
         except ValueError:
             if place >= len(text):
-                raise lines.refusal("torn: the array has no end (its writer was killed or the disk was full)",
+                raise lines.error("truncated: the array has no end (its writer was killed or the disk was full)",
                                     number) from None
-            raise lines.refusal(f"not JSON, or torn: {text[place:place + 60].strip()!r}", number) from None
+            raise lines.error(f"not JSON, or truncated: {text[place:place + 60].strip()!r}", number) from None
         except RecursionError:
-            raise lines.refusal(TOO_DEEP, number) from None
+            raise lines.error(TOO_DEEP, number) from None
         yield number, _read(lines, text[place:end], value, unmark)
         place = _after_blanks(text, end)
         if text[place:place + 1] == ",":
@@ -135,9 +135,9 @@ def _array(lines: Lines, first: str, unmark: Unmark | None) -> Iterator[tuple[in
         elif text[place:place + 1] != "]":
             number += text.count("\n", counted, place)
             counted = place
-            raise lines.refusal("torn: the array goes on without a comma or an end", number)
+            raise lines.error("truncated: the array goes on without a comma or an end", number)
     if text[place + 1:].strip():
-        raise lines.refusal("something follows the end of the array", number)
+        raise lines.error("something follows the end of the array", number)
 
 
 def _after_blanks(text: str, place: int) -> int:
@@ -149,8 +149,8 @@ def _no_constant(text: str) -> None:
     raise ValueError(f"{text} is not JSON")
 
 
-#: Made once: to make one costs as much as to read a line with it.
+#: Created once, because creating a decoder takes as long as reading a line.
 _DECODER = json.JSONDecoder(parse_constant=_no_constant)
 _SCAN: Callable[[str, int], tuple[Any, int]] = vars(_DECODER)["scan_once"]
-#: Where no line ends.
+#: An index that is never the end of a line.
 _NOWHERE = 0

@@ -1,20 +1,12 @@
-"""The output of an operation in Porcupine's form gives its outcome and its result.
+"""Derives the outcome and the result of an operation from its output in Porcupine's format.
 
-| in the output | meaning |
-| --- | --- |
-| `Value` (`Val`, `Result`, `Ret`) | the result; an output that is no object is the result itself |
-| `Err` or `Error`: empty, null or "OK" | no error |
-| ... "not found", `ErrNoKey` | a read found nothing; anything else failed |
-| ... `ErrVersion`, `BadVersion`, "precondition failed" and the like | the operation failed |
-| ... any other error, such as a timeout or `ErrMaybe` | the operation is indeterminate |
-| `Unknown` or `Timeout`: true | the operation is indeterminate |
-| `Exists` or `Found`: false | a read found nothing |
-| `Ok` or `Success`: false | a compare-and-set or an acquire failed; for other functions see below |
+docs/reference/formats.md lists the fields and their meanings.
 
-Go writes `"Ok": false` also where nobody set it. So for other functions it counts only if the same function has
-`"Ok": true` somewhere: then a read found nothing, and a write failed. If it never has, the field is ignored where the
-history shows that it is unused: beside `Exists`, beside a compare-and-set, or if such values are read. Otherwise a read
-found nothing, and a write is refused until `--field Ok=applied` or `--field Ok=ignore` says what it means.
+Go writes `"Ok": false` even if the field was never set. For a compare-and-set or an acquire it means failure. For
+another function it counts only if that function has `"Ok": true` somewhere: then a read found nothing, and a write
+failed. If it is never true, the field is ignored if it is evidently unused: `Exists` is present, the history has a
+compare-and-set, or the written values are read. Otherwise a read found nothing, and a write is an error until the user
+passes `--field Ok=applied` or `--field Ok=ignore`.
 """
 
 from collections.abc import Iterator
@@ -30,7 +22,7 @@ from fencepost.histories.foreign.outcomes import (
     is_error,
     is_not_found,
     is_refusal,
-    is_trouble,
+    suggests_failure,
     type_of,
 )
 from fencepost.histories.formats.source import Lines
@@ -39,11 +31,11 @@ FIELDS = spellings(
     value="val v result res ret retval returnvalue", error="err errmsg errormessage", ok="success succeeded",
     applied="", swapped="acquired", found="exists", unknown="timeout timedout indeterminate", version="", offset="")
 #: Functions whose result is true or false.
-_QUESTIONS = ("contains", "check")
+_PREDICATES = ("contains", "check")
 
 
 class Output(NamedTuple):
-    """How an operation ended. ok: the field `Ok`, where its meaning depends on the rest of the history."""
+    """The outcome of an operation. `ok` is the field `Ok`, if its meaning depends on the rest of the history."""
 
     type: str
     result: Any
@@ -53,16 +45,16 @@ class Output(NamedTuple):
 
 
 def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
-    """The output with these fields, named as in `FIELDS`; they are taken out of `fields`."""
+    """Return the outcome that `fields`, named as in `FIELDS`, describe. Removes the fields that it uses."""
     f, take = normalize_name(f), fields.pop
-    if f in QUERIES and len(fields) == 1 and "value" in fields:  # half of many a history
+    if f in QUERIES and len(fields) == 1 and "value" in fields:  # fast path for plain reads
         return Output(OK, take("value"), None, fields)
     value, error, ok, found = take("value", None), take("error", None), take("ok", None), take("found", None)
     applied, unknown = take("applied", None), take("unknown", None)
-    swapped = take("swapped", None)  # says nothing about other functions
+    swapped = take("swapped", None)  # meaningful only for ATTEMPTS
     applied = swapped if applied is None and f in ATTEMPTS else applied
     is_command = f in COMMANDS or f in ATTEMPTS or f in ("append", "release", "unlock")
-    if is_command and error is None and isinstance(value, str) and value.startswith("Err") and is_trouble(value):
+    if is_command and error is None and isinstance(value, str) and value.startswith("Err") and suggests_failure(value):
         value, error = None, value
     error = error if is_error(error) else None
     if unknown and is_error(unknown):
@@ -74,7 +66,7 @@ def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
         if not is_refusal(error):
             lines.remark("operations with an error that does not prove a failure are read as indeterminate")
         return Output(FAIL if is_refusal(error) else INFO, None, error, fields)
-    if f in _QUESTIONS and value is None:
+    if f in _PREDICATES and value is None:
         return Output(OK, ok if found is None else found, None, fields)
     if type_of(applied) != OK:
         return Output(type_of(applied), None, None, fields)
@@ -91,11 +83,11 @@ def output_of(f: str, fields: dict[str, Any], lines: Lines) -> Output:
 
 
 def _is_no(flag: Any) -> bool:
-    return flag is not None and (not flag or is_trouble(flag))
+    return flag is not None and (not flag or suggests_failure(flag))
 
 
-def settled(ops: Iterator[tuple[HistoryOp, bool | None]], lines: Lines) -> Iterator[HistoryOp]:
-    """The operations, given with their `Output.ok`. From the first false one on, they are held until the end."""
+def resolve_ok_fields(ops: Iterator[tuple[HistoryOp, bool | None]], lines: Lines) -> Iterator[HistoryOp]:
+    """Resolve `Output.ok` and yield the operations. Everything from the first false `ok` on is buffered to the end."""
     sometimes_true: dict[str, None] = {}
     held: list[tuple[HistoryOp, bool | None]] = []
     for op, ok in ops:
@@ -114,7 +106,7 @@ def settled(ops: Iterator[tuple[HistoryOp, bool | None]], lines: Lines) -> Itera
 def _decided(
     held: list[tuple[HistoryOp, bool | None]], sometimes_true: dict[str, None], lines: Lines
 ) -> list[HistoryOp]:
-    """The held operations but the first, which is there for its argument."""
+    """Return the buffered operations with `Ok` resolved. The first is only there for its argument, and is dropped."""
     has_attempts = any(normalize_name(f) in ATTEMPTS for f in (*sometimes_true, *(op.f for op, _ in held)))
     unused = {op.f for op, ok in held if ok is False and op.f not in sometimes_true and (has_attempts or op.value)}
     read = {repr(op.value) for op, _ in held if op.type == OK and normalize_name(op.f) in QUERIES and op.value}
@@ -137,6 +129,6 @@ def _decided(
         elif op.f in sometimes_true:
             ops.append(op._replace(type=FAIL, value=None))
         else:
-            raise lines.refusal(f"every {op.f} has Ok false; if that means that it failed, add --field Ok=applied, "
+            raise lines.error(f"every {op.f} has Ok false; if that means that it failed, add --field Ok=applied, "
                                 "otherwise --field Ok=ignore", op.line)
     return ops

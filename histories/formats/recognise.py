@@ -1,4 +1,4 @@
-"""Which format a text is in, from its first lines."""
+"""Detects the format of a history from its first lines."""
 
 import re
 from itertools import islice
@@ -7,10 +7,10 @@ from fencepost.histories.formats.log_lines import is_logged, is_operation
 from fencepost.histories.formats.source import Lines
 
 EDN, JSON_LINES, INTERVALS, LOG, RUN = "edn", "jsonl", "intervals", "log", "fencepost"
-#: How many lines are looked at.
-_LOOKED_AT = 200
-#: How many characters of each.
-_START = 20_000
+#: The number of lines to examine.
+_SAMPLE_LINES = 200
+#: The number of characters to examine in each line.
+_SAMPLE_CHARACTERS = 20_000
 
 _JSON = re.compile(r'[\[\s]*\{\s*"')
 _HEADER = re.compile(r'\s*\{\s*"header"\s*:')
@@ -20,12 +20,12 @@ _INTERVAL = re.compile(
 
 
 def recognise(lines: Lines) -> str:
-    """The format's name. Raises HistoryError, in one line, for what is none of them."""
+    """Return the format's name. Raises HistoryError if the text is empty or in no known format."""
     while next(lines.look_ahead(1), "").isspace():
         next(lines)
-    ahead = [line[:_START] for line in lines.look_ahead(_LOOKED_AT) if not line.isspace()]
+    ahead = [line[:_SAMPLE_CHARACTERS] for line in lines.look_ahead(_SAMPLE_LINES) if not line.isspace()]
     if not ahead:
-        raise lines.refusal("empty: there is no operation in it", 1)
+        raise lines.error("empty: there is no operation in it", 1)
     if any(is_operation(line) or is_logged(line) for line in ahead):
         return LOG
     start = "".join(islice((line for line in ahead if not line.lstrip().startswith(";")), 50)).lstrip()
@@ -37,4 +37,4 @@ def recognise(lines: Lines) -> str:
         return JSON_LINES if is_jepsen else INTERVALS
     if not start or start[0] in "{[(#":
         return EDN
-    raise lines.refusal(f"unknown format: {ahead[0].strip()[:60]!r}; say with --format which one it is", 1)
+    raise lines.error(f"unknown format: {ahead[0].strip()[:60]!r}; specify it with --format", 1)

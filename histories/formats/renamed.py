@@ -1,4 +1,4 @@
-"""Operations with Jepsen's fields under other names: common spellings, and those that the user maps."""
+"""Renames fields and functions to Jepsen's names: common spellings, and the user's `--field` and `--function`."""
 
 from collections.abc import Iterator
 from functools import lru_cache
@@ -14,13 +14,13 @@ _COMMON = {
     "type": "", "index": "", "time": "", "process": "client clientid processid thread threadid worker",
     "f": "op operation func function fn method action cmd command", "key": "k", "error": "err", "version": "",
     "expected_version": ""}
-#: A spelling is read only if the line has no field with Jepsen's name.
+#: Another spelling is used only if the line has no field with Jepsen's name.
 _SPELLINGS = {INPUT: spellings(**_COMMON, value="val v arg argument input"),
               OUTPUT: spellings(**_COMMON, value="val v result ret retval returnvalue output")}
 
 
 def renamed(data: dict[Any, Any], reading: ReadContext) -> dict[Any, Any]:
-    """The fields of one line, under the names that they are read as."""
+    """Return the fields of one line under Jepsen's names."""
     names = reading.names
     if not names.fields and not _has_spelling(tuple(data)):
         return data
@@ -77,9 +77,9 @@ def _mapped(data: dict[Any, Any], side: str, reading: ReadContext) -> dict[Any, 
 
 
 def with_functions(ops: Iterator[HistoryOp], reading: ReadContext, rename: bool) -> Iterator[HistoryOp]:
-    """The operations without the functions, arguments and results that the user leaves out.
+    """Yield the operations without the functions, arguments and results that the user ignores.
 
-    rename: map the names of functions too; false where the format's reader has done that.
+    rename: also map the names of functions. Pass False if the format's reader has already done that.
     """
     names = reading.names
     for op in ops:
@@ -104,7 +104,7 @@ def _is_among(functions: list[str], theirs: str, ours: str) -> bool:
 
 
 def _steps_renamed(value: Any, reading: ReadContext) -> Any:
-    """A value with the names of its micro-operations mapped, if it is a list of them."""
+    """If the value is a list of micro-operations, return it with their names mapped."""
     if not isinstance(value, list) or not all(
             isinstance(step, list) and step and isinstance(step[0], str) for step in value):
         return value

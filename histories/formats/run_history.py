@@ -1,4 +1,4 @@
-"""Our own histories: of `history.jsonl`, only what clients did. Faults and observations are passed over."""
+"""Reads the client operations of Fencepost's own `history.jsonl`. Faults and observations are skipped."""
 
 from collections.abc import Iterator
 
@@ -10,14 +10,14 @@ from fencepost.histories.history import event_of, read_header, read_object
 
 
 def read_run_history(lines: Lines) -> Iterator[HistoryOp]:
-    """The operations of a run's history; `extra` holds the event's epochs. Raises HistoryError, in one line."""
+    """Yield the client operations of a run. `extra` holds each event's epochs. Raises HistoryError."""
     read_header(lines.name, ((lines.number, line) for line in lines))
     for line in lines:
         data = read_object(lines.name, lines.number, line)
         if "end" in data:
             return
         if data.get("type") in (OBSERVE, FAULT):
-            lines.pass_over(line)
+            lines.skip(line)
             continue
         check_depth(lines, line, data)
         event = event_of(lines.name, lines.number, data)

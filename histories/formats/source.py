@@ -1,7 +1,6 @@
-"""Where a history comes from: a file, a run directory, standard input, or an open stream; gzipped or not.
+"""Opens the source of a history: a file, a run directory, standard input or a stream. It may be gzipped.
 
-`Lines` gives its text line by line with their numbers, keeps one line in memory, and lets a recogniser look at the
-first lines before they are read for good.
+`Lines` yields the text line by line, and keeps only one line in memory. It can also look ahead to detect the format.
 """
 
 import gzip
@@ -21,32 +20,33 @@ from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.store import HISTORY, history_file
 from fencepost.histories.text import encoding_of
 
-#: What a caller may give: a path, "-" for standard input, or a binary stream.
+#: A path, "-" for standard input, or a binary stream.
 Source = Path | str | IO[bytes]
 
 _GZIP_MAGIC = b"\x1f\x8b"
-#: How Jepsen's binary test.jepsen begins.
+#: The first bytes of Jepsen's binary test.jepsen.
 _JEPSEN_MAGIC = b"JEPSEN"
 _BUFFER_BYTES = 65_536
-#: So many bytes at a stream's start tell how it is written.
+#: The compression and the encoding are detected from this many bytes.
 _START_BYTES = 1_024
-#: The longest line. Go's json.Marshal and Clojure's pr write a whole history as one.
+#: The longest line. Go's json.Marshal and Clojure's pr write a whole history on one line.
 MAX_LINE_BYTES = 512 * 1024**2
-#: Lists and maps may be nested so deep; a history's values are nested a handful of levels.
+#: The maximum nesting of lists and maps. Real histories have only a few levels.
 MAX_DEPTH = 200
 TOO_DEEP = f"nested too deep: there can be {MAX_DEPTH} levels at most"
-#: A long line is read in pieces of this size, so that the limits hold meanwhile.
+#: A long line is read in pieces of this size, with a check of the limits after each.
 _PIECE_BYTES = 1024**2
-#: The limits are looked at after so many bytes; a line counts as at least `_LINE_BYTES`.
+#: The limits are checked every `_PACE_BYTES`. Each line counts as its length plus `_LINE_BYTES`.
 _PACE_BYTES, _LINE_BYTES = 65_536, 64
-#: How long a silent pipe is waited for between two looks at the limits.
-_PATIENCE_S = 0.05
+#: The time between two checks of the limits while a pipe is idle.
+_POLL_INTERVAL_S = 0.05
 
 
 class Lines:
-    """The numbered lines of a text, read once. `number` is that of the line read last, from 1.
+    """An iterator over the lines of a text.
 
-    remarks: what a reader should know of how the text was taken, in words, each once.
+    number: the number of the current line, from 1.
+    remarks: notes for the user about how the text was interpreted, without duplicates.
     """
 
     def __init__(self, file: IO[bytes], name: str, owned: IO[bytes] | None = None,
@@ -59,7 +59,7 @@ class Lines:
         self._owned = owned
         self._ahead: deque[str] = deque()
         self.remarks: dict[str, None] = {}
-        self._passed_over, self._first_passed_over = 0, ""
+        self._skipped, self._first_skipped = 0, ""
 
     def __iter__(self) -> Iterator[str]:
         return self
@@ -77,7 +77,7 @@ class Lines:
             self._owned.close()
 
     def look_ahead(self, most: int) -> Iterator[str]:
-        """Up to `most` of the lines that come next, without reading them for good."""
+        """Yield up to `most` of the next lines, without consuming them."""
         for place in range(most):
             if place == len(self._ahead):
                 line = self._read(self.number + place + 1)
@@ -87,36 +87,37 @@ class Lines:
             yield self._ahead[place]
 
     def remark(self, words: str) -> None:
-        """Keep a remark, once."""
+        """Add a note for the user."""
         self.remarks[words] = None
 
-    def pass_over(self, line: str) -> None:
-        """Count the line read last as one that holds no operation."""
-        if not self._passed_over:
-            self._first_passed_over = f"line {self.number}: {line.strip()[:60]!r}"
-        self._passed_over += 1
+    def skip(self, line: str) -> None:
+        """Count the current line as skipped, because it holds no operation."""
+        if not self._skipped:
+            self._first_skipped = f"line {self.number}: {line.strip()[:60]!r}"
+        self._skipped += 1
         self.reading.left_out["lines without an operation"] += 1
 
     def pace(self) -> None:
-        """Look at the limits of time and memory; raises what `ReadContext.pace` raises."""
+        """Check the limits on time and memory. Raises whatever `ReadContext.pace` raises."""
         self._unpaced_bytes = 0
         self.reading.spend()
 
     def notes(self) -> list[str]:
-        """The remarks, and how many lines were passed over."""
-        lines = "1 line holds" if self._passed_over == 1 else f"{self._passed_over:,} lines hold"
-        passed_over = [f"{lines} no operation and {'is' if self._passed_over == 1 else 'are'} passed over, first "
-                       f"{self._first_passed_over}"] if self._passed_over else []
-        return [*self.remarks, *passed_over]
+        """Return the remarks, and a note about the skipped lines."""
+        lines = "1 line holds" if self._skipped == 1 else f"{self._skipped:,} lines hold"
+        skipped = [f"{lines} no operation and {'is' if self._skipped == 1 else 'are'} skipped, first "
+                       f"{self._first_skipped}"] if self._skipped else []
+        return [*self.remarks, *skipped]
 
-    def refusal(self, what: str, number: int | None = None) -> HistoryError:
-        """The error that names this text and a line of it, by default the one read last."""
+    def error(self, what: str, number: int | None = None) -> HistoryError:
+        """Return an error that names this source and a line, by default the current one."""
         return HistoryError(f"{self.name} line {self.number if number is None else number}: {what}")
 
-    def torn_or(self, line: str, what: str, number: int | None = None) -> HistoryError:
-        """As `refusal`; a line that does not end was torn."""
-        how = what if line.endswith("\n") else "torn (its writer was killed or the disk was full)"
-        return self.refusal(f"{how}: {line.strip()[:60]!r}", number)
+    def line_error(self, line: str, what: str, number: int | None = None) -> HistoryError:
+        """Return an error that quotes the line. If the line has no newline, report it as truncated instead of `what`.
+        """
+        how = what if line.endswith("\n") else "truncated (its writer was killed or the disk was full)"
+        return self.error(f"{how}: {line.strip()[:60]!r}", number)
 
     def _read(self, number: int) -> str:
         try:
@@ -128,12 +129,12 @@ class Lines:
                 self.pace()
                 if len(line) >= _PIECE_BYTES:
                     return self._long_line(line, number).decode("utf-8-sig")
-            return line.decode("utf-8-sig") if number == 1 else line.decode()  # some editors sign a file
+            return line.decode("utf-8-sig") if number == 1 else line.decode()  # some editors add a byte-order mark
         except UnicodeDecodeError as error:
-            raise self.refusal(f"not UTF-8 text ({error.reason} at byte {error.start} of the line); save it as UTF-8",
+            raise self.error(f"not UTF-8 text ({error.reason} at byte {error.start} of the line); save it as UTF-8",
                                number) from None
         except (EOFError, gzip.BadGzipFile, zlib.error):
-            raise self.refusal("the gzipped data is torn here (its writer was killed or the disk was full)",
+            raise self.error("the gzipped data is truncated here (its writer was killed or the disk was full)",
                                number) from None
         except OSError as error:
             raise HistoryError(f"{self.name}: cannot be read: {error.strerror or error}") from None
@@ -142,42 +143,41 @@ class Lines:
         if not isinstance(self._file, _Recoded):
             file = _unzipped(self._file)
             if _start(file).startswith(_JEPSEN_MAGIC):
-                raise self.refusal("Jepsen's binary format; give the history.edn beside it, or the folder", 1)
+                raise self.error("Jepsen's binary format; give the history.edn beside it, or the folder", 1)
             self._file = _recoded(file)
 
     def _long_line(self, piece: bytes, number: int) -> bytearray:
-        """The line that begins with this piece."""
+        """Read the rest of the line that begins with this piece."""
         line = bytearray(piece)
         while piece and not piece.endswith(b"\n"):
             piece = self._file.readline(_PIECE_BYTES)
             line += piece
             self.pace()
             if len(line) > MAX_LINE_BYTES:
-                raise self.refusal(f"this line is longer than the limit of {MAX_LINE_BYTES // 1024**2} MiB; write one "
+                raise self.error(f"this line is longer than the limit of {MAX_LINE_BYTES // 1024**2} MiB; write one "
                                    "operation a line", number)
         return line
 
 
 class _Pipe(io.RawIOBase):
-    """A pipe or a terminal that is waited for only as long as the limits allow."""
+    """A pipe or a terminal. It checks the limits while it waits for input."""
 
     def __init__(self, descriptor: int, pace: Callable[[], None]) -> None:
         self._descriptor, self._pace = descriptor, pace
 
     def readable(self) -> bool:
-        """It is."""
         return True
 
     def readinto(self, buffer: Any) -> int:
-        """Wait for the next bytes; 0 at the end."""
+        """Wait for the next bytes. Return their number, or 0 at the end."""
         self._pace()
-        while not select.select([self._descriptor], [], [], _PATIENCE_S)[0]:
+        while not select.select([self._descriptor], [], [], _POLL_INTERVAL_S)[0]:
             self._pace()
         return os.readv(self._descriptor, [buffer])
 
 
 def _paced(file: IO[bytes], reading: ReadContext | None) -> IO[bytes]:
-    """The stream, as a `_Pipe` if reading it can block and there are limits."""
+    """Wrap the stream in a `_Pipe` if reading it can block and there are limits."""
     if reading is None or reading.pace is None or os.name != "posix":
         return file
     try:
@@ -189,13 +189,12 @@ def _paced(file: IO[bytes], reading: ReadContext | None) -> IO[bytes]:
 
 
 def _without_waiting(path: str, flags: int) -> int:
-    """Open a named pipe though it has no writer yet."""
+    """Open a named pipe without waiting for a writer."""
     return os.open(path, flags | os.O_NONBLOCK)
 
 
 def parts_of(source: Source) -> list[Source]:
-    """The files that make up one history: of a report of etcd's robustness tests one a client, else the source itself.
-    """
+    """Return the files of one history: one per client for a report of etcd's robustness tests, else just the source."""
     if isinstance(source, (str, Path)) and str(source) != "-":
         clients = sorted(Path(source).glob("client-*/operations.json"), key=lambda path: (len(str(path)), path))
         return [*clients] or [source]
@@ -203,15 +202,15 @@ def parts_of(source: Source) -> list[Source]:
 
 
 def account_for_watches(source: Source, reading: ReadContext) -> None:
-    """Count the files that lie beside the operations of a report of etcd's and are not read."""
+    """Count the watch files in a report of etcd's robustness tests. They are not checked."""
     is_path = isinstance(source, (str, Path)) and str(source) != "-"
     if clients := len([*Path(str(source)).glob("client-*/watch.json")]) if is_path else 0:
-        reading.note(f"the watches of {clients} client{'' if clients == 1 else 's'} are passed over")
+        reading.note(f"the watches of {clients} client{'' if clients == 1 else 's'} are not checked")
         reading.left_out["files of watches"] += clients
 
 
 def open_lines(source: Source, name: str | None = None, reading: ReadContext | None = None) -> Lines:
-    """The lines of a source; gzip is known by its first bytes. Raises InputError, in one line."""
+    """Open a source. Gzip is detected from the first bytes. Raises InputError."""
     if isinstance(source, (str, Path)):
         if str(source) == "-":
             if sys.stdin is None:
@@ -230,39 +229,39 @@ def open_lines(source: Source, name: str | None = None, reading: ReadContext | N
     return Lines(source, name or getattr(source, "name", None) or "history", None, reading)
 
 
-#: What Jepsen leaves of a test, the best first; a test that crashed may have its log alone.
-_JEPSENS = [name + end for name in ("history.edn", "history.txt", "jepsen.log") for end in ("", ".gz")]
+#: The files in which Jepsen stores a history, best first. A test that crashed may have only its log.
+_JEPSEN_FILES = [name + end for name in ("history.edn", "history.txt", "jepsen.log") for end in ("", ".gz")]
 
 
 def _file(path: Path) -> Path:
-    """The history that a path means: itself, or that of a run directory of ours or of Jepsen's.
+    """Return the history file for a path: the path itself, or the file in a run directory of Fencepost or Jepsen.
 
-    In a store of Jepsen's or Maelstrom's, or the folder of one test there, that is the latest run.
+    For a store of Jepsen or Maelstrom, or the folder of one test in it, use the latest run.
     """
     if path.is_dir() and not (path / HISTORY).is_file():
         runs = sorted((*path.glob("*/"), *path.glob("*/*/")), key=_run_name, reverse=True)
         for folder in (path, path / "latest", path / "current", *runs):
-            for name in _JEPSENS:
+            for name in _JEPSEN_FILES:
                 if (folder / name).is_file():
                     return folder / name
     return history_file(path)
 
 
 def _run_name(folder: Path) -> str:
-    """Runs are named by the time at which they began."""
+    """Jepsen names a run after its start time."""
     return folder.name
 
 
 def _unzipped(file: IO[bytes]) -> IO[bytes]:
-    """The stream, or what is zipped in it. A stream that cannot be looked into is taken as it is."""
+    """Return the stream, decompressed if it is gzipped. A stream that cannot be peeked at is returned unchanged."""
     if not _start(file).startswith(_GZIP_MAGIC):
         return file
-    # Its own buffer is Python's, and lines are short.
+    # GzipFile's own readline is written in Python, which is slow for many short lines.
     return io.BufferedReader(gzip.GzipFile(fileobj=file), _BUFFER_BYTES)
 
 
 def _start(file: IO[bytes]) -> bytes:
-    """The first bytes, not read for good."""
+    """Return the first bytes without consuming them."""
     peek = getattr(file, "peek", None)
     if peek is not None:
         return bytes(peek(_START_BYTES))
@@ -273,18 +272,17 @@ def _start(file: IO[bytes]) -> bytes:
 
 
 class _Recoded:
-    """The lines of a text in UTF-16, or with the old Mac's line ends, as those of one in UTF-8."""
+    """Converts a text in UTF-16, or with CR line ends, to lines in UTF-8."""
 
     def __init__(self, file: IO[bytes], encoding: str) -> None:
         self._text = io.TextIOWrapper(file, encoding)
 
     def readline(self, most: int) -> bytes:
-        """As that of a binary file."""
         return self._text.readline(most).encode()
 
 
 def _recoded(file: IO[bytes]) -> IO[bytes] | _Recoded:
-    """The stream, its lines in UTF-8."""
+    """Return a stream that yields the lines in UTF-8."""
     start = _start(file)
     encoding = encoding_of(start)
     return _Recoded(file, encoding) if encoding == "utf-16" or (b"\r" in start[:-1] and b"\n" not in start) else file

@@ -1,8 +1,8 @@
-"""A history of completions alone, such as the example in Elle's README, gets its invocations.
+"""Adds invocations to a history that has only completions, such as the example in Elle's README.
 
-Nothing says when an operation began. It is therefore taken to begin as early as it can: when the previous operation of
-its process completed. A violation that is found is certain. But real-time order is not checked, so the verdict of a
-model that depends on it is unknown instead of valid, unless there is only one process.
+Such a history does not say when an operation began. So each operation is assumed to begin as early as possible: when
+the previous operation of its process completed. Any violation that is found is then real. But real-time order cannot be
+checked. A model that depends on it gives `unknown` instead of `valid`, unless there is only one process.
 """
 
 from collections.abc import Iterable, Iterator
@@ -16,14 +16,14 @@ from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.foreign.outcomes import QUERIES
 
 NO_REAL_TIME = "the history has no invocations, so real-time order was not checked"
-#: Functions whose completion shows the argument, and those that have none.
+#: Functions whose completion repeats the argument. `_BARE` has the functions without an argument.
 _REPEATING = frozenset({"txn", "write", "put", "cas", "add", "enqueue", "push", "transfer", "broadcast", "insert",
                         "send", "poll", "assign", "subscribe"})
 _BARE = QUERIES | {"generate", "drain"}
 
 
 def with_invocations(ops: Iterable[HistoryOp], reading: ReadContext) -> Iterator[HistoryOp]:
-    """The operations; if none is an invocation, with one for each completion whose argument can be known."""
+    """Return the operations. If all are completions that reveal their arguments, add an invocation for each."""
     rest = iter(ops)
     seen: list[HistoryOp] = []
     for op in rest:
@@ -33,7 +33,7 @@ def with_invocations(ops: Iterable[HistoryOp], reading: ReadContext) -> Iterator
     clients = [op for op in seen if op.process != NEMESIS]
     if not clients:
         return iter(seen)
-    reading.note("the history has only completions: each operation is taken to begin when the previous one of its "
+    reading.note("the history has only completions: each operation is assumed to begin when the previous one of its "
                  "process completed")
     if all(op.time is not None for op in clients):
         clients.sort(key=lambda op: op.time or 0)

@@ -1,4 +1,4 @@
-"""Keys that hide in values: Jepsen's independent workloads and Maelstrom's write `[key value]` as the value."""
+"""Extracts keys from values. Jepsen's independent workloads and Maelstrom write each value as `[key value]`."""
 
 from collections.abc import Iterable, Sequence
 from typing import Any
@@ -6,22 +6,23 @@ from typing import Any
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.pairing import OK, Call
 
-#: What reads of one object are called, which take no argument.
+#: The functions that read one object and take no argument.
 _READS = ("read", "sync-read", "dequeue", "pop")
 
 
 def split_keys(calls: Iterable[Call]) -> list[Call]:
-    """The calls with the key taken out of `[key value]`, where they have no key of their own.
+    """Return the calls with the key moved out of `[key value]`. Calls that have a key are unchanged.
 
-    Raises HistoryError, in one line, for a value that is no such pair, or a completion with another key.
+    Raises HistoryError if a value is not such a pair, or if a completion has a different key.
     """
     return [call if call.key is not None else _split(call) for call in calls]
 
 
-def hides_keys(calls: Sequence[Call]) -> bool:
-    """Whether every value is [key value]: nobody asks a read of one object with [something, nil].
+def has_keys_in_values(calls: Sequence[Call]) -> bool:
+    """Return whether every value is evidently [key value].
 
-    Without reads, a compare-and-set of the form [key [expected new]] shows it.
+    That is so if all reads are invoked with [something nil]. In a history without reads, it is so if all
+    compare-and-sets have the form [key [expected new]].
     """
     if not all(call.key is None and _is_pair(call.argument) for call in calls):
         return False

@@ -1,10 +1,10 @@
-"""From paired calls to what a model may read. Every model's history goes through here, from Python as from `check`."""
+"""Prepares paired calls for a model. Every history passes through here, from Python and from `fencepost check`."""
 
 from collections.abc import Collection, Sequence
 
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.interpretation.completions import REPEATING, check_completions
-from fencepost.histories.interpretation.keys import hides_keys, split_keys
+from fencepost.histories.interpretation.keys import has_keys_in_values, split_keys
 from fencepost.histories.interpretation.unread_fields import account_for_fields
 from fencepost.histories.pairing import Call
 
@@ -13,13 +13,13 @@ def interpret_calls(
     calls: Sequence[Call], reading: ReadContext, per_key: bool | None = None, fields: Collection[str] = (),
     repeating: Collection[str] = REPEATING,
 ) -> list[Call]:
-    """The calls with their keys, each field accounted for and each completion compared with its invocation.
+    """Extract the keys, account for every field, and compare each completion with its invocation.
 
-    per_key: whether values are [key value] where there is no key field; None: if they look like it.
-    fields: the further fields that the model reads. repeating: see `check_completions`.
-    Raises HistoryError; its message begins with the line.
+    per_key: whether values are [key value] if there is no key field. None detects it.
+    fields: the extra fields that the model reads. repeating: see `check_completions`.
+    Raises HistoryError, with a message that begins with the line number.
     """
-    if per_key is None and hides_keys(calls):
+    if per_key is None and has_keys_in_values(calls):
         reading.note("values are taken as [key, value] and checked key by key, as with --per-key")
         per_key = True
     if per_key:

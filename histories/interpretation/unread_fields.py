@@ -1,15 +1,16 @@
-"""A field that neither the format nor the model reads is either counted as left out, or the history is refused.
+"""Handles fields that neither the format nor the model reads. Such a field is counted, or the history is rejected.
 
-It is refused, with the `--field` option to use, if it could hold an argument, a result, a key or an outcome:
+The history is rejected, with a suggested `--field` option, if the field could hold an argument, a result, a key or an
+outcome. That is the case if:
 
-- its name says so (`res`, `new_val`, `status`, `register`);
-- it is part of an operation in Porcupine's form and is not always empty;
-- it stands only on operations that have no value;
-- it stands on operations without a key, and has several values or other operations have a key;
+- its name suggests it (`res`, `new_val`, `status`, `register`);
+- it belongs to an operation in Porcupine's format, and is not always empty;
+- it appears only on operations that have no value;
+- it appears on operations without a key, and it has several values or other operations have a key;
 - only a completion has it, and it is true, false or a word such as "timeout";
 - it is the error of an `ok` completion, and is not "not found".
 
-Names that speak of time, place or debugging (`node`, `latency_ms`, `trace_id`, `debug`) are always left out.
+Fields about time, location or debugging (`node`, `latency_ms`, `trace_id`, `debug`) are always only counted.
 """
 
 import re
@@ -22,11 +23,11 @@ from fencepost.histories.errors import HistoryError
 from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.names import MODEL_FIELDS, normalize_name
 from fencepost.histories.foreign.operations import ANSWER, StructField
-from fencepost.histories.foreign.outcomes import COMMANDS, is_error, is_not_found, is_success, is_trouble
+from fencepost.histories.foreign.outcomes import COMMANDS, is_error, is_not_found, is_success, suggests_failure
 from fencepost.histories.pairing import OK, Call
 
 _WORDS = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
-#: Words in the names of fields that describe the circumstances of an operation.
+#: Words that mark a field as metadata about the operation.
 _HARMLESS = frozenset({
     "addr", "address", "at", "attempt", "attempts", "broker", "caller", "client", "clock", "comment", "conn",
     "connection", "coordinator", "date", "dc", "debug", "description", "duration", "elapsed", "endpoint", "epoch",
@@ -36,8 +37,8 @@ _HARMLESS = frozenset({
     "revision", "round", "rtt", "run", "secs", "seed", "seq", "sequence", "server", "site", "span", "stack",
     "stacktrace", "t", "tag", "tags", "term", "test", "thread", "tid", "time", "timestamp", "took", "trace", "ts",
     "txid", "url", "us", "uuid", "via", "worker", "zone", "zxid"})
-#: Words in the names of fields that matter -> what such a field is probably read as.
-_TELLING = {word: target for target, words in {
+#: Words that mark a field as significant -> the field's probable meaning.
+_SIGNIFICANT = {word: target for target, words in {
     "key": "key k register reg object obj path topic partition queue table bucket shard account",
     "expected": "expected expect old",
     "found": "found exists",
@@ -45,9 +46,9 @@ _TELLING = {word: target for target, words in {
     "error": "err error errno",
     "value": "value val v arg args argument arguments result res ret retval returned output out payload",
 }.items() for word in words.split()}
-#: Functions that take and return nothing, so that a missing value means nothing.
+#: Functions without argument and result. A missing value is normal for them.
 _WITHOUT_VALUE = frozenset({"acquire", "release", "lock", "unlock", "close", "crash"})
-#: A field with another value in each of so many operations numbers them, and is no key.
+#: If a field has a different value in each of more than this many operations, it is an id and not a key.
 _MANY = 20
 _MOST_NAMED = 4
 _HTTP_SUCCESS = (200, 201, 204)
@@ -60,7 +61,7 @@ class _Use(NamedTuple):
 
 
 def account_for_fields(calls: Sequence[Call], used: Collection[str], reading: ReadContext) -> None:
-    """Count the fields that are not among `used`. Raises HistoryError if one of them could change the verdict."""
+    """Count the fields that are not in `used`. Raises HistoryError if one of them could change the verdict."""
     for call in calls:
         if call.error is not None and call.type == OK and is_error(call.error) and not is_not_found(call.error):
             raise HistoryError(
@@ -78,10 +79,10 @@ def account_for_fields(calls: Sequence[Call], used: Collection[str], reading: Re
     suspects = {}
     for name, own in uses.items():
         reading.spend()
-        if found := _suspicion(name, own, has_keys):
+        if found := _probable_meaning(name, own, has_keys):
             suspects[name] = found
     if suspects:
-        raise _refusal(suspects)
+        raise _unread_field_error(suspects)
     for name, count in counts.items():
         if name not in used:
             reading.leave_out_field(name, count)
@@ -95,32 +96,32 @@ def _is_harmless(name: Any) -> bool:
     words = _words(name)
     if name in MODEL_FIELDS or words in (["op", "id"], ["txn", "id"], ["msg", "id"]):
         return True
-    return not _HARMLESS.isdisjoint(words) and (words[0] == "debug" or words[-1] not in _TELLING)
+    return not _HARMLESS.isdisjoint(words) and (words[0] == "debug" or words[-1] not in _SIGNIFICANT)
 
 
 def _has_key(call: Call) -> bool:
-    """Whether it names its keys: in a field, as the argument of a get, or in micro-operations."""
+    """Return whether the call names its keys: in a field, as the argument of a get, or in micro-operations."""
     argument = call.argument
     return call.key is not None or (call.f == "get" and argument is not None) or (
         isinstance(argument, list) and bool(argument) and isinstance(argument[0], list))
 
 
-def _suspicion(name: Any, uses: list[_Use], has_keys: bool) -> tuple[str, Call] | None:
-    """What the field may be read as, and an operation that shows it; None if it cannot matter."""
-    named = next((_TELLING[word] for word in reversed(_words(name)) if word in _TELLING), None)
-    asked = [use for use in uses if not use.in_completion and isinstance(use.value, int | str)]
-    distinct = len({use.value for use in asked})
+def _probable_meaning(name: Any, uses: list[_Use], has_keys: bool) -> tuple[str, Call] | None:
+    """Return the field's probable meaning and an example call, or None if the field cannot matter."""
+    named = next((_SIGNIFICANT[word] for word in reversed(_words(name)) if word in _SIGNIFICANT), None)
+    in_invocations = [use for use in uses if not use.in_completion and isinstance(use.value, int | str)]
+    distinct = len({use.value for use in in_invocations})
     is_beside_keys = any(_has_key(use.call) for use in uses)
-    if has_keys and asked and not is_beside_keys:
-        return "key", asked[0].call
+    if has_keys and in_invocations and not is_beside_keys:
+        return "key", in_invocations[0].call
     if (named == "key" and len({repr(use.value) for use in uses}) == 1) or (
-            _words(name) == ["id"] and distinct == len(asked) > 0):
+            _words(name) == ["id"] and distinct == len(in_invocations) > 0):
         return None
     if named == "applied":
         uses = [use for use in uses if use.value not in _HTTP_SUCCESS]
-    live = [use for use in uses if _says_something(name, use)]
+    live = [use for use in uses if _is_informative(name, use)]
     answers = [use for use in live if use.in_completion and use.call.extra_invoke.get(name) != use.value]
-    outcome = next((use for use in answers if isinstance(use.value, bool) or is_trouble(use.value)), None)
+    outcome = next((use for use in answers if isinstance(use.value, bool) or suggests_failure(use.value)), None)
     if outcome is not None:
         if outcome.value is True:
             return "unknown", outcome.call
@@ -132,25 +133,25 @@ def _suspicion(name: Any, uses: list[_Use], has_keys: bool) -> tuple[str, Call] 
         own = [use.call for use in (live if takes_value else answers) if use.call.f == f]
         if own and all(call.result in (None, "") and (call.argument is None or not takes_value) for call in own):
             return "value", own[0]
-    is_flag = all(isinstance(use.value, bool) for use in asked)
-    if not is_beside_keys and distinct > 1 and not is_flag and not distinct == len(asked) > _MANY:
-        return "key", asked[0].call
+    is_flag = all(isinstance(use.value, bool) for use in in_invocations)
+    if not is_beside_keys and distinct > 1 and not is_flag and not distinct == len(in_invocations) > _MANY:
+        return "key", in_invocations[0].call
     if live and isinstance(name, StructField):
         return "value", live[0].call
     return None
 
 
-def _says_something(name: Any, use: _Use) -> bool:
-    """Whether the value is more than empty, a word of success, or a copy of what is read anyway."""
+def _is_informative(name: Any, use: _Use) -> bool:
+    """Return whether the value carries information: it is not empty, an acknowledgment, or a copy of the value."""
     value, call = use.value, use.call
     if isinstance(value, bool):
-        return value is is_trouble(str(name))
+        return value is suggests_failure(str(name))
     if value in (None, "", [], {}) or (value == 0 and isinstance(name, StructField)) or is_success(value):
         return False
     return bool(value != (call.result if use.in_completion and call.result is not None else call.argument))
 
 
-def _refusal(suspects: dict[Any, tuple[str, Call]]) -> HistoryError:
+def _unread_field_error(suspects: dict[Any, tuple[str, Call]]) -> HistoryError:
     if ANSWER in suspects:
         call = suspects[ANSWER][1]
         return HistoryError(f"line {call.line}: {call.f} returned {call.extra_ok.get(ANSWER)!r:.40}, which is not "

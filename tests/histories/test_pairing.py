@@ -34,7 +34,7 @@ def test_a_line_without_a_time_follows_the_lines_before_it() -> None:
     calls = pair([op(1, "invoke", 0, time=70), op(2, "invoke", 1, time=80), op(3, "ok", 0), op(4, "invoke", 2, time=90),
                   op(5, "ok", 1, time=95)], notes=notes)
     assert times(calls) == [(70, 80), (80, 95), (90, None)]
-    assert notes == ["line 3 has no time: taken to follow the lines before"]
+    assert notes == ["line 3 has no time: assumed to follow the previous lines"]
 
 
 def test_lines_without_a_process_are_paired_by_what_they_do() -> None:
@@ -43,7 +43,7 @@ def test_lines_without_a_process_are_paired_by_what_they_do() -> None:
              op(4, "ok", None, "write", 4), op(5, "ok", None, "read", 4), op(6, "ok", None, "write", 3)]
     assert [(call.process, call.f, call.ret) for call in pair(lines, notes=notes)] == [
         ("operation 0", "read", 4), ("operation 1", "write", 5), ("operation 2", "write", 3)]
-    assert notes[0] == "lines name no process: each operation is taken for one of a process of its own"
+    assert notes[0] == "lines name no process: each operation is treated as a separate process"
     with pytest.raises(HistoryError, match="line 3: ok of read, of which 2 are open: give each line a process"):
         pair([op(1, "invoke", None), op(2, "invoke", None), op(3, "ok", None, value=3)])
     assert [call.process for call in pair([*lines[:1], lines[4]])] == [None]
@@ -58,7 +58,7 @@ def test_lines_of_one_time_follow_each_other() -> None:
     assert second.ret is not None
     assert first.ret < second.call == other.call <= second.ret
     assert [second.clock.time(moment) for moment in (first.call, first.ret, second.call, second.ret)] == [3, 5, 5, 5]
-    assert notes == ["lines of the same time are taken in their order"]
+    assert notes == ["lines with the same time are read in file order"]
 
 
 def test_lines_in_no_order_overlap_where_their_times_are_the_same() -> None:

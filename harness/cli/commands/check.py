@@ -1,4 +1,4 @@
-"""`fencepost check`: a stored run judged again, or anybody's history judged by a named contract."""
+"""`fencepost check`: checks a stored run again, or checks any history against a model."""
 
 import json
 from pathlib import Path
@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from fencepost.harness.cli import completion
-from fencepost.harness.cli.history_options import name_options, refusing_without_memory
+from fencepost.harness.cli.history_options import memory_error_as_input_error, name_options
 from fencepost.harness.cli.options import path_type
 from fencepost.harness.cli.run_argument import chosen_run, store_to_look_in
 from fencepost.harness.cli.values import SIZE, TIME, Choice, FileOrName, Name
@@ -20,37 +20,37 @@ from fencepost.histories.foreign.names import NameMapping, mapping_of
 @click.argument("history", metavar="[RUN_DIR|HISTORY|-]", type=FileOrName(completion.run_directories), required=False)
 @store_to_look_in
 @click.option("--model", type=Name("name", completion.contracts, "register"),
-              help="Judge the history by this contract (see --models).")
-@click.option("--models", is_flag=True, help="List the contracts.")
+              help="Check the history against this model (see --models).")
+@click.option("--models", is_flag=True, help="List the models.")
 @click.option("--format", "format_", type=Name("name", completion.formats, "edn"),
-              help="The history's format.  [default: recognised]")
+              help="The history's format.  [default: detected]")
 @click.option("--per-key/--whole", "per_key", default=None,
-              help="Values are [key value], each key an object; or the object as one whole.")
-@click.option("--initial", metavar="JSON", help="The object's first content, such as 0 or '{\"x\": 0}'.")
+              help="Read values as [key value] and check each key separately, or check all keys as one object.")
+@click.option("--initial", metavar="JSON", help="The object's initial value, such as 0 or '{\"x\": 0}'.")
 @click.option("--only", metavar="F,F", help="Keep only these functions.")
 @name_options
-@click.option("--timeout", type=TIME, help="After that the verdict is unknown.  [default: 60s]")
-@click.option("--memory", type=SIZE, help="For the history and the search; beyond that, unknown.  [default: 2GiB]")
+@click.option("--timeout", type=TIME, help="Time limit; beyond it the verdict is unknown.  [default: 60s]")
+@click.option("--memory", type=SIZE, help="Memory limit; beyond it the verdict is unknown.  [default: 2GiB]")
 @click.option("--option", "options_", type=Name("name=value", completion.contract_options, "x=yes"), multiple=True,
-              help="An option of the anomalies looked for, such as consistency_models=serializable.")
-@click.option("--engine", type=Choice(["auto", "pure", "compiled"]), help="Which search.  [default: auto]")
-@click.option("--explain", is_flag=True, help="Tell the whole counterexample.")
-@click.option("--report", type=path_type(), help="Write a page that shows the history and what is wrong with it.")
-@click.option("--no-excuses", is_flag=True, help="Of a run: losses that Kafka as configured can have are violations.")
+              help="An option of an anomaly model, such as consistency_models=serializable.")
+@click.option("--engine", type=Choice(["auto", "pure", "compiled"]), help="The search engine.  [default: auto]")
+@click.option("--explain", is_flag=True, help="Print the full counterexample.")
+@click.option("--report", type=path_type(), help="Write an HTML page that shows the history and its violations.")
+@click.option("--no-excuses", is_flag=True, help="For a stored run: report expected losses as violations.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def check(
     history: Path | None, store: Path, models: bool, report: Path | None, no_excuses: bool, as_json: bool,
     **options: Any
 ) -> int:
-    """Judge a stored run again, or any history by a named contract.
+    r"""Check a stored run again, or check any history against a model.
 
     \b
     fencepost check store/kraft-7
     fencepost check history.edn --model cas-register --initial 0
     zcat history.jsonl.gz | fencepost check - --model kv --timeout 5m
 
-    Without --model the history is a run of Fencepost's, the latest if none is named, and all its checkers judge it.
-    EDN, JSON Lines, Porcupine's operations in JSON and Jepsen's log lines are recognised, gzipped or not.
+    Without --model, all of Fencepost's checkers check a stored run (by default the latest). With --model, the history
+    may be EDN, JSON Lines, Porcupine's JSON or a Jepsen log, and may be gzipped.
     """
     options["format"] = options.pop("format_")
     options["option"] = options.pop("options_") or None
@@ -59,11 +59,11 @@ def check(
         return _list(as_json)
     if options["model"] is not None:
         if history is None:
-            raise InputError("--model: say which history to judge: a file, a run directory, or - for standard input")
+            raise InputError("--model: name the history to check: a file, a run directory, or - for standard input")
         if no_excuses:
             raise InputError("--no-excuses: cannot be used with --model; it is for runs of Fencepost")
-        with refusing_without_memory(history):
-            return _judge(history, options, report, as_json)
+        with memory_error_as_input_error(history):
+            return _check_against_model(history, options, report, as_json)
     for name, value in options.items():
         if value is not None and not (name == "explain" and not value):
             raise InputError(f"--{name.replace('_', '-')}: use it with --model")
@@ -79,19 +79,19 @@ def _recheck(history: Path, no_excuses: bool, report: Path | None, as_json: bool
 
     found = format_of(history)
     if found not in (RUN, None):
-        raise InputError(f"{history}: this is a history in {found}, not a run of Fencepost; say with --model what to "
-                         "judge it by, such as --model register (`fencepost check --models` lists them all)")
+        raise InputError(f"{history}: this is a history in {found}, not a run of Fencepost; choose a model to check it "
+                         "against, such as --model register (`fencepost check --models` lists them all)")
     with Progress() as watch:
         data = recheck.recheck(history, False if no_excuses else None, watch)
         if report is not None:
-            watch.begin(f"drawing {history}")
+            watch.begin(f"writing the report of {history}")
             write_report(read_with_results(history, data), report)
     output.print_json(data) if as_json else output.print_check(data)
-    _tell(None if as_json else report)
+    _print_report_path(None if as_json else report)
     return EXIT_CODES[data["verdict"]]
 
 
-def _judge(history: Path, options: dict[str, Any], report: Path | None, as_json: bool) -> int:
+def _check_against_model(history: Path, options: dict[str, Any], report: Path | None, as_json: bool) -> int:
     from fencepost.harness.checking import history_check
     from fencepost.harness.cli.commands import check_output
     from fencepost.harness.terminal import output
@@ -113,8 +113,8 @@ def _judge(history: Path, options: dict[str, Any], report: Path | None, as_json:
         report = None
     if report is not None:
         _write_report(report, history, options["format"], NameMapping(fields, functions), data)
-    output.print_json(data) if as_json else check_output.print_judgement(data, options["explain"])
-    _tell(None if as_json else report)
+    output.print_json(data) if as_json else check_output.print_result(data, options["explain"])
+    _print_report_path(None if as_json else report)
     return EXIT_CODES[data["verdict"]]
 
 
@@ -124,12 +124,11 @@ def _write_report(report: Path, history: Path, format_: str | None, names: NameM
     from fencepost.harness.terminal.progress import Progress
 
     with Progress() as watch:
-        watch.begin(f"drawing {history}")
+        watch.begin(f"writing the report of {history}")
         write_history_report(report, lines_as_checked(CheckRequest(history, data["model"], format_, names=names)), data)
 
 
-def _tell(report: Path | None) -> None:
-    """Where the report is, if one was asked for."""
+def _print_report_path(report: Path | None) -> None:
     if report is not None:
         say(f"report   {report}")
 
@@ -140,12 +139,12 @@ def _initial(text: str | None) -> Any:
     try:
         return json.loads(text)
     except (ValueError, RecursionError):
-        raise InputError(f"--initial {text}: not JSON; a text needs quotation marks, as in '\"a\"'") from None
+        raise InputError(f"--initial {text}: not JSON; a string needs quotation marks, as in '\"a\"'") from None
 
 
 def _list(as_json: bool) -> int:
     from fencepost.harness.checking.check import model_descriptions
     from fencepost.harness.cli.commands import check_output
 
-    check_output.print_contracts(model_descriptions(), as_json)
+    check_output.print_models(model_descriptions(), as_json)
     return EXIT_VALID

@@ -1,4 +1,4 @@
-"""What `fencepost check --model` shows: the verdict, and the counterexample."""
+"""Prints the result of `fencepost check --model`, and the list of models."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -11,26 +11,26 @@ from fencepost.histories.escaping import printable
 _MOST_LINES, _MOST_COUNTS = 24, 8
 
 
-def print_contracts(contracts: Iterable[tuple[str, str]], as_json: bool) -> None:
-    """The contracts, a line each."""
+def print_models(models: Iterable[tuple[str, str]], as_json: bool) -> None:
+    """Print each model's name and description."""
     if as_json:
-        print_json([{"model": name, "description": description} for name, description in contracts])
+        print_json([{"model": name, "description": description} for name, description in models])
         return
-    listed = list(contracts)
+    listed = list(models)
     width = max(len(name) for name, _ in listed)
     page = Printer()
     for name, description in listed:
         page.line((name.ljust(width), "bold"), f"  {description}", hang=width + 2)
 
 
-def print_judgement(data: dict[str, Any], explain: bool) -> None:
-    """The verdict and why; with `explain`, all that there is to say."""
+def print_result(data: dict[str, Any], explain: bool) -> None:
+    """Print the verdict and its reasons. Without `explain`, print only the first findings."""
     page = Printer()
     page.line(f"{data['history']}  {data['model']}  {count(data['operations'], 'operation')}  "
               f"{data['elapsed_s']:.3f} s  {data['engine']}", hang=2)
     number = len(data["violations"])
-    told = f"  {count(number, 'violation')}" if number else ""
-    page.line((data["verdict"].upper(), COLOURS[data["verdict"]]), told)
+    violations = f"  {count(number, 'violation')}" if number else ""
+    page.line((data["verdict"].upper(), COLOURS[data["verdict"]]), violations)
     lines = [line for line in data["words"].splitlines() if line not in map(printable, data["notes"])]
     shown = lines if explain else _first_findings(lines)
     for line in shown:
@@ -44,14 +44,14 @@ def print_judgement(data: dict[str, Any], explain: bool) -> None:
 
 
 def _first_findings(lines: list[str]) -> list[str]:
-    """The first findings, each with the indented lines that explain it."""
+    """Return the first findings, each with the indented lines that explain it."""
     begins = [place for place, line in enumerate(lines) if not line.startswith(" ")]
     end = min(begins[MAX_SHOWN] if len(begins) > MAX_SHOWN else len(lines), _MOST_LINES)
     return lines if end == len(lines) - 1 else lines[:end]
 
 
 def _counts(counts: dict[str, int]) -> str:
-    """Counts by plural nouns, such as "answers (2), failed operations (1)"; this order needs no singular."""
-    told = [f"{what} ({number:,})" for what, number in counts.items()]
-    more = [f"and {len(told) - _MOST_COUNTS} more (see --json)"] if len(told) > _MOST_COUNTS else []
-    return ", ".join(told[:_MOST_COUNTS] + more)
+    """Return a text such as "answers (2), failed operations (1)". This form needs no singular nouns."""
+    items = [f"{what} ({number:,})" for what, number in counts.items()]
+    more = [f"and {len(items) - _MOST_COUNTS} more (see --json)"] if len(items) > _MOST_COUNTS else []
+    return ", ".join(items[:_MOST_COUNTS] + more)

@@ -1,4 +1,4 @@
-"""`fencepost convert`: a history of any format that is read, written as EDN or JSON Lines for other tools."""
+"""`fencepost convert`: writes a history as EDN or JSON Lines, or a run for a trace viewer."""
 
 import io
 import os
@@ -11,7 +11,7 @@ from typing import IO, TYPE_CHECKING, TypeVar
 import click
 
 from fencepost.harness.cli import completion
-from fencepost.harness.cli.history_options import name_options, refusing_without_memory
+from fencepost.harness.cli.history_options import memory_error_as_input_error, name_options
 from fencepost.harness.cli.options import path_type
 from fencepost.harness.cli.values import Choice, FileOrName, Name
 from fencepost.harness.text.plain import say
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-#: Formats of histories, and of viewers that show a run of Fencepost's.
+#: The output formats for histories. `VIEWERS` has those for whole runs.
 WRITTEN = ("edn", "jsonl")
 VIEWERS = ("perfetto", "shiviz")
 
@@ -33,23 +33,23 @@ VIEWERS = ("perfetto", "shiviz")
 @click.argument("history", metavar="RUN_DIR|HISTORY|-", type=FileOrName(completion.run_directories))
 @click.option("--to", type=Choice((*WRITTEN, *VIEWERS)), required=True, help="The format to write.")
 @click.option("--format", "format_", type=Name("name", completion.formats, "edn"),
-              help="The history's format.  [default: recognised]")
-@click.option("--output", "-o", type=path_type(), help="Where to write, a file that is not there yet.  "
+              help="The history's format.  [default: detected]")
+@click.option("--output", "-o", type=path_type(), help="The file to write; it must not exist.  "
               "[default: standard output]")
 @name_options
 def convert(
     history: Path, to: str, format_: str | None, output: Path | None, field: tuple[str, ...], function: tuple[str, ...]
 ) -> int:
-    """Write a history as EDN or JSON Lines, or a run for another viewer.
+    r"""Write a history as EDN or JSON Lines, or a run for another viewer.
 
     \b
     fencepost convert store/kraft-7 --to edn -o kraft-7.edn
     zcat history.edn.gz | fencepost convert - --to jsonl
     fencepost convert store/kraft-7 --to perfetto -o kraft-7.json
 
-    Whatever `fencepost check` reads is read. Events are written in their order, EDN as Knossos, Elle and Jepsen read
-    it. Of a run of Fencepost's only the clients' operations are written; Perfetto (ui.perfetto.dev) and ShiViz show the
-    whole run.
+    The input can be anything that `fencepost check` reads. Events are sorted by time, and the EDN is what Knossos, Elle
+    and Jepsen read. For a Fencepost run, EDN and JSON Lines have only the clients' operations. Perfetto
+    (ui.perfetto.dev) and ShiViz show the whole run.
     """
     if to in VIEWERS:
         if field or function:
@@ -61,10 +61,10 @@ def convert(
 
     reading = ReadContext(NameMapping(mapping_of("--field", field), mapping_of("--function", function)))
     notes = reading.notes
-    with Progress(hidden=output is None and sys.stdout.isatty()) as watch, refusing_without_memory(history):
+    with Progress(hidden=output is None and sys.stdout.isatty()) as watch, memory_error_as_input_error(history):
 
         def ordered() -> Iterator["HistoryOp"]:
-            """The operations, read once the output is open."""
+            """Read the operations lazily, after the output is open."""
             watch.begin("reading", "lines")
             operations = in_order(watch.each(read_operations(history, format_, reading=reading)))
             watch.begin("writing", "lines", len(operations))
@@ -72,7 +72,7 @@ def convert(
                 operations = as_in_jepsen(operations)
                 keys = len({str(operation.key) for operation in operations if operation.key is not None})
                 if keys > 1:
-                    notes.append(f"the {keys} keys are in the field :key, which Knossos does not look at")
+                    notes.append(f"the {keys} keys are in the field :key, which Knossos ignores")
             yield from watch.each(operations)
 
         _write({"edn": write_edn, "jsonl": write_json_lines}[to], ordered(), output)
@@ -89,9 +89,9 @@ def _write_for_viewer(history: Path, to: str, output: Path | None) -> int:
     from fencepost.histories.formats import RUN, format_of
 
     if str(history) == "-" or format_of(history) not in (RUN, None):
-        raise InputError(f"--to {to}: {history} is no run of Fencepost; give a run directory, such as store/kraft-7")
+        raise InputError(f"--to {to}: {history} is not a Fencepost run; give a run directory, such as store/kraft-7")
     with Progress(hidden=output is None and sys.stdout.isatty()) as watch:
-        watch.begin(f"drawing {history}")
+        watch.begin(f"converting {history}")
         _write({"perfetto": write_perfetto, "shiviz": write_shiviz}[to], read_with_results(history, {}), output)
     return 0
 
@@ -100,17 +100,17 @@ def _write(write: Callable[[T, IO[str]], None], operations: T, output: Path | No
     """Write to a new file, or to standard output."""
     if output is None:
         if isinstance(sys.stdout, io.TextIOWrapper):
-            # EDN and JSON are UTF-8, whatever a terminal has.
+            # EDN and JSON are always UTF-8, whatever the terminal's encoding is.
             sys.stdout.reconfigure(encoding="utf-8")
         write(operations, sys.stdout)
     else:
-        with _whole(output) as file:
+        with _atomic_file(output) as file:
             write(operations, file)
 
 
 @contextmanager
-def _whole(path: Path) -> Iterator[IO[str]]:
-    """A new file that is there once all of it is written. Raises InputError and StoreError, in one line."""
+def _atomic_file(path: Path) -> Iterator[IO[str]]:
+    """Open a new file that appears only when it is complete. Raises InputError or StoreError."""
     if path.exists():
         raise InputError(f"--output {path}: this file exists already; give another name")
     unfinished = path.with_name(f".unfinished-{path.name}")

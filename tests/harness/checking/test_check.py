@@ -269,7 +269,7 @@ def test_a_budget_says_which_limit_it_was() -> None:
     (GOOD, ["--model", "register", "--format", "jsonl"],
      "{path} line 1: not JSON: '{{:process 0, :type :invoke, :f :write, :value 3}}'"),
     (GOOD, ["--model", "register", "--initial", "x"],
-     "--initial x: not JSON; a text needs quotation marks, as in '\"a\"'"),
+     "--initial x: not JSON; a string needs quotation marks, as in '\"a\"'"),
     (GOOD, ["--model", "mutex", "--whole"],
      "mutex cannot be checked as a whole: each key is a separate object; remove --whole"),
     (GOOD, ["--model", "register", "--per-key"],

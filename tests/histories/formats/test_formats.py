@@ -60,7 +60,7 @@ def test_edn_values(text: str, value: object) -> None:
 @pytest.mark.parametrize(("text", "message"), [
     ("[1 2", "h line 1: torn: the history ends within this '[' (its writer was killed or the disk was full)"),
     ("1\n{:a\n1", "h line 2: torn: the history ends within this '{' (its writer was killed or the disk was full)"),
-    ('1\n "abc\nd', "h line 2: torn: this text has no end"),
+    ('1\n "abc\nd', "h line 2: truncated: this string has no end"),
     ("{:a 1\n :b}", "h line 1: a map with a key that has no value"),
     ("1\n]", "h line 2: ']' closes nothing"),
     ("{:a\n ]", "h line 2: ']' closes nothing; line 1 opened '{'"),
@@ -70,7 +70,7 @@ def test_edn_values(text: str, value: object) -> None:
     (r"\unknown", r"h line 1: not EDN: '\\unknown'"),
     ("#tag", "h line 1: torn: a tag without its form"),
     ("{" + "[" * MAX_DEPTH, f"h line 1: nested too deep: there can be {MAX_DEPTH} levels at most"),
-    ('"' + "x" * MAX_TEXT + "\nx", f"h line 1: this text has no end within {MAX_TEXT} characters"),
+    ('"' + "x" * MAX_TEXT + "\nx", f"h line 1: this string has no end within {MAX_TEXT} characters"),
     ("9" * 5000, "h line 1: not EDN: '" + "9" * 40 + "'"),
 ])
 def test_edn_that_is_none_is_refused_in_one_line(text: str, message: str) -> None:
@@ -277,11 +277,11 @@ def test_times_under_other_names() -> None:
     text = '{"type": "invoke", "f": "read", "timestamp": 7}\n{"type": "ok", "f": "read", "timestamp": 9}\n'
     ops = list(read_operations(io.BytesIO(text.encode()), notes=notes))
     assert [op.time for op in ops] == [7, 9]
-    assert notes == ['lines have no field "time": "timestamp" is taken for it']
+    assert notes == ['lines have no field "time": "timestamp" is used instead']
     notes.clear()
     ops = list(read_operations(io.BytesIO(text.replace("9}", '"12:00"}').encode()), notes=notes))
     assert [op.time for op in ops] == [7, None]
-    assert notes[1] == 'lines have no field "time", and "timestamp" is no whole number: it is not looked at'
+    assert notes[1] == 'lines have no field "time", and "timestamp" is not a whole number: it is ignored'
 
 
 def test_events_may_be_told_by_their_type() -> None:
@@ -368,8 +368,8 @@ OPERATION = '{"process": 0, "type": "invoke", "f": "read"}\n'
 @pytest.mark.parametrize(("text", "message"), [
     ("", "h line 1: empty: there is no operation in it"),
     ("JEPSEN\0\0\1", "h line 1: Jepsen's binary format; give the history.edn beside it, or the folder"),
-    ("INFO  started\nINFO  stopped\n", "h line 2: no operation of Jepsen's was found in this log"),
-    ("hello\n", "h line 1: unknown format: 'hello'; say with --format which one it is"),
+    ("INFO  started\nINFO  stopped\n", "h line 2: no Jepsen operation was found in this log"),
+    ("hello\n", "h line 1: unknown format: 'hello'; specify it with --format"),
     (OPERATION + '{"process": 0, "ty', "h line 2: torn (its writer was killed or the disk was full): "
                                        "'{\"process\": 0, \"ty'"),
     (OPERATION + "}\n", "h line 2: not JSON: '}'"),
@@ -394,7 +394,7 @@ OPERATION = '{"process": 0, "type": "invoke", "f": "read"}\n'
     (OPERATION + "[" * 100_000 + "\n", None),
     ("[" + OPERATION, "h line 2: torn: the array goes on without a comma or an end"),
     ("[" + OPERATION + ",", "h line 2: torn: the array has no end (its writer was killed or the disk was full)"),
-    ("[" + OPERATION + ",{]", "h line 2: not JSON, or torn: '{]'"),
+    ("[" + OPERATION + ",{]", "h line 2: not JSON, or truncated: '{]'"),
     ("[" + OPERATION + "]\n3", "h line 2: something follows the end of the array"),
     ("{:type :invoke}\n{:type :done}", "h line 2: type 'done'; the type must be one of invoke, ok, fail, info"),
     ("INFO jepsen.util - 0\t:invoke\t:read\tnil\nINFO jepsen.util - 0\t:o",
@@ -424,7 +424,7 @@ def test_bad_histories_are_refused_in_one_line(text: str, message: str | None) -
 
 def test_a_torn_gzip_is_refused_with_its_line() -> None:
     data = gzip.compress((OPERATION * 20).encode(), mtime=0)
-    with pytest.raises(HistoryError, match=r"h line \d+: the gzipped data is torn here"):
+    with pytest.raises(HistoryError, match=r"h line \d+: the gzipped data is truncated here"):
         list(read_operations(io.BytesIO(data[:-12]), "jsonl", "h"))
 
 
