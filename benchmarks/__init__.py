@@ -1,1 +1,1 @@
-"""What the simulation costs: `python -m benchmarks` prints it all in one run."""
+"""Benchmarks of the simulation and the checkers. `python -m benchmarks` runs the main ones."""

@@ -1,4 +1,4 @@
-"""Print every figure in one run, with the machine it ran on."""
+"""Prints a description of the machine, then runs the main benchmarks."""
 
 import os
 import platform

@@ -1,8 +1,8 @@
-"""What the default answer of `fencepost advise` costs: the table, the changes, the random runs and shrinking.
+"""Measures the CPU time of a default `fencepost advise`, including its random runs and shrinking.
 
     python -m benchmarks.advise [NAME ...]
 
-Each case is a process of its own, so its start counts. The exit code is 1 if one takes more than 30 CPU-seconds.
+Each case runs in a new process, so startup time is included. The exit code is 1 if a case exceeds 30 CPU-seconds.
 """
 
 import resource
@@ -19,9 +19,9 @@ _SAFE = "default.replication.factor=3\nmin.insync.replicas=2\n"
 _BROKER = ("process.roles=broker\nnode.id={id}\ncontroller.quorum.voters=201@a:9093,202@b:9093,203@c:9093\n"
            "controller.listener.names=CONTROLLER\nlisteners=PLAINTEXT://:9092\n")
 _ON_ZOOKEEPER = "broker.id={id}\nzookeeper.connect=a:2181,b:2181,c:2181\n"
-#: The defaults of Amazon MSK in three zones that decide about losses.
+#: The defaults of Amazon MSK with three zones, as far as they affect data loss.
 _MSK = _SAFE + "unclean.leader.election.enable=true\nbroker.rack=zone-{rack}\n"
-#: name -> (the number of brokers, the file of each)
+#: name -> (the number of brokers, the template of their properties files)
 CASES = {
     "kafka-defaults": (3, _BROKER),
     "recommended": (3, _BROKER + _SAFE),
@@ -33,7 +33,7 @@ CASES = {
 
 
 def cpu_s_of(brokers: int, properties: str) -> float:
-    """CPU-seconds of one answer. Raises AssertionError if the command gives none."""
+    """Return the CPU-seconds of one `fencepost advise`. Raises AssertionError if it gives no result."""
     with tempfile.TemporaryDirectory() as directory:
         for broker in range(1, brokers + 1):
             Path(directory, f"{broker}.properties").write_text(properties.format(id=broker, rack=broker % 3))
@@ -48,7 +48,7 @@ def cpu_s_of(brokers: int, properties: str) -> float:
 
 
 def main(names: list[str]) -> bool:
-    """Print the cost of the cases, also in default seeds of this machine. Returns whether all meet the target."""
+    """Print each case's cost, also as a multiple of a default run. Return whether all cases meet the target."""
     seed_s = cost_of([RunSpec(seed=seed) for seed in range(5)]).cpu_s_per_run
     costs_s = []
     for name in names or CASES:

@@ -1,10 +1,10 @@
-"""Times of the search for anomalies in generated histories of lists, registers and logs.
+"""Measures the anomaly checkers on generated histories of lists, registers and logs.
 
     python -m benchmarks.anomalies [TRANSACTIONS ...]
 
-A time is what the analysis takes from a list of calls to its report. `serial` histories have no anomaly; in `stale`
-ones one read in a hundred is of what the list was some time ago; in `lagging` ones every read is, so that nearly all
-transactions hang together in one component of the graph.
+The time covers the analysis from a list of calls to the report. A `serial` history has no anomaly. In a `stale`
+history, one read in a hundred returns an old list. In a `lagging` history every read does, so nearly all transactions
+form one component of the dependency graph.
 """
 
 import sys
@@ -25,20 +25,20 @@ def _call(process: int, begun: int, ended: int, f: str, result: list[Any]) -> Ca
 
 
 class _Clients:
-    """Clients that take turns at random; each transaction takes effect when it completes."""
+    """Clients that run in random order. Each transaction takes effect when it completes."""
 
     def __init__(self, seed: int) -> None:
-        self.draw = Random(seed)
+        self.random = Random(seed)
         self._begun: dict[int, int] = {}
         self._written = [0] * _KEYS
         self._names = list(range(_KEYS))
 
     def run(self, transactions: int, effect: Callable[[int, int], list[Any]]) -> list[Call]:
-        """That many transactions; `effect` is told of the time and the client, and gives the result of one."""
+        """Run the transactions. `effect(time, client)` returns the result of each."""
         calls: list[Call] = []
         at = 0
         while len(calls) < transactions:
-            process = self.draw.randrange(_CLIENTS)
+            process = self.random.randrange(_CLIENTS)
             begun = self._begun.pop(process, None)
             if begun is None:
                 self._begun[process] = at
@@ -48,8 +48,8 @@ class _Clients:
         return sorted(calls)
 
     def key(self, writes: bool) -> int:
-        """A key; one that was written often enough gives way to a new one."""
-        place = self.draw.randrange(_KEYS)
+        """Return a random key. A key is replaced by a new one after `_WRITES_A_KEY` writes."""
+        place = self.random.randrange(_KEYS)
         if writes:
             self._written[place] += 1
             if self._written[place] > _WRITES_A_KEY:
@@ -59,21 +59,21 @@ class _Clients:
 
 
 def lists(transactions: int, stale: float = 0.0) -> list[Call]:
-    """Transactions of appends and reads; that share of the reads shows what the list was forty steps ago."""
+    """Return transactions of appends and reads. The fraction `stale` of the reads see the list of 40 steps ago."""
     clients = _Clients(1)
     appended: dict[int, list[tuple[int, int]]] = {}
 
     def effect(at: int, process: int) -> list[Any]:
         result = []
-        for place in range(clients.draw.randint(1, 4)):
-            writes = clients.draw.random() < 0.5
+        for place in range(clients.random.randint(1, 4)):
+            writes = clients.random.random() < 0.5
             key = clients.key(writes)
             elements = appended.setdefault(key, [])
             if writes:
                 elements.append((at, at * 4 + place))
                 result.append(["append", key, at * 4 + place])
             else:
-                until = at - 40 if clients.draw.random() < stale else at
+                until = at - 40 if clients.random.random() < stale else at
                 result.append(["r", key, [element for when, element in elements if when <= until]])
         return result
 
@@ -81,14 +81,14 @@ def lists(transactions: int, stale: float = 0.0) -> list[Call]:
 
 
 def registers(transactions: int) -> list[Call]:
-    """Transactions of writes and reads."""
+    """Return transactions of writes and reads."""
     clients = _Clients(2)
     state: dict[int, int] = {}
 
     def effect(at: int, process: int) -> list[Any]:
         result = []
-        for place in range(clients.draw.randint(1, 4)):
-            writes = clients.draw.random() < 0.5
+        for place in range(clients.random.randint(1, 4)):
+            writes = clients.random.random() < 0.5
             key = clients.key(writes)
             if writes:
                 state[key] = at * 4 + place
@@ -99,14 +99,14 @@ def registers(transactions: int) -> list[Call]:
 
 
 def logs(transactions: int) -> list[Call]:
-    """Sends to logs and polls that go on where the client stopped."""
+    """Return sends and polls. Each poll continues where the client's previous one stopped."""
     clients = _Clients(3)
     held: dict[str, list[int]] = {str(key): [] for key in range(_KEYS)}
     positions: dict[tuple[int, str], int] = {}
 
     def effect(at: int, process: int) -> list[Any]:
-        key = str(clients.draw.randrange(_KEYS))
-        if clients.draw.random() < 0.5:
+        key = str(clients.random.randrange(_KEYS))
+        if clients.random.random() < 0.5:
             held[key].append(at)
             return [["send", key, [len(held[key]) - 1, at]]]
         begin = positions.get((process, key), 0)

@@ -1,10 +1,10 @@
-"""The median of five searches for one known bug, by the Fencepost that is installed, also one of an earlier commit.
+"""Measures the median of five searches for one known bug. It also works with an earlier version of Fencepost.
 
     python benchmarks/bug_search.py ID MOST_RUNS MOST_CPU_SECONDS
 
-Prints one JSON object, or `null` if this Fencepost does not have the bug. The runs are those of `fencepost bugs hunt`,
-and as there each search has a new process. The searches go on in step, so that the third to find the bug is the median
-one and the two longest need not be finished.
+Prints one JSON object, or `null` if the installed version does not have the bug. The runs are those of `fencepost bugs
+hunt`, and each search has its own process. The searches advance in lockstep, so the third one to find the bug is the
+median, and the two slowest do not have to finish.
 """
 
 import json
@@ -26,7 +26,8 @@ FIRST_SEEDS = (0, 10_000, 20_000, 30_000, 40_000)
 
 
 def median_search(bug: KnownBug, most_runs: int, most_cpu_seconds: float) -> dict[str, Any]:
-    """Its mode, rule, runs and cpu_seconds. Where it was given up the rule is None, and it takes more than is told."""
+    """Return the median search's mode, rule, runs and cpu_seconds. At a limit, rule is None and both are lower bounds.
+    """
     with ExitStack() as stack:
         order = _order(bug, Path(stack.enter_context(tempfile.TemporaryDirectory())))
         context = multiprocessing.get_context("spawn")

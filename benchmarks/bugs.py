@@ -1,9 +1,9 @@
-"""Runs and CPU time to find known bugs, with those of another commit beside them where it is given.
+"""Measures the runs and CPU time that it takes to find known bugs, and optionally compares with another version.
 
     python -m benchmarks.bugs [--beside PYTHON] [--jobs N] ID ...
 
-PYTHON has the other commit installed. The two search for each bug one after the other (see `bug_search`), so that a
-machine whose speed changes treats them alike. Prints a table in Markdown, a row as soon as it is known.
+PYTHON is an interpreter that has the other version installed. For each bug, the two versions run one after the other
+(see `bug_search`), so that changes in the machine's speed affect both. Prints a Markdown table, row by row.
 """
 
 import argparse
@@ -19,7 +19,7 @@ from typing import Any
 from fencepost.model.bugs.catalogue import all_bugs
 
 _MOST_RUNS = 300
-#: The other commit's search is given up then, and counts as if it had found the bug.
+#: The other version's search stops after this time, and counts as if it had found the bug.
 _MOST_CPU_SECONDS_BESIDE = 25
 
 
@@ -47,7 +47,7 @@ def main() -> None:
         ours = _search(sys.executable, bug_id, math.inf)
         return bug_id, ours, options.beside and _search(options.beside, bug_id, _MOST_CPU_SECONDS_BESIDE)
 
-    print("| bug | mode | rule | runs | CPU s | runs beside | CPU s beside |\n| --- | --- | --- |" + " ---: |" * 4)
+    print("| bug | mode | rule | runs | CPU s | other runs | other CPU s |\n| --- | --- | --- |" + " ---: |" * 4)
     pairs = []
     with ThreadPoolExecutor(options.jobs) as threads:
         for search in as_completed([threads.submit(both, bug_id) for bug_id in options.bug_ids]):
@@ -58,7 +58,7 @@ def main() -> None:
                 pairs.append((ours["cpu_seconds"] if ours["rule"] else math.inf, theirs["cpu_seconds"]))
     if pairs:
         here, beside = map(median, zip(*pairs, strict=True))
-        print(f"\nMedian of {len(pairs)} common bugs: {here:.1f} s beside {beside:.1f} s, {here / beside:.2f} of it.")
+        print(f"\nMedian of {len(pairs)} common bugs: {here:.1f} s against {beside:.1f} s, ratio {here / beside:.2f}.")
 
 
 if __name__ == "__main__":

@@ -1,11 +1,18 @@
-"""The histories that the linearizability benchmark judges: generated ones, and Porcupine's own data files."""
+"""The histories of the linearizability benchmark: generated ones, and Porcupine's data files."""
 
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from benchmarks.generated import TrueCounter, TrueLog, TrueQueue, TrueRegister, generate, mutex_history
+from benchmarks.generated import (
+    ReferenceCounter,
+    ReferenceLog,
+    ReferenceQueue,
+    ReferenceRegister,
+    generate,
+    mutex_history,
+)
 from fencepost.checkers.linearizability import Model, Operation, models
 from fencepost.histories.formats import read_operations
 from fencepost.histories.pairing import pair
@@ -14,9 +21,9 @@ _REGISTER = models.Register("etcd", 0, cas=True, nil_reads="literal")
 
 
 class Case(NamedTuple):
-    """A history: its name, how it is made, our model and Porcupine's.
+    """A history's name and generator, with our model and the name of Porcupine's model.
 
-    is_file: it is one of many small ones, which one process judges one after the other.
+    is_file: it is one of many small files, which all run in one process.
     """
 
     name: str
@@ -28,30 +35,33 @@ class Case(NamedTuple):
 
 
 def _crashing(share: float, bad: bool) -> Callable[[], list[Operation]]:
-    return lambda: generate(TrueRegister, 10, 1_000, 7, crashed=share, bad=bad)
+    return lambda: generate(ReferenceRegister, 10, 1_000, 7, crashed=share, bad=bad)
 
 
-def _crowded(values: int, bad: bool) -> Callable[[], list[Operation]]:
-    return lambda: generate(lambda: TrueRegister(values), 100, 10_000, 3, bad=bad)
+def _highly_concurrent(values: int, bad: bool) -> Callable[[], list[Operation]]:
+    return lambda: generate(lambda: ReferenceRegister(values), 100, 10_000, 3, bad=bad)
 
 
 CASES = [
-    Case("10 clients, 10,000 operations", lambda: generate(TrueRegister, 10, 10_000, 1), _REGISTER, "register"),
-    Case("10 clients, 10,000 operations, bad", lambda: generate(TrueRegister, 10, 10_000, 1, bad=True), _REGISTER,
+    Case("10 clients, 10,000 operations", lambda: generate(ReferenceRegister, 10, 10_000, 1), _REGISTER, "register"),
+    Case("10 clients, 10,000 operations, bad", lambda: generate(ReferenceRegister, 10, 10_000, 1, bad=True), _REGISTER,
          "register"),
-    Case("50 clients, 50,000 operations, 100 keys", lambda: generate(TrueRegister, 50, 50_000, 2, keys=100), _REGISTER,
+    Case("50 clients, 50,000 operations, 100 keys", lambda: generate(ReferenceRegister, 50, 50_000, 2, keys=100),
+         _REGISTER,
          "register"),
     *(Case(f"1,000 operations, {share} % crashed{', bad' * bad}", _crashing(share / 100, bad), _REGISTER, "register")
       for share in (2, 5, 10) for bad in (False, True)),
-    *(Case(f"100 clients, 10,000 operations{', bad' * bad}", _crowded(5, bad), _REGISTER, "register")
+    *(Case(f"100 clients, 10,000 operations{', bad' * bad}", _highly_concurrent(5, bad), _REGISTER, "register")
       for bad in (False, True)),
-    *(Case(f"100 clients, 10,000, ten values{', bad' * bad}", _crowded(10, bad), _REGISTER, "register")
+    *(Case(f"100 clients, 10,000, ten values{', bad' * bad}", _highly_concurrent(10, bad), _REGISTER, "register")
       for bad in (False, True)),
-    Case("10 clients, 1,000,000 operations", lambda: generate(TrueRegister, 10, 1_000_000, 4), _REGISTER, "register",
+    Case("10 clients, 1,000,000 operations", lambda: generate(ReferenceRegister, 10, 1_000_000, 4), _REGISTER,
+         "register",
          ("compiled",)),
-    Case("queue, 10 clients, 2,000 operations", lambda: generate(TrueQueue, 10, 2_000, 5), models.FifoQueue(), "queue"),
-    Case("log, 10 clients, 2,000 operations", lambda: generate(TrueLog, 10, 2_000, 5), models.Log(), "log"),
-    Case("counter, 10 clients, 10,000 operations", lambda: generate(TrueCounter, 10, 10_000, 5), models.Counter(),
+    Case("queue, 10 clients, 2,000 operations", lambda: generate(ReferenceQueue, 10, 2_000, 5), models.FifoQueue(),
+         "queue"),
+    Case("log, 10 clients, 2,000 operations", lambda: generate(ReferenceLog, 10, 2_000, 5), models.Log(), "log"),
+    Case("counter, 10 clients, 10,000 operations", lambda: generate(ReferenceCounter, 10, 10_000, 5), models.Counter(),
          "counter"),
     Case("mutex, 10 clients, 10,000 operations", lambda: mutex_history(10, 10_000, 5), models.Mutex(), "mutex"),
 ]
@@ -62,9 +72,9 @@ def _read(path: Path, model: str) -> list[Operation]:
 
 
 def porcupine_data(checkout: Path) -> list[Case]:
-    """The data files of a checkout of Porcupine, with the models that its own tests and benchmarks take for them.
+    """Return a case for each data file of a Porcupine checkout, with the model that Porcupine's tests use.
 
-    One of them is empty (etcd_095.log); its tests leave it out, too.
+    The empty file etcd_095.log is skipped, as in Porcupine's tests.
     """
     jepsen, kv = checkout / "test_data" / "jepsen", checkout / "test_data" / "kv"
     found = [Case(path.stem, partial(_read, path, "etcd"), models.make_model("etcd"), "etcd", is_file=True)

@@ -1,8 +1,8 @@
-"""Histories of clients on one object, made by letting them run: what the linearizability benchmarks judge.
+"""Generates histories for the linearizability benchmark, by simulating clients of one object.
 
-Each client calls, its operation takes effect some time later and returns some time after that; then it calls again. A
-crashed operation never returns; every other one took effect, at some later time. A bad history has one answer changed.
-Everything follows from the seed.
+An operation takes effect some time after its call, and returns some time after that. Then the client calls again. A
+crashed operation never returns; half of them take effect later. A bad history has one wrong result. The seed determines
+everything.
 """
 
 import heapq
@@ -13,44 +13,42 @@ from typing import Any
 
 from fencepost.checkers.linearizability import Operation
 
-#: Each of an operation's two halves takes up to so long.
+#: The longest time from call to effect, and from effect to return.
 _HALF = 1_000
 
 
-class Thing:
-    """The object, as it truly behaves."""
+class ReferenceObject:
+    """A correct implementation of an object."""
 
-    def ask(self, draw: random.Random) -> tuple[str, Any]:
-        """What a client asks next: (f, argument)."""
+    def next_call(self, rng: random.Random) -> tuple[str, Any]:
+        """Return a random (f, argument) for the next call."""
         raise NotImplementedError
 
     def apply(self, f: str, argument: Any) -> Any:
-        """Let it take effect; the result."""
+        """Apply the operation and return its result."""
         raise NotImplementedError
 
-    def spoil(self, result: Any, before: list[Operation]) -> Any:
-        """A result in the place of a reading's that these operations, and what is pending, do not allow."""
+    def wrong_result(self, result: Any, before: list[Operation]) -> Any:
+        """Return a wrong result for a read that follows the operations `before`."""
         raise NotImplementedError
 
 
 @dataclass
-class TrueRegister(Thing):
+class ReferenceRegister(ReferenceObject):
     """Reads, writes and compare-and-sets of a few values."""
 
     values: int = 10
     held: int = 0
 
-    def ask(self, draw: random.Random) -> tuple[str, Any]:
-        """See `Thing`."""
-        f = draw.choice(("read", "read", "write", "cas"))
+    def next_call(self, rng: random.Random) -> tuple[str, Any]:
+        f = rng.choice(("read", "read", "write", "cas"))
         if f == "read":
             return f, None
-        new = draw.randrange(self.values)
-        expected = self.held if draw.random() < 0.5 else draw.randrange(self.values)
+        new = rng.randrange(self.values)
+        expected = self.held if rng.random() < 0.5 else rng.randrange(self.values)
         return f, new if f == "write" else (expected, new)
 
     def apply(self, f: str, argument: Any) -> Any:
-        """See `Thing`."""
         if f == "read":
             return self.held
         if f == "write":
@@ -61,8 +59,8 @@ class TrueRegister(Thing):
         self.held = argument[1]
         return True
 
-    def spoil(self, result: Any, before: list[Operation]) -> Any:
-        """A value that was overwritten long ago, or that was never written."""
+    def wrong_result(self, result: Any, before: list[Operation]) -> Any:
+        """Return a value that was overwritten long ago, or was never written."""
         clients = len({operation.process for operation in before[-1_000:]})
         possible = {operation.argument for operation in before if operation.f == "write" and operation.crashed}
         possible |= {operation.argument[1] for operation in before if operation.f == "cas" and operation.crashed}
@@ -72,87 +70,79 @@ class TrueRegister(Thing):
 
 
 @dataclass
-class TrueQueue(Thing):
+class ReferenceQueue(ReferenceObject):
     """Enqueues of distinct elements, and dequeues that may find it empty."""
 
     waiting: list[int] = field(default_factory=list)
     next: int = 0
 
-    def ask(self, draw: random.Random) -> tuple[str, Any]:
-        """See `Thing`."""
-        if draw.random() < 0.5:
+    def next_call(self, rng: random.Random) -> tuple[str, Any]:
+        if rng.random() < 0.5:
             return "dequeue", None
         self.next += 1
         return "enqueue", self.next
 
     def apply(self, f: str, argument: Any) -> Any:
-        """See `Thing`."""
         if f == "enqueue":
             return self.waiting.append(argument)
         return self.waiting.pop(0) if self.waiting else None
 
-    def spoil(self, result: Any, before: list[Operation]) -> Any:
-        """See `Thing`."""
+    def wrong_result(self, result: Any, before: list[Operation]) -> Any:
         return max(1, (result or 0) - 1)
 
 
 @dataclass
-class TrueLog(Thing):
-    """Appends of distinct values that tell their offset, and reads at offsets near the end."""
+class ReferenceLog(ReferenceObject):
+    """Appends of distinct values, which return their offset, and reads near the end."""
 
     values: list[int] = field(default_factory=list)
     next: int = 0
 
-    def ask(self, draw: random.Random) -> tuple[str, Any]:
-        """See `Thing`."""
-        if draw.random() < 0.5:
-            return "read", max(0, len(self.values) - draw.randrange(20))
+    def next_call(self, rng: random.Random) -> tuple[str, Any]:
+        if rng.random() < 0.5:
+            return "read", max(0, len(self.values) - rng.randrange(20))
         self.next += 1
         return "append", self.next
 
     def apply(self, f: str, argument: Any) -> Any:
-        """See `Thing`."""
         if f == "append":
             self.values.append(argument)
             return len(self.values) - 1
         return self.values[argument] if argument < len(self.values) else None
 
-    def spoil(self, result: Any, before: list[Operation]) -> Any:
-        """See `Thing`."""
+    def wrong_result(self, result: Any, before: list[Operation]) -> Any:
         return None if result is not None else 0
 
 
 @dataclass
-class TrueCounter(Thing):
+class ReferenceCounter(ReferenceObject):
     """Adds of 1 to 3, and reads."""
 
     value: int = 0
 
-    def ask(self, draw: random.Random) -> tuple[str, Any]:
-        """See `Thing`."""
-        return ("read", None) if draw.random() < 0.5 else ("add", draw.randint(1, 3))
+    def next_call(self, rng: random.Random) -> tuple[str, Any]:
+        return ("read", None) if rng.random() < 0.5 else ("add", rng.randint(1, 3))
 
     def apply(self, f: str, argument: Any) -> Any:
-        """See `Thing`."""
         if f == "read":
             return self.value
         self.value += argument
         return None
 
-    def spoil(self, result: Any, before: list[Operation]) -> Any:
-        """See `Thing`."""
+    def wrong_result(self, result: Any, before: list[Operation]) -> Any:
         return result - 100
 
 
 def generate(
-    thing: Callable[[], Thing], clients: int, operations: int, seed: int, *, keys: int = 1, crashed: float = 0.0,
+    make_object: Callable[[], ReferenceObject], clients: int, operations: int, seed: int, *, keys: int = 1,
+    crashed: float = 0.0,
     bad: bool = False,
 ) -> list[Operation]:
-    """A history in the order of its calls. `crashed`: the share of operations that crash. `keys`: so many things."""
-    draw = random.Random(seed)
-    things = [thing() for _ in range(keys)]
+    """Return a history sorted by call. `crashed` is the fraction of crashed operations; each key is one object."""
+    rng = random.Random(seed)
+    objects = [make_object() for _ in range(keys)]
     history: list[Operation | None] = []
-    waiting: list[tuple[int, int, int, Any]] = [(draw.randrange(_HALF), client, 0, None) for client in range(clients)]
+    waiting: list[tuple[int, int, int, Any]] = [(rng.randrange(_HALF), client, 0, None) for client in range(clients)]
     heapq.heapify(waiting)
     process = clients
     while waiting:
@@ -160,48 +150,48 @@ def generate(
         if stage == 0:
             if len(history) == operations:
                 continue
-            key = draw.randrange(keys)
-            f, argument = things[key].ask(draw)
+            key = rng.randrange(keys)
+            f, argument = objects[key].next_call(rng)
             place = len(history)
             history.append(None)
-            heapq.heappush(waiting, (now + 1 + draw.randrange(_HALF), client, 1, (place, now, key, f, argument)))
+            heapq.heappush(waiting, (now + 1 + rng.randrange(_HALF), client, 1, (place, now, key, f, argument)))
             continue
         place, called, key, f, argument = what
         if stage == 1:
-            if draw.random() >= crashed:
-                end = now + 1 + draw.randrange(_HALF)
-                result = things[key].apply(f, argument)
+            if rng.random() >= crashed:
+                end = now + 1 + rng.randrange(_HALF)
+                result = objects[key].apply(f, argument)
                 history[place] = Operation(called, end, f, argument, result, client, key if keys > 1 else None)
                 heapq.heappush(waiting, (end + 1, client, 0, None))
                 continue
             history[place] = Operation(called, None, f, argument, None, client, key if keys > 1 else None)
             heapq.heappush(waiting, (now + _HALF, process, 0, None))
             process += 1
-            if draw.random() < 0.5:
-                heapq.heappush(waiting, (now + draw.randrange(20 * _HALF), process, 2, what))
+            if rng.random() < 0.5:
+                heapq.heappush(waiting, (now + rng.randrange(20 * _HALF), process, 2, what))
         else:
-            things[key].apply(f, argument)
+            objects[key].apply(f, argument)
     made = [operation for operation in history if operation is not None]
     if bad:
         places = [place for place, operation in enumerate(made)
                   if operation.result is not None and operation.f in ("read", "dequeue") and operation.ret is not None]
         place = places[len(places) * 3 // 4]
-        made[place] = made[place]._replace(result=things[0].spoil(made[place].result, made[:place]))
+        made[place] = made[place]._replace(result=objects[0].wrong_result(made[place].result, made[:place]))
     return made
 
 
 def mutex_history(clients: int, operations: int, seed: int) -> list[Operation]:
-    """Clients that wait for a lock, hold it for a while and release it: nearly all acquires overlap."""
-    draw = random.Random(seed)
-    called = {client: draw.randrange(_HALF) for client in range(clients)}
+    """Return a history of clients that wait for a lock, hold it, and release it. Nearly all acquires overlap."""
+    rng = random.Random(seed)
+    called = {client: rng.randrange(_HALF) for client in range(clients)}
     now = 0
     history: list[Operation] = []
     while len(history) < operations:
-        client = draw.choice(sorted(called))
-        now = max(now, called[client]) + 1 + draw.randrange(50)
-        history.append(Operation(called[client], now + draw.randrange(50), "acquire", None, None, client))
-        release = now + 50 + draw.randrange(50)
-        now = release + draw.randrange(50)
-        history.append(Operation(release, now + draw.randrange(50), "release", None, None, client))
-        called[client] = now + 51 + draw.randrange(_HALF)
+        client = rng.choice(sorted(called))
+        now = max(now, called[client]) + 1 + rng.randrange(50)
+        history.append(Operation(called[client], now + rng.randrange(50), "acquire", None, None, client))
+        release = now + 50 + rng.randrange(50)
+        now = release + rng.randrange(50)
+        history.append(Operation(release, now + rng.randrange(50), "release", None, None, client))
+        called[client] = now + 51 + rng.randrange(_HALF)
     return sorted(history, key=lambda operation: operation.call)

@@ -1,6 +1,8 @@
-"""Bare kernel events a second, beside simpy's on the same work: 1,000 timers that each fire and set themselves again.
+"""Compares the events per second of the simulation kernel and of simpy, on 1,000 periodic timers.
 
-Both run in this process, in turn, best of five; the ratio is what counts. `python -m benchmarks.kernel`
+    python -m benchmarks.kernel
+
+Both run in this process, and the best of five runs counts. Only the ratio is comparable between machines.
 """
 
 import time
@@ -14,7 +16,7 @@ EVENTS = 200_000
 
 
 class Ticker:
-    """A timer that sets itself again."""
+    """A periodic timer."""
 
     __slots__ = ("delay_us", "scheduler")
 
@@ -23,12 +25,11 @@ class Ticker:
         self.delay_us = delay_us
 
     def tick(self) -> None:
-        """Fire, and set the next."""
         self.scheduler.schedule(self.delay_us, self.tick)
 
 
 def run_kernel() -> int:
-    """Run the work on our kernel; returns the number of events."""
+    """Run the timers on Fencepost's kernel. Return the number of events."""
     scheduler = Scheduler()
     for number in range(TIMERS):
         scheduler.schedule(number, Ticker(scheduler, TIMERS).tick)
@@ -56,7 +57,7 @@ def run_simpy() -> int:
 
 
 def events_per_second(work: Callable[[], int]) -> float:
-    """The best rate of five runs, in events a CPU-second."""
+    """Return the best rate of five runs, in events per CPU-second."""
     best = 0.0
     for _ in range(5):
         began = time.process_time()
@@ -66,15 +67,15 @@ def events_per_second(work: Callable[[], int]) -> float:
 
 
 def main() -> float:
-    """Print both rates and their ratio; returns ours, in events a CPU-second."""
+    """Print both rates and their ratio. Return the kernel's rate, in events per CPU-second."""
     ours = events_per_second(run_kernel)
-    print(f"bare kernel                {ours:12,.0f} events a CPU-second")
+    print(f"bare kernel                {ours:12,.0f} events per CPU-second")
     try:
         theirs = events_per_second(run_simpy)
     except ModuleNotFoundError:
         print("simpy                      not installed: pip install fencepost[bench]")
     else:
-        print(f"simpy, same work           {theirs:12,.0f} events a CPU-second   ratio {ours / theirs:.1f}")
+        print(f"simpy, same work           {theirs:12,.0f} events per CPU-second   ratio {ours / theirs:.1f}")
     return ours
 
 

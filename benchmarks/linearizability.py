@@ -1,12 +1,13 @@
-"""CPU times, peak memory and verdicts on generated histories, with Porcupine's beside them where it is given.
+"""Measures the CPU time and peak memory of linearizability checks, and optionally compares them with Porcupine.
 
     python -m benchmarks.linearizability [--porcupine CHECKOUT] [--no-pure] [--timeout 60] [NAME ...]
 
-A time is the CPU time, of all threads, from a list of operations to a verdict, the mean of several judgements. Each
-engine runs in a process of its own, whose peak memory is told less what it held before it began. Porcupine is compiled
-with the Go toolchain on the machine from a checkout of https://github.com/anishathalye/porcupine and judges the same
-operations (benchmarks/porcupine/main.go has its models); its peak memory is the process's. Then its own data files are
-judged too, and the last column says how many times as long as the first engine it took.
+A time is the mean CPU time, over all threads, from a list of operations to a verdict. Each engine runs in its own
+process. Its memory is the growth of that process's peak during the check.
+
+Porcupine is built with the local Go toolchain from a checkout of https://github.com/anishathalye/porcupine. It checks
+the same operations, with the models in benchmarks/porcupine/main.go. Its memory is the peak of the whole process.
+Porcupine's own data files are then checked too. The last column is Porcupine's time divided by the first engine's.
 """
 
 import argparse
@@ -29,20 +30,20 @@ from fencepost.checkers.linearizability import Operation, compiled, linearizable
 from fencepost.harness.runtime.budget import WallBudget
 
 _PORCUPINE = Path(__file__).parent / "porcupine" / "main.go"
-#: A judgement is repeated for about so long; one of a small file for less.
+#: A check is repeated for about this long. Small files get less time.
 _REPEAT_S = 1.0
 _REPEAT_FILE_S = 0.1
 
 
 class Measured(NamedTuple):
-    """What one engine did: seconds (None where it failed), bytes and the verdict."""
+    """The result of one engine on one case. `seconds` is None if it failed."""
 
     seconds: float | None
     peak_bytes: int
     verdict: str
 
     def words(self) -> str:
-        """In a column of the table."""
+        """Return the text for one column of the table."""
         if self.seconds is None:
             return f"{self.verdict:>32}"
         return f"{1000 * self.seconds:11,.3f} ms {self.peak_bytes / 1e6:7,.0f} MB {self.verdict:>8}"
@@ -60,8 +61,8 @@ def _repeat_s(case: Case) -> float:
     return _REPEAT_FILE_S if case.is_file else _REPEAT_S
 
 
-def _judge(checkout: Path | None, place: int, engine: Any, timeout_s: float) -> Measured:
-    """In another process: judge a case again and again for a while; the mean time is told."""
+def _measure(checkout: Path | None, place: int, engine: Any, timeout_s: float) -> Measured:
+    """Check a case repeatedly and return the mean time. This runs in a worker process."""
     case = _cases(checkout)[place]
     operations = case.make()
     gc.collect()
@@ -80,25 +81,25 @@ def _process() -> ProcessPoolExecutor:
 
 
 def build_porcupine(checkout: Path, folder: Path) -> Path:
-    """Compile Porcupine with our models; raises SystemExit in one line where that is impossible."""
+    """Compile Porcupine with our models. Raises SystemExit if Go or the checkout is missing."""
     go = shutil.which("go") or shutil.which("go", path="/usr/local/go/bin")
     if go is None:
         sys.exit("--porcupine: there is no go on this machine; leave the option out")
     if not (checkout / "porcupine.go").exists():
-        sys.exit(f"--porcupine {checkout}: this is no checkout of Porcupine (it has no porcupine.go)")
+        sys.exit(f"--porcupine {checkout}: this is not a checkout of Porcupine (it has no porcupine.go)")
     shutil.copy(_PORCUPINE, folder)
     (folder / "go.mod").write_text(
         "module bench\n\ngo 1.16\n\nrequire github.com/anishathalye/porcupine v0.0.0\n\n"
         f"replace github.com/anishathalye/porcupine => {checkout.resolve()}\n")
-    subprocess.run([go, "build", "-o", "judge", "."], cwd=folder, check=True)
-    return folder / "judge"
+    subprocess.run([go, "build", "-o", "porcupine", "."], cwd=folder, check=True)
+    return folder / "porcupine"
 
 
-def measure_porcupine(judge: Path, case: Case, timeout_s: float) -> Measured:
-    """One case by Porcupine."""
+def measure_porcupine(binary: Path, case: Case, timeout_s: float) -> Measured:
+    """Run Porcupine on one case."""
     text = "\n".join(_line(operation) for operation in case.make()) + "\n"
     process = subprocess.Popen(
-        [str(judge), case.porcupine, str(int(timeout_s)), str(_repeat_s(case))], text=True,
+        [str(binary), case.porcupine, str(int(timeout_s)), str(_repeat_s(case))], text=True,
         stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
         preexec_fn=_limit_memory)
     assert process.stdin is not None
@@ -115,7 +116,7 @@ def measure_porcupine(judge: Path, case: Case, timeout_s: float) -> Measured:
 
 
 def _limit_memory() -> None:
-    """Porcupine may hold 10 GB, so that the machine lives."""
+    """Limit Porcupine to 10 GB, to protect the machine."""
     resource.setrlimit(resource.RLIMIT_AS, (10 * 10**9, 10 * 10**9))
 
 
@@ -130,7 +131,7 @@ def _line(operation: Operation) -> str:
 
 
 def _ratio(ours: Measured, theirs: Measured) -> str:
-    """How many times as long Porcupine took; at least so many where it came to no verdict."""
+    """Return Porcupine's time divided by ours. It is a lower bound (">") if Porcupine reached no verdict."""
     if ours.seconds is None or theirs.seconds is None:
         return f"{'-':>10}"
     return f"{'>' if theirs.verdict == 'unknown' else ''}{theirs.seconds / ours.seconds:,.1f}".rjust(10)
@@ -141,25 +142,26 @@ def main(arguments: list[str] | None = None) -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.linearizability")
     parser.add_argument("names", nargs="*", metavar="NAME", help="only histories with one of these in their names")
     parser.add_argument("--porcupine", type=Path, metavar="CHECKOUT", help="compare with this checkout of Porcupine")
-    parser.add_argument("--no-pure", action="store_true", help="leave the engine in plain Python out")
-    parser.add_argument("--timeout", type=float, default=60.0, metavar="SECONDS", help="for each judgement (60)")
+    parser.add_argument("--no-pure", action="store_true", help="skip the pure Python engine")
+    parser.add_argument(
+        "--timeout", type=float, default=60.0, metavar="SECONDS", help="time limit for each check (default: 60)")
     options = parser.parse_args(arguments)
     engines = [name for name, is_in in (("compiled", compiled.is_available()), ("pure", not options.no_pure)) if is_in]
     with tempfile.TemporaryDirectory() as folder, _process() as for_files:
-        judge = build_porcupine(options.porcupine, Path(folder)) if options.porcupine else None
-        columns = engines + ["Porcupine"] * (judge is not None)
-        print(f"{'history':42}" + "".join(f"{name:>33}" for name in columns) + "     ratio" * (judge is not None))
+        binary = build_porcupine(options.porcupine, Path(folder)) if options.porcupine else None
+        columns = engines + ["Porcupine"] * (binary is not None)
+        print(f"{'history':42}" + "".join(f"{name:>33}" for name in columns) + "     ratio" * (binary is not None))
         for place, case in enumerate(_cases(options.porcupine)):
             if options.names and not any(name in case.name for name in options.names):
                 continue
             found = []
             for engine in engines:
                 with contextlib.nullcontext(for_files) if case.is_file else _process() as process:
-                    found.append(process.submit(_judge, options.porcupine, place, engine, options.timeout).result()
+                    found.append(process.submit(_measure, options.porcupine, place, engine, options.timeout).result()
                                  if engine in case.engines else Measured(None, 0, "-"))
             ratio = ""
-            if judge is not None:
-                found.append(measure_porcupine(judge, case, options.timeout))
+            if binary is not None:
+                found.append(measure_porcupine(binary, case, options.timeout))
                 ratio = _ratio(found[0], found[-1])
             print(f"{case.name:42}" + "".join(" " + one.words() for one in found) + ratio, flush=True)
 

@@ -1,6 +1,6 @@
-"""What whole runs cost: the cluster, its clients, the faults, the history and the checkers, in CPU time.
+"""Measures whole runs: the cluster, its clients, the faults, the history and the checkers.
 
-Wall-clock figures of a shared machine drift, so everything here is CPU time of this process.
+All figures are CPU time of this process, because wall-clock times vary on a shared machine.
 """
 
 import resource
@@ -13,19 +13,18 @@ from fencepost.harness.simulation.spec import RunSpec
 
 @dataclass(frozen=True, slots=True)
 class Cost:
-    """What some runs cost together. CPU time in seconds."""
+    """The total CPU time of some runs."""
 
     runs: int
     cpu_s: float
 
     @property
     def cpu_s_per_run(self) -> float:
-        """CPU-seconds a run."""
         return self.cpu_s / self.runs
 
 
 def cost_of(specs: list[RunSpec]) -> Cost:
-    """Run the specs one after the other, checkers included. Raises AssertionError if a clean one is not valid."""
+    """Run the specs one after the other, with their checkers. Raises AssertionError if a run is not valid."""
     began = time.process_time()
     results: list[RunResult] = [run(spec) for spec in specs]
     cpu_s = time.process_time() - began
@@ -35,9 +34,9 @@ def cost_of(specs: list[RunSpec]) -> Cost:
 
 
 def main(bare_events_per_cpu_s: float, seeds: int = 10) -> None:
-    """Print the figures. Machines differ, so costs are told in events of the bare kernel, measured in the same run."""
+    """Print the costs. They are also given in kernel events, which makes them comparable between machines."""
     run(RunSpec(seed=0, duration_us=1_000_000))
-    # Kafka's own defaults keep one copy of each record, which a power cut may cost: that would be a finding.
+    # Kafka's defaults keep only one replica. A power loss could lose its records, and the run would not be valid.
     copies = {"default.replication.factor": "3", "min.insync.replicas": "2"}
     for name, specs in (
         ("default seed, kraft", [RunSpec(seed=seed) for seed in range(seeds)]),

@@ -1,8 +1,8 @@
-// Judges the benchmarks' histories with Porcupine: one process a history, so that its peak memory can be told.
+// Checks one benchmark history with Porcupine. Each history gets its own process, so its peak memory can be measured.
 //
-// Usage: main MODEL TIMEOUT_SECONDS REPEAT_SECONDS < HISTORY. A history has an operation a line: client, call, return (-1
-// for crashed), function, key, argument, second argument, result; tab separated, strings as they are. Judges it again and
-// again for a while; prints the CPU seconds that one judgement took, on all threads, and the verdict.
+// Usage: main MODEL TIMEOUT_SECONDS REPEAT_SECONDS < HISTORY. Each line is one operation, with tab-separated fields:
+// client, call, return (-1 for crashed), function, key, argument, second argument, result. Strings are not quoted.
+// The check is repeated for REPEAT_SECONDS. Prints the mean CPU seconds of one check, over all threads, and the verdict.
 package main
 
 import (
@@ -85,7 +85,7 @@ func queue(state, in, out interface{}) (bool, interface{}) {
 	return waiting[:end] == answer.result, waiting[end+1:]
 }
 
-// The log's state: its values, each by an end of line; offsets are counted in them.
+// The log's state: its values, each followed by a newline. An offset is a line number.
 func log(state, in, out interface{}) (bool, interface{}) {
 	values, asked, answer := state.([]string), in.(input), out.(output)
 	if asked.f == "append" {
@@ -111,7 +111,7 @@ func sameLogs(one, other interface{}) bool {
 	return true
 }
 
-// One key's string; Porcupine's own tests model it so.
+// The string of one key, as in Porcupine's own tests.
 func kv(state, in, out interface{}) (bool, interface{}) {
 	held, asked, answer := state.(string), in.(input), out.(output)
 	switch asked.f {

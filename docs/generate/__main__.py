@@ -4,13 +4,12 @@ import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from docs.generate import anomalies, bugs, configuration, formats, history_format, models, rules, schedules
+from docs.generate import anomalies, bugs, configuration, history_format, models, rules, schedules
 
 PAGES: dict[str, Callable[[], str]] = {
     "anomalies.md": anomalies.render,
     "bugs.md": bugs.render,
     "configuration.md": configuration.render,
-    "formats.md": formats.render,
     "history-format.md": history_format.render,
     "models.md": models.render,
     "rules.md": rules.render,

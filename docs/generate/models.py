@@ -1,28 +1,71 @@
 """Generates `models.md`."""
 
-from importlib import import_module
+from docs.generate.markdown import page
+from fencepost.checkers.anomalies.model_aliases import MODEL_ALIASES, ModelAlias
+from fencepost.checkers.linearizability.models import MODELS, ModelKind
 
-from docs.generate.markdown import page, table
-from fencepost.checkers.anomalies.model_aliases import MODEL_ALIASES
-from fencepost.checkers.linearizability import models as objects
+#: What a user must know about a model, in addition to its summary.
+_DETAILS = {
+    "etcd": "A failure with another error, such as a timeout, proves nothing.",
+    "versioned-register": (
+        "Functions: read, sync-read, write, cas. Each change adds one to the version. `version` and `expected_version` "
+        "are fields; -1 matches any version. A missing version or value is not checked. By default the first read "
+        "defines the value of version 0."),
+    "kv": "An absent key reads as nil or the empty string.",
+    "versioned-kv": (
+        "`version` is a field of a put's invocation and a get's completion. An absent key has version 0; each put adds "
+        "one. `ErrVersion` and `ErrNoKey` prove another version; `ErrMaybe` is indeterminate."),
+    "etcd-requests": (
+        "All keys form one object, which starts at revision 1. A failed request may have taken effect. For a range at "
+        "an old revision, only the current revision is checked. The rules are those of etcd's "
+        "`tests/robustness/model/deterministic.go`."),
+    "multi-register": (
+        "A `txn` is a list of `[read|write, register, value]` steps, applied in order. A read of nil matches "
+        "anything."),
+    "reentrant-lock": "The owner is the value, or else the process.",
+    "semaphore": "Any client may release, but never more permits than are held.",
+    "counter": "add-and-get returns the value after; get-and-add the value before.",
+    "set": "An add or remove may return whether it changed the set.",
+    "priority-queue": "Strings sort after numbers.",
+    "log": (
+        "An append's offset may be missing. An empty read is evidence here. For Kafka, leave empty reads out: a new "
+        "leader's high watermark may lag, and a deposed leader may still answer."),
+    "znode": (
+        "The fields are `version`, `expected_version` (-1 matches any), `ephemeral` and `session`. A new znode has "
+        "version 0. Only the errors NodeExists, NoNode and BadVersion are evidence."),
+    "consumer-offset": (
+        "A join returns the current or a later generation. A commit has `[generation, offset]`; generation nil or -1 "
+        "is not fenced. Only ILLEGAL_GENERATION, STALE_MEMBER_EPOCH and FENCED_MEMBER_EPOCH are evidence. Kafka may "
+        "restart generations after a coordinator failover; this model does not allow that."),
+    "leader-lock": (
+        "Each acquire returns a greater token, even if the lock is held, because leases expire. Only the newest token "
+        "is accepted, until it is released."),
+}
 
 
 def render() -> str:
-    """The page about the objects that linearizability is judged by, from their modules."""
-    rows = [(f"`{kind.name}`", kind.summary, kind.initial or "always empty") for kind in objects.MODELS.values()]
-    sections = []
-    for module in dict.fromkeys(kind.make.__module__ for kind in objects.MODELS.values()):
-        words = import_module(module).__doc__ or ""
-        names = ", ".join(kind.name for kind in objects.MODELS.values() if kind.make.__module__ == module)
-        sections.append(f"## {names}\n\n{words.strip()}")
+    equal = [alias for alias in MODEL_ALIASES if alias.remark == "the same" and alias.name == alias.ours]
     return page(
-        "Models", "`fencepost check FILE --model NAME` asks whether the history is linearizable with respect to one of "
-        "these objects, each key on its own. Anomalies and the contracts that ask less are on "
-        "[a page of their own](anomalies.md); [a model of your own](../how-to/own-model.md) takes ten lines.",
-        table(("name", "the object", "`--initial`"), rows), "## Names of other tools",
-        "What users of other checkers know, and what judges the same history here. `--model` takes their names too, "
-        "where they mean nothing else here. That is all that Knossos' models, Jepsen's `jepsen.tests` and "
-        "`jepsen.checker`, elle-cli and Maelstrom's workloads judge histories by.",
-        table(("tool", "name there", "`--model`", "difference"), [
-            (theirs.tool, f"`{theirs.name}`", f"`{theirs.ours}`" if theirs.ours else "none", theirs.remark)
-            for theirs in MODEL_ALIASES]), *sections)
+        "Models",
+        "`fencepost check FILE --model NAME` checks that a history is linearizable with respect to one of these "
+        "objects. Each key is checked separately. [Anomalies](anomalies.md) lists the other models, and you can "
+        "[write your own](../how-to/own-model.md).",
+        "A failed operation is dropped, unless the model uses it as evidence. An indeterminate operation may take "
+        "effect at any time after its call, or never. Objects start empty (nil, 0, or one permit), unless `--initial` "
+        "gives other content as JSON.",
+        "\n".join(map(_model_item, MODELS.values())),
+        "## Names of other tools",
+        "These are the models of Knossos, elle-cli, Maelstrom, and Jepsen's `jepsen.tests` and `jepsen.checker`. "
+        "`--model` accepts their names unless a name means something else here.",
+        "The same in name and meaning: " + ", ".join(f"`{alias.name}` ({alias.tool})" for alias in equal) + ".",
+        "\n".join(_alias_item(alias) for alias in MODEL_ALIASES if alias not in equal))
+
+
+def _model_item(kind: ModelKind) -> str:
+    initial = f"`--initial`: {kind.initial}." if kind.initial else ""
+    return " ".join(filter(None, (f"- **`{kind.name}`**: {kind.summary}.", _DETAILS.get(kind.name), initial)))
+
+
+def _alias_item(alias: ModelAlias) -> str:
+    ours = "" if alias.ours == alias.name else f" is `{alias.ours}`" if alias.ours else " has no equivalent"
+    return f"- `{alias.name}` ({alias.tool}){ours}: {alias.remark}."

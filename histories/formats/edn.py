@@ -181,8 +181,8 @@ class _Reader:
         if self._stack:
             frame = self._stack[-1]
             raise self._lines.error(
-                f"truncated: the history ends within this {frame.opened!r} (its writer was killed or the disk was full)",
-                frame.line)
+                f"truncated: the history ends within this {frame.opened!r} (its writer was killed or the disk was "
+                "full)", frame.line)
         if self._tag:
             raise self._lines.error("truncated: a tag without its form", self._tag)
 

@@ -52,8 +52,8 @@ def _command(call: Call, f: str, repeats: bool, reading: ReadContext) -> Call:
         return call._replace(type=FAIL, result=None)
     if (suggests_failure(result) and (argument is not None or f in _BARE)) or (repeats and not _agrees(call)):
         raise HistoryError(
-            f"line {call.line}: {call.f} was invoked with {argument!r:.40} but completed ok with {result!r:.40}; correct "
-            f"the history, or if that is only what {call.f} returns, add --field {call.f}.result=ignore")
+            f"line {call.line}: {call.f} was invoked with {argument!r:.40} but completed ok with {result!r:.40}; "
+            f"correct the history, or if that is only what {call.f} returns, add --field {call.f}.result=ignore")
     return call._replace(result=None) if repeats and argument is not None and is_success(result) else call
 
 

@@ -1,4 +1,4 @@
-"""Pairing: which completion belongs to which invocation, what interval an operation has, and what is refused."""
+"""Tests how completions are matched to invocations, the resulting intervals, and the errors."""
 
 import pytest
 
@@ -10,12 +10,12 @@ from fencepost.histories.pairing import Call, pair
 def op(
     line: int, type_: str, process: object, f: str = "read", value: object = None, time: int | None = None
 ) -> HistoryOp:
-    """A line of a history; its index is the line, less one."""
+    """Return a line of a history. Its index is its line number minus one."""
     return HistoryOp(line - 1, time, type_, process, f, value=value, line=line)
 
 
 def times(calls: list[Call]) -> list[tuple[int, int | None]]:
-    """When each call began and ended, by the history's own times."""
+    """Return the start and end of each call, in the history's own times."""
     return [(call.clock.time(call.call), None if call.ret is None else call.clock.time(call.ret)) for call in calls]
 
 
@@ -62,7 +62,7 @@ def test_lines_of_one_time_follow_each_other() -> None:
 
 
 def test_lines_in_no_order_overlap_where_their_times_are_the_same() -> None:
-    """One file of each client's, one after the other."""
+    """The file is a concatenation of one file per client."""
     notes: list[str] = []
     lines = [op(1, "invoke", 0, time=1), op(2, "ok", 0, time=5), op(3, "invoke", 0, time=5), op(4, "ok", 0, time=9),
              op(5, "invoke", 1, time=5), op(6, "ok", 1, time=7), op(7, "invoke", 2, time=2), op(8, "ok", 2, time=5)]
@@ -73,8 +73,8 @@ def test_lines_in_no_order_overlap_where_their_times_are_the_same() -> None:
     assert first.ret < second.call
     assert other.call <= first.ret
     assert second.call <= last.ret
-    assert notes == ["the lines are not in the order of their times: of the same time, only those of one process "
-                     "follow each other"]
+    assert notes == ["the lines are not sorted by time: operations with the same time overlap, unless they belong to "
+                     "one process"]
 
 
 def test_lines_that_hold_whole_operations_have_no_order() -> None:
@@ -86,7 +86,7 @@ def test_lines_that_hold_whole_operations_have_no_order() -> None:
 
 
 @pytest.mark.parametrize("time", [-1, 0, 7])
-def test_one_time_on_every_line_is_no_time(time: int) -> None:
+def test_equal_times_on_all_lines_are_ignored(time: int) -> None:
     lines = [op(1, "invoke", 0, time=time), op(2, "ok", 0, time=time), op(3, "invoke", 0, time=time)]
     assert [(call.call, call.ret) for call in pair(lines)] == [(0, 1), (2, None)]
     passing = [*lines, op(4, "ok", 0, time=time + 1)]
@@ -111,7 +111,7 @@ def test_calls_come_in_the_order_of_their_invocations_times() -> None:
 def test_the_nemesis_is_left_out() -> None:
     notes: list[str] = []
     assert pair([op(1, "info", NEMESIS, "kill"), op(2, "info", NEMESIS, "kill")], notes=notes) == []
-    assert notes == ["2 lines are the nemesis's and passed over"]
+    assert notes == ["2 lines of the nemesis skipped"]
 
 
 def test_a_process_goes_on_after_info() -> None:
@@ -140,7 +140,7 @@ def test_keys_and_other_fields_come_from_either_line() -> None:
      "h.edn line 2: process 3 completed read at time 8, before its invocation at 9 (line 1)"),
     ([op(1, "maybe", 3)], "h.edn line 1: type 'maybe' must be one of invoke, ok, fail, info"),
 ])
-def test_what_cannot_be_paired_is_refused_with_its_line(lines: list[HistoryOp], message: str) -> None:
+def test_what_cannot_be_paired_is_rejected_with_its_line(lines: list[HistoryOp], message: str) -> None:
     with pytest.raises(HistoryError) as refusal:
         pair(lines, "h.edn")
     assert str(refusal.value) == message

@@ -1,4 +1,4 @@
-"""Unknown names: what may be meant is proposed, and long lists are left to the command that prints them."""
+"""An unknown name gets a suggestion. A long list of names is replaced by the command that prints it."""
 
 import pytest
 
@@ -14,11 +14,11 @@ from fencepost.nemesis.kinds import KINDS
     ("network-partition", ["isolate", "halves", "link"]), ("reboot", ["power-loss", "shutdown"]),
     ("clock-skw", ["clock-skew"]), ("fsync", ["slow-fsync"]), ("meteor", []), (None, []), ([], []),
 ])
-def test_a_fault_is_known_by_its_other_words_by_a_part_and_by_spelling(typed: object, meant: list[str]) -> None:
+def test_a_fault_is_suggested_by_synonym_by_substring_and_by_spelling(typed: object, meant: list[str]) -> None:
     assert nearest(typed, KINDS, KIND_ALIASES) == meant
 
 
-def test_other_words_lead_to_names_that_there_are() -> None:
+def test_synonyms_lead_to_existing_names() -> None:
     for words, known in (
             (KIND_ALIASES, KINDS), (ROLE_ALIASES, ROLES), (MODEL_SYNONYMS, [name for name, _ in model_descriptions()])):
         assert {name for names in words.values() for name in names} <= set(known)

@@ -1,4 +1,4 @@
-"""Files as Windows editors, spreadsheets and old Macs save them are read as what they are."""
+"""Files saved by Windows editors, spreadsheets and old Macs are decoded correctly."""
 
 import io
 import json
@@ -15,7 +15,7 @@ from fencepost.histories.history import read_history, write_history
 from fencepost.histories.store import read_json
 from fencepost.model.configuration.properties_file import read_properties_file
 
-#: How a text can come to lie in a file.
+#: The encodings and line ends to test.
 SAVED: dict[str, Callable[[str], bytes]] = {
     "UTF-8": str.encode,
     "byte-order mark": lambda text: text.encode("utf-8-sig"),
@@ -79,7 +79,7 @@ def test_ledgers(tmp_path: Path) -> None:
     assert [batch.mode for batch in read_ledger(path).batches] == ["zk"]
 
 
-def test_what_is_no_text_is_told(tmp_path: Path) -> None:
+def test_a_binary_file_is_reported(tmp_path: Path) -> None:
     path = tmp_path / "file"
     path.write_bytes(b'{"about": "\xe9"}')
     with pytest.raises(InputError, match="not text in UTF-8 or UTF-16; save it as UTF-8"):

@@ -1,4 +1,4 @@
-"""Small histories, a judge that cannot be wrong (it tries everything), and models with all hints."""
+"""Small histories, a brute-force checker as the oracle, and models that have all hints."""
 
 import random
 from collections.abc import Hashable
@@ -9,12 +9,12 @@ from fencepost.checkers.linearizability import Inconsistent, Model, Operation
 
 
 def first_state(model: Any, part: Any) -> Any:
-    """What a part of the object begins with."""
+    """Return the initial state of a part."""
     return model.init_part(part) if hasattr(model, "init_part") else model.init()
 
 
 def brute_force(operations: list[Operation], model: Model) -> bool:
-    """Whether any order of each part is allowed: Wing and Gong's search, without any pruning or memory."""
+    """Return whether every part is linearizable, by Wing and Gong's search without pruning or memoization."""
     parts: dict[Any, list[Operation]] = {}
     for operation in operations:
         parts.setdefault(model.partition(operation), []).append(operation)
@@ -35,7 +35,7 @@ def _completes(state: Any, left: list[Operation], model: Model) -> bool:
 
 
 def check_order(order: tuple[Operation, ...], model: Model) -> None:
-    """That an order is one that the object and real time allow."""
+    """Assert that the model and real time allow this order."""
     state: Any = first_state(model, model.partition(order[0])) if order else None
     earliest_return: float = float("inf")
     for operation in reversed(order):
@@ -110,9 +110,9 @@ class Counter:
 
 
 def random_register_history(draw: random.Random) -> list[Operation]:
-    """Up to seven operations on a register, over few times and values, so that much overlaps and collides.
+    """Return up to seven operations on a register. Few times and values are used, so many operations overlap.
 
-    The results are those of some order of the operations, except that about every other history has one that is not.
+    The results come from some order of the operations. In about half of the histories, one result is then changed.
     """
     operations = []
     values = range(draw.choice((2, 3, 5)))
@@ -139,7 +139,7 @@ def random_register_history(draw: random.Random) -> list[Operation]:
 
 
 def random_counter_history(draw: random.Random) -> list[Operation]:
-    """Up to seven operations on a counter, made likewise."""
+    """Return up to seven operations on a counter, generated like `random_register_history`."""
     operations = []
     held = 0
     count = draw.randint(1, 7)
@@ -158,7 +158,7 @@ def random_counter_history(draw: random.Random) -> list[Operation]:
 
 
 def running_register(draw: random.Random, clients: int, count: int, values: int, crashed: float) -> list[Operation]:
-    """What clients of one register that works would see; about every other history has one answer changed."""
+    """Return a history of a correct register. In about half of the histories, one result is then changed."""
     free = [(draw.randint(0, 20), client) for client in range(clients)]
     effects: list[tuple[int, int, str, Any, int]] = []
     for _ in range(count):
@@ -194,5 +194,5 @@ def _interval(draw: random.Random, place: int) -> tuple[int, int | None]:
     return call, None if draw.random() < 0.2 else max(2 * place, call) + draw.randint(0, 6)
 
 
-#: (the model, how its histories are drawn)
+#: (the model, the generator of its histories)
 CASES = ((HintedRegister(), random_register_history), (Counter(), random_counter_history))

@@ -1,7 +1,7 @@
-"""Histories whose own values tell the order, for the checkers that need no search: honest ones, and ones bent a little.
+"""Generates histories whose values reveal their order, for the near-linear checkers.
 
-An honest history takes moments one after the other, lets an operation take effect at each, and stretches its interval
-around it. A bent one then changes a result, or moves an interval.
+A valid history gets one linearization point for each operation, and an interval around it. A corrupted history then has
+one result changed or one interval moved.
 """
 
 from collections.abc import Callable
@@ -12,7 +12,7 @@ from linearizability_cases import first_state
 
 from fencepost.checkers.linearizability import Inconsistent, Model, Operation
 
-#: (random, state, number of the operation) -> (f, argument, the results that could be told of it).
+#: (random, state, number of the operation) -> (f, argument, the results that it may report).
 Propose = Callable[[Random, Any, int], tuple[str, Any, list[Any]]]
 
 _SPACING = 4
@@ -43,12 +43,12 @@ def history(random: Random, model: Model, propose: Propose, most: int = 8) -> li
         after = model.step(state, operation)
         state = state if isinstance(after, Inconsistent) else after
     while operations and random.random() < 0.6:
-        _bend(random, operations)
+        _corrupt(random, operations)
     operations.sort(key=lambda operation: operation.call)
     return operations
 
 
-def _bend(random: Random, operations: list[Operation]) -> None:
+def _corrupt(random: Random, operations: list[Operation]) -> None:
     place = random.randrange(len(operations))
     operation = operations[place]
     if random.random() < 0.5:
@@ -78,7 +78,7 @@ def register_without_refusals(random: Random, state: Any, number: int) -> tuple[
 
 
 def versioned(random: Random, state: Any, number: int) -> tuple[str, Any, list[Any]]:
-    """Reads with either half or both, writes, compare-and-sets."""
+    """Reads that return a version, a value or both; writes; compare-and-sets."""
     version, held = state
     value = held[0] if held else "init"
     kind = random.random()
@@ -123,14 +123,14 @@ def few_strings(random: Random, state: Any, number: int) -> tuple[str, Any, list
 
 
 def set_read_whole(random: Random, state: Any, number: int) -> tuple[str, Any, list[Any]]:
-    """Adds of new elements, readings of all."""
+    """Adds of new elements, and reads of the whole set."""
     if random.random() < 0.6:
         return "add", number, [None]
     return "read", None, [state]
 
 
-def set_looked_into(random: Random, state: Any, number: int) -> tuple[str, Any, list[Any]]:
-    """Adds and removes of few elements, and lookings."""
+def set_with_lookups(random: Random, state: Any, number: int) -> tuple[str, Any, list[Any]]:
+    """Adds, removes and lookups of a few elements."""
     f = random.choice(["add", "remove", "contains", "contains"])
     element = random.randrange(0, 4)
     return f, element, [True, False] if f == "contains" else [None, True]

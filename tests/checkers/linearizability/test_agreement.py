@@ -1,6 +1,6 @@
 """All engines and searches agree with brute force and with each other.
 
-Bounded here; `make soak` sets FENCEPOST_SOAK_EXAMPLES to let it run for long.
+`make soak` sets FENCEPOST_SOAK_EXAMPLES to run many more examples.
 """
 
 import os
@@ -33,7 +33,7 @@ ENGINES = (pure.ENGINE, *((compiled.ENGINE,) if compiled.is_available() else ())
 
 
 def bounded(examples: int) -> settings:
-    """So many examples, however slow; new ones in a soak."""
+    """Return Hypothesis settings for this many examples, without a deadline. A soak uses new examples."""
     return settings(
         max_examples=examples, derandomize="FENCEPOST_SOAK_EXAMPLES" not in os.environ, deadline=None,
         suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large])
@@ -43,7 +43,7 @@ _VALUE = st.integers(0, 3)
 _READ = st.tuples(st.just("read"), st.none(), _VALUE)
 _CAS = st.tuples(st.just("cas"), st.tuples(_VALUE, _VALUE), st.booleans())
 _WRITE = st.tuples(st.just("write"), _VALUE, st.none())
-#: By model, what its operations may be: (f, argument, result), the result unknown for a crashed one.
+#: The possible operations of each model: (f, argument, result). A crashed operation has no result.
 KINDS: list[tuple[Model, st.SearchStrategy[tuple[str, Any, Any]]]] = [
     (HintedRegister(), st.one_of(_READ, _WRITE, _CAS)),
     (models.Register("etcd", 0, cas=True, nil_reads="literal"), st.one_of(_READ, _WRITE, _CAS)),
@@ -79,7 +79,8 @@ def small_histories(draw: st.DrawFn) -> tuple[Model, list[Operation]]:
 
 
 def outcomes(engine: SearchEngine, part: SearchablePart, work: int) -> Iterator[tuple[Progress, Any]]:
-    """What each search of a part says, with its death; those that cannot say within the work are left out."""
+    """Return each search's decision and failure point. Searches that do not finish within the work limit are omitted.
+    """
     for strategy in engine.strategies:
         search = strategy.begin(part)
         progress, left = Progress.RUNNING, work
@@ -96,7 +97,7 @@ def outcomes(engine: SearchEngine, part: SearchablePart, work: int) -> Iterator[
 def test_small_histories(history: tuple[Model, list[Operation]]) -> None:
     model, operations = history
     expected = Progress.ACCEPTED if brute_force(operations, model) else Progress.REJECTED
-    deaths = set()
+    failure_points = set()
     refuted: list[int] = []
     for engine in ENGINES:
         (part,) = engine.parts(operations, model, True, Unlimited().spend)
@@ -107,11 +108,11 @@ def test_small_histories(history: tuple[Model, list[Operation]]) -> None:
                 continue
             assert progress is expected
             if failure is not None:
-                deaths.add((failure.operation, failure.returned))
+                failure_points.add((failure.operation, failure.returned))
                 for order in build_counterexample(failure, operations, model).partial_linearizations():
                     check_order(order, model)
-    assert len(deaths) == (expected is Progress.REJECTED)
-    assert all(returned >= place for returned in refuted for _, place in deaths), "a refutation may come late"
+    assert len(failure_points) == (expected is Progress.REJECTED)
+    assert all(returned >= place for returned in refuted for _, place in failure_points), "a refutation may come late"
     verdict = "valid" if expected is Progress.ACCEPTED else "invalid"
     assert linearizable(operations, model).verdict == verdict, "with near-linear checkers"
 

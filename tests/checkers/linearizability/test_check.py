@@ -1,4 +1,4 @@
-"""The reference search against brute force, and by examples."""
+"""Tests `linearizable` against brute force and on examples."""
 
 import itertools
 from typing import Any
@@ -83,8 +83,8 @@ def test_a_stale_read_is_explained() -> None:
     analysis = linearizable(history, models.REGISTER)
     assert analysis.verdict == "invalid"
     assert analysis.words() == (
-        "read() -> 1 by process 7 (called at 4, returned at 5) cannot be placed after the 2 operations that returned "
-        "before it: read 1 but the register holds 2")
+        "read() -> 1 by process 7 (called at 4, returned at 5) cannot be linearized after the 2 operations that "
+        "returned before it: read 1 but the register holds 2")
 
 
 def test_closed_intervals_that_touch_overlap() -> None:
@@ -102,7 +102,7 @@ def test_a_crashed_write_may_take_effect_late_but_only_once() -> None:
     assert linearizable([crashed, *reads, back], models.Register(initial=0)).verdict == "invalid"
 
 
-def test_keys_are_judged_one_by_one() -> None:
+def test_keys_are_checked_one_by_one() -> None:
     history = [Operation(0, 1, "put", ("x", "1")), Operation(2, 3, "append", ("x", "2")),
                Operation(4, 5, "get", "x", "12"), Operation(6, 7, "get", "y", "12")]
     analysis = linearizable(history, models.KV)
@@ -125,7 +125,7 @@ def test_within_its_budget_a_history_is_decided() -> None:
     assert analysis.verdict == "valid"
 
 
-def test_a_wrong_readonly_hint_is_told() -> None:
+def test_a_wrong_readonly_hint_is_reported() -> None:
     class Wrong(models.Register):
         def readonly(self, operation: Operation) -> bool:
             return True

@@ -1,4 +1,4 @@
-"""The compiled engine is held against brute force and the pure one, and must give back what it takes."""
+"""The compiled engine agrees with brute force and with the pure engine, and leaks no memory."""
 
 import contextlib
 import gc
@@ -58,7 +58,7 @@ def test_the_environment_chooses_the_engine(monkeypatch: pytest.MonkeyPatch, val
     assert linearizable(history, models.REGISTER, engine="compiled", specialised=False).engine == "compiled"
 
 
-def test_without_the_extension_the_compiled_engine_is_refused_when_asked_for(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_the_extension_the_compiled_engine_is_rejected_when_asked_for(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(compiled, "_search", None)
     assert linearizable([], models.REGISTER).engine == "pure"
     with pytest.raises(ValueError, match="was not built here"):
@@ -66,7 +66,7 @@ def test_without_the_extension_the_compiled_engine_is_refused_when_asked_for(mon
 
 
 def run(search: Search) -> Progress:
-    """Run it to its end in small pieces."""
+    """Run the search to its end, in small slices."""
     progress = Progress.RUNNING
     while progress is Progress.RUNNING:
         progress = search.advance(3)
@@ -113,7 +113,7 @@ def bad_history() -> list[Operation]:
 @built
 @pytest.mark.parametrize("engine", ["pure", "compiled"])
 @pytest.mark.parametrize("as_arrays", [False, True])
-def test_columns_are_judged_as_operations(engine: Any, as_arrays: bool) -> None:
+def test_columns_are_checked_as_operations(engine: Any, as_arrays: bool) -> None:
     history = bad_history()
     call, ret, f, argument, result, process, key = (list(column) for column in zip(*history, strict=True))
     if as_arrays:
@@ -142,7 +142,7 @@ def test_a_part_shows_its_operations(engine: Any) -> None:
 
 
 def test_pairs_of_the_same_values_are_one_class() -> None:
-    """Whether or not they are the same objects, and whatever else is alike."""
+    """This holds for equal pairs, even if they are different objects."""
     far = 10**9
     cases = [(far, far + 1), (far, far + 1), (far, far + 2), (far + 1, far)]
     history = [Operation(0, 1, "write", far)]
@@ -154,7 +154,7 @@ def test_pairs_of_the_same_values_are_one_class() -> None:
     assert linearizable(history[:2], models.CAS_REGISTER, specialised=False).verdict == "valid"
 
 
-def test_columns_of_different_lengths_are_refused() -> None:
+def test_columns_of_different_lengths_are_rejected() -> None:
     with pytest.raises(ValueError, match="the column ret has 2 entries, but there are 1 calls"):
         Columns([0], [1, 2], ["read"])
 
@@ -164,7 +164,7 @@ def test_columns_of_different_lengths_are_refused() -> None:
     Columns(array("d", [0.0]), [1], ["read"]),
     Columns(array("i", [0]), [1], ["read"]),
 ])
-def test_times_of_another_kind_are_refused(columns: Columns) -> None:
+def test_times_of_another_kind_are_rejected(columns: Columns) -> None:
     with pytest.raises(ValueError, match="one signed 64-bit integer"):
         linearizable(columns, models.REGISTER, engine="compiled")
 
@@ -177,7 +177,7 @@ def test_times_of_another_kind_are_refused(columns: Columns) -> None:
     ((0, 1, "write"), TypeError, "operation 0 is a tuple, not an Operation"),
     (Operation(0, 1, "write", [1]), TypeError, "unhashable"),
 ])
-def test_operations_that_cannot_be_are_refused(operation: Any, error: type[Exception], words: str) -> None:
+def test_malformed_operations_are_rejected(operation: Any, error: type[Exception], words: str) -> None:
     with pytest.raises(error, match=words):
         linearizable([operation], models.REGISTER, engine="compiled")
 
@@ -212,7 +212,7 @@ def test_more_than_sixty_four_pending_and_crashed_operations() -> None:
 
 @built
 @pytest.mark.parametrize("hint", ["readonly", "overwrites"])
-def test_a_wrong_hint_is_told(hint: str) -> None:
+def test_a_wrong_hint_is_reported(hint: str) -> None:
     wrong = type("Wrong", (HintedRegister,), {hint: lambda self, operation: operation.f in ("write", "cas")})()
     history = [Operation(0, 1, "write", 2), Operation(2, 3, "cas", (0, 1), True)]
     with pytest.raises(ValueError, match="hinted-register calls"):
@@ -260,7 +260,7 @@ def test_a_model_cannot_advance_the_search_that_asks_it() -> None:
 
 
 def hopeless(size: int) -> list[Operation]:
-    """A history that needs all subsets: increments that overlap and a read that fits none."""
+    """Return a history that forces a search of all subsets: overlapping increments, and a read that matches none."""
     adds = [Operation(n, 10_000 + n, "add", 2**n) for n in range(size)]
     return [*adds, Operation(5_000, 6_000, "read", None, 3**size)]
 
@@ -310,6 +310,6 @@ def test_nothing_leaks() -> None:
                 held.append(tracemalloc.get_traced_memory()[0])
     finally:
         tracemalloc.stop()
-    # The interpreter keeps some freed objects for itself, ever fewer more; a leak would go on in the second half.
+    # The interpreter caches some freed objects, but that levels off. A leak would continue in the second half.
     grown = held[2] - held[1]
     assert grown < 12 * rounds * len(histories), f"{grown} bytes more after {rounds * len(histories)} judgements"

@@ -1,6 +1,6 @@
-"""Every linearizability model notices a system that loses, duplicates, reorders or invents values, or loses them all.
+"""Every linearizability model detects a system that loses, duplicates, reorders or invents values.
 
-Each model has a script: clients hand in `given`, and the answers are those of a system that holds `held`.
+Each model has a script. The clients write the values `given`, and the results come from a system that holds `held`.
 """
 
 from collections.abc import Callable, Iterator
@@ -47,7 +47,7 @@ CORRUPTIONS = (lose, duplicate, reorder, invent, lose_everything)
 
 
 def overwritten(write: Callable[[int, int], Any], read: Callable[[int, Any], Any]) -> Script:
-    """Each write is followed by a read, which sees the next value that is held; both get the version."""
+    """Each write is followed by a read, which returns the next value of `held`. Both return the version."""
 
     def script(given: list[int], held: list[int]) -> Iterator[list[Fields]]:
         for place in range(max(len(given), len(held))):
@@ -73,7 +73,7 @@ def log(given: list[int], held: list[int]) -> Iterator[list[Fields]]:
 
 
 def lock(given: list[int], held: list[int]) -> Iterator[list[Fields]]:
-    """The values are the releases, of which the lock must see one after each acquire."""
+    """The values are the releases. The lock must see one release after each acquire."""
     for value in given:
         yield op("acquire")
         yield from (op("release") for _ in range(held.count(value)))
@@ -102,7 +102,7 @@ def etcd_range(version: int, value: int | None) -> list[Fields]:
 REGISTER = overwritten(lambda _, value: op("write", value), lambda _, value: op("read", None, value))
 KEY = {"key": "k"}
 
-#: model -> its script, and the corruptions that it permits by its definition.
+#: model -> its script, and the corruptions that its definition permits.
 SCRIPTS: dict[str, tuple[Script, tuple[Any, ...]]] = {
     "register": (REGISTER, ()), "cas-register": (REGISTER, ()), "etcd": (REGISTER, ()),
     "versioned-register": (overwritten(
@@ -124,7 +124,7 @@ SCRIPTS: dict[str, tuple[Script, tuple[Any, ...]]] = {
     "priority-queue": (drained("enqueue", "dequeue", lambda values: values[1::2] + values[::2]), ()),
     "stack": (drained("push", "pop", reversed), ()),
     "unordered-queue": (drained("enqueue", "dequeue"), (reorder,)),
-    "log": (log, ()), "at-least-once-log": (log, ()),  # a retry lands right behind the first copy, not later
+    "log": (log, ()), "at-least-once-log": (log, ()),  # a retry directly follows the first copy
     "znode": (znode, ()),
     "consumer-offset": (overwritten(lambda _, offset: op("commit", [0, offset]),
                                     lambda _, offset: op("fetch", None, offset)), ()),

@@ -1,4 +1,4 @@
-"""Every model by a good and a bad history, its hints over all of a small state space, and its reading of calls."""
+"""Tests each model on a valid and an invalid history, its hints on a small state space, and its reading of calls."""
 
 from collections import Counter
 from random import Random
@@ -16,7 +16,7 @@ from fencepost.histories.pairing import pair
 #: One step: (f, argument, result), or (f, argument) for one that crashed.
 Step = tuple[Any, ...]
 
-#: Model -> first content, steps that are in order one after the other, and steps whose last must be refused and why.
+#: model -> (initial value, a valid sequence of steps, a sequence whose last step is illegal, the reason).
 EXAMPLES: dict[str, tuple[Any, list[Step], list[Step], str]] = {
     "register": (
         0, [("read", None, 0), ("write", 1, None), ("read", None, 1), ("read", None, None)],
@@ -47,7 +47,7 @@ EXAMPLES: dict[str, tuple[Any, list[Step], list[Step], str]] = {
                ("defragment", None, (-1, None)), ("compact", 3, (-1, None)),
                ("txn", ((("x", 0, 1),), (("delete", "x"),), ()), (5, (False, (((), 0, 1),))))],
         [("txn", ((), (("put", "x", 1, 0),), ()), (2, (False, (((), 0, 0),)))),
-         ("range", ("x", "", 0, False, 0), (2, ((), 0)))], "it answered ((), 0) at revision 2, but"),
+         ("range", ("x", "", 0, False, 0), (2, ((), 0)))], "it returned ((), 0) at revision 2, but"),
     "multi-register": (
         {"x": 0, "y": 0}, [("txn", (("write", "x", 1), ("read", "y", 0)), None), ("txn", (("r", "x", 1),), None),
                            ("txn", (("w", "y", 2), ("r", "y", 2), ("r", "x", None)), None)],
@@ -114,7 +114,7 @@ EXAMPLES: dict[str, tuple[Any, list[Step], list[Step], str]] = {
 
 
 def one_after_another(steps: list[Step]) -> list[Operation]:
-    """Crashed ones are followed by all that comes after them."""
+    """Return the steps as sequential operations. A crashed one is called before all later ones."""
     return [Operation(10 * place, 10 * place + 5 if len(step) == 3 else None, *step, process=place)
             for place, step in enumerate(steps)]
 
@@ -124,7 +124,7 @@ def test_every_model_has_examples() -> None:
 
 
 @pytest.mark.parametrize("name", MODELS)
-def test_a_good_history_is_valid_and_a_bad_one_is_refused_in_the_models_own_words(name: str) -> None:
+def test_a_good_history_is_valid_and_a_bad_one_is_rejected_with_the_models_reason(name: str) -> None:
     initial, good, bad, why = EXAMPLES[name]
     model = make_model(name, initial)
     assert model.name == name
@@ -136,13 +136,13 @@ def test_a_good_history_is_valid_and_a_bad_one_is_refused_in_the_models_own_word
 
 
 @pytest.mark.parametrize("name", MODELS)
-def test_a_models_refusals_are_in_words_and_name_an_unknown_operation(name: str) -> None:
+def test_a_models_rejections_have_a_reason_and_name_an_unknown_operation(name: str) -> None:
     model = make_model(name, EXAMPLES[name][0])
     told = [Operation(0, 1, "boil", ("x", "y"), None)]
     assert f"an operation 'boil', which {name} does not have" in linearizable(told, model).words()
 
 
-def test_a_token_that_a_crashed_acquire_drew_may_show_later_but_only_as_one_number() -> None:
+def test_a_token_that_a_crashed_acquire_created_may_appear_later_but_only_as_one_number() -> None:
     def verdict(*steps: Step) -> str:
         return linearizable(one_after_another(list(steps)), make_model("leader-lock")).verdict
 
@@ -173,7 +173,7 @@ MOST_STATES = 400
 
 
 def universe(name: str) -> list[Operation]:
-    """The operations of both examples, each also crashed and, where it answers, with the others' answers."""
+    """Return the operations of both examples, each also as crashed and with the results of the others."""
     _, good, bad, _ = EXAMPLES[name]
     steps = [*good, *bad]
     answers = {f: dict.fromkeys(step[2] for step in steps if step[0] == f and len(step) == 3)
@@ -199,8 +199,8 @@ def reachable(model: Model, operations: list[Operation]) -> list[Any]:
     return list(states)
 
 
-def lies(model: Any, operations: list[Operation]) -> list[str]:
-    """The hints that do not hold in every reachable state."""
+def wrong_hints(model: Any, operations: list[Operation]) -> list[str]:
+    """Return the hints that do not hold in every reachable state."""
     found = []
     states = reachable(model, operations)
     for operation in operations:
@@ -218,10 +218,10 @@ def lies(model: Any, operations: list[Operation]) -> list[str]:
 def test_hints_hold_in_every_state(name: str) -> None:
     for initial in (EXAMPLES[name][0], None):
         model = make_model(name, initial)
-        assert lies(model, universe(name)) == []
+        assert wrong_hints(model, universe(name)) == []
 
 
-def test_the_search_for_lies_finds_them() -> None:
+def test_wrong_hints_are_detected() -> None:
     class Wrong(models.Register):
         def readonly(self, operation: Operation) -> bool:
             return operation.f in ("read", "cas")
@@ -229,12 +229,12 @@ def test_the_search_for_lies_finds_them() -> None:
         def overwrites(self, operation: Operation) -> bool:
             return operation.f in ("write", "cas")
 
-    found = lies(Wrong("cas-register", 0, True), universe("cas-register"))
+    found = wrong_hints(Wrong("cas-register", 0, True), universe("cas-register"))
     assert any("is not readonly" in lie for lie in found)
     assert any("does not overwrite" in lie for lie in found)
 
 
-def test_what_makes_the_search_fast_is_hinted() -> None:
+def test_models_give_the_hints_that_speed_up_the_search() -> None:
     hinted = []
     for name in MODELS:
         model: Any = make_model(name)
@@ -247,7 +247,7 @@ def test_what_makes_the_search_fast_is_hinted() -> None:
 
 
 @pytest.mark.parametrize("name", MODELS)
-def test_with_all_its_hints_a_model_is_judged_as_by_trying_everything(name: str) -> None:
+def test_with_all_its_hints_a_model_is_checked_as_by_brute_force(name: str) -> None:
     model = make_model(name, EXAMPLES[name][0])
     operations = universe(name)
     verdicts: Counter[str] = Counter()
@@ -261,7 +261,7 @@ def test_with_all_its_hints_a_model_is_judged_as_by_trying_everything(name: str)
 
 
 def at_random(random: Random, operations: list[Operation]) -> list[Operation]:
-    """Up to six of the operations, at times that overlap."""
+    """Return up to six of the operations, with random overlapping intervals."""
     history = []
     for process in range(random.randint(2, 6)):
         call = random.randrange(12)
@@ -336,7 +336,7 @@ def test_keys_are_kept_apart() -> None:
                 ) == [("put", ("x", "1"), None, False), ("get", "x", "1", False), ("get", "x", "1", False)]
 
 
-def test_answers_that_refuse_are_evidence_where_the_model_says_so() -> None:
+def test_failures_are_evidence_where_the_model_says_so() -> None:
     assert read("znode", ("invoke", "create", "a", {"ephemeral": True, "session": 7}),
                 ("fail", "create", "a", {"error": "NODE_EXISTS"})) == [("create", ("a", 7), "NodeExists", False)]
     assert read("znode", ("invoke", "get", None), ("fail", "get", None, {"error": "no-node"})) == [
@@ -376,7 +376,7 @@ def test_every_model_reads_its_own_operations() -> None:
     ("kv", [("invoke", "put", ["x", 5]), ("ok", "put", ["x", 5]), ("invoke", "append", ["y", "a"])],
      "line 1: put should set a string where there are appends, but sets 5"),
     ("multi-register", [("invoke", "txn", [["cas", "x", 1]])], r"line 1: a step of txn should be \[read or write"),
-    ("semaphore", [("invoke", "acquire", 0)], "line 1: acquire should be of at least 1 permit"),
+    ("semaphore", [("invoke", "acquire", 0)], "line 1: acquire should have at least 1 permit"),
     ("counter", [("invoke", "add", "x")], "line 1: add should add a whole number, but adds 'x'"),
     ("set", [("invoke", "read", None), ("ok", "read", 3)], "line 1: read should give the set's elements, but gives 3"),
     ("log", [("invoke", "read", None)], "line 1: read should have an offset of at least 0, but has None"),
@@ -384,7 +384,7 @@ def test_every_model_reads_its_own_operations() -> None:
     ("leader-lock", [("invoke", "release", None)], "line 1: release should name a token, a whole number, but has None"),
     ("leader-lock", [("invoke", "check", 1), ("ok", "check", 1)], "line 1: check should give true or false"),
 ])
-def test_calls_that_make_no_sense_are_refused_with_their_line(name: str, steps: list[Any], says: str) -> None:
+def test_calls_that_make_no_sense_are_rejected_with_their_line(name: str, steps: list[Any], says: str) -> None:
     with pytest.raises(HistoryError, match=says):
         read(name, *steps)
 
@@ -398,9 +398,9 @@ def test_calls_that_make_no_sense_are_refused_with_their_line(name: str, steps: 
     ("set", 1, False, "set starts with a list of its elements, not with 1"),
     ("kv", 1, False, "kv starts with a map"),
     ("multi-register", 1, False, "multi-register starts with a map"),
-    ("register", None, True, "register cannot be judged as a whole"),
+    ("register", None, True, "register cannot be checked as a whole"),
 ])
-def test_a_model_that_cannot_be_made_is_refused_in_one_line(name: str, initial: Any, whole: bool, says: str) -> None:
+def test_a_model_that_cannot_be_made_is_rejected_in_one_line(name: str, initial: Any, whole: bool, says: str) -> None:
     with pytest.raises(InputError) as refusal:
         make_model(name, initial, whole)
     assert says in str(refusal.value)
@@ -408,7 +408,7 @@ def test_a_model_that_cannot_be_made_is_refused_in_one_line(name: str, initial: 
 
 
 @pytest.mark.parametrize(("whole", "per_key"), [(False, True), (True, True), (False, False)])
-def test_a_map_is_judged_key_by_key_also_as_a_whole(whole: bool, per_key: bool) -> None:
+def test_a_map_is_checked_key_by_key_also_as_a_whole(whole: bool, per_key: bool) -> None:
     """Linearizability is local."""
     history = [Operation(0, 1, "put", ("x", "1")), Operation(2, 3, "get", "y", "1"), Operation(4, 5, "get", "x", "1")]
     analysis = linearizable(history, make_model("kv", whole=whole), per_key=per_key)

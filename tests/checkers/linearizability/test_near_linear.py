@@ -1,4 +1,4 @@
-"""The checkers that need no search, against one that tries everything."""
+"""Tests the near-linear checkers against brute force."""
 
 import os
 from collections import Counter
@@ -17,8 +17,8 @@ from unique_histories import (
     queue,
     register,
     register_without_refusals,
-    set_looked_into,
     set_read_whole,
+    set_with_lookups,
     strings,
     versioned,
 )
@@ -37,7 +37,7 @@ def any_order(random: Random, state: Any, number: int) -> tuple[str, Any, list[A
 
 #: About a hundred of each kind; `make soak` sets FENCEPOST_SOAK_EXAMPLES for thousands of each.
 EXAMPLES = 3 * int(os.environ.get("FENCEPOST_SOAK_EXAMPLES", "500"))
-#: name -> model, first content, what is proposed, and the least share of histories that must be decided.
+#: name -> (model, initial value, generator of operations, the minimum fraction of histories to decide).
 KINDS: dict[str, tuple[str, Any, Propose, float]] = {
     "register": ("register", 0, register_without_refusals, 0.9),
     "cas-register": ("cas-register", 0, register_without_refusals, 0.9),
@@ -54,12 +54,12 @@ KINDS: dict[str, tuple[str, Any, Propose, float]] = {
     "unordered-queue": ("unordered-queue", None, any_order, 0.4),
     "set read whole": ("set", None, set_read_whole, 0.9),
     "set read whole with content": ("set", ["x"], set_read_whole, 0.9),
-    "set looked into": ("set", None, set_looked_into, 0.3),
-    "set looked into with content": ("set", [0, 1], set_looked_into, 0.2),
+    "set looked into": ("set", None, set_with_lookups, 0.3),
+    "set looked into with content": ("set", [0, 1], set_with_lookups, 0.2),
 }
 
 
-def drawn(kind: str, seed: int) -> tuple[Any, list[Operation]]:
+def generated(kind: str, seed: int) -> tuple[Any, list[Operation]]:
     name, initial, propose, _ = KINDS[kind]
     model: Any = make_model(name, initial)
     operations = history(Random(seed), model, propose)
@@ -70,18 +70,18 @@ def drawn(kind: str, seed: int) -> tuple[Any, list[Operation]]:
 
 @settings(max_examples=EXAMPLES, derandomize="FENCEPOST_SOAK_EXAMPLES" not in os.environ, deadline=None)
 @given(st.sampled_from(list(KINDS)), st.integers(0, 2**32))
-def test_whatever_is_decided_is_what_trying_everything_says(kind: str, seed: int) -> None:
-    model, operations = drawn(kind, seed)
+def test_every_decision_agrees_with_brute_force(kind: str, seed: int) -> None:
+    model, operations = generated(kind, seed)
     outcome = model.near_linear(operations, unhurried)
     if outcome is not None:
         assert outcome.valid is brute_force(operations, model), outcome.reason
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_most_is_decided_both_ways_and_told_in_words(kind: str) -> None:
+def test_most_histories_are_decided_and_violations_have_a_reason(kind: str) -> None:
     verdicts: Counter[bool | None] = Counter()
     for seed in range(300):
-        model, operations = drawn(kind, seed)
+        model, operations = generated(kind, seed)
         outcome = model.near_linear(operations, unhurried)
         verdicts[None if outcome is None else outcome.valid] += 1
         if outcome is not None and not outcome.valid:
@@ -117,7 +117,7 @@ STALE = [Operation(0, 1, "write", "a", 1, 0), Operation(2, 3, "write", "b", 2, 0
          Operation(4, 5, "read", None, (1, "a"), 7)]
 
 
-def test_they_come_first_and_a_search_explains_what_they_refuse() -> None:
+def test_near_linear_checkers_run_first_and_a_search_explains_their_violations() -> None:
     analysis = linearizable(STALE, make_model("versioned-register"), engine="pure")
     assert (analysis.verdict, analysis.engine) == ("invalid", "near-linear: versions")
     (_, counterexample), = analysis.counterexamples
@@ -126,11 +126,11 @@ def test_they_come_first_and_a_search_explains_what_they_refuse() -> None:
     assert counterexample.linearization == tuple(STALE[:2])
 
 
-def test_they_can_be_left_out() -> None:
+def test_near_linear_checkers_can_be_disabled() -> None:
     assert "near-linear" not in linearizable(STALE, make_model("versioned-register"), specialised=False).engine
 
 
-def test_what_they_do_not_decide_is_searched() -> None:
+def test_an_undecided_part_is_searched() -> None:
     twice = [Operation(0, 1, "write", 1), Operation(2, 3, "write", 1), Operation(4, 5, "read", None, 1)]
     analysis = linearizable(twice, make_model("register"))
     assert analysis.verdict == "valid"
@@ -174,8 +174,8 @@ def test_a_long_history_is_decided_without_a_search(name: str) -> None:
     assert analysis.engine.startswith("near-linear: ")
 
 
-class Ends:
-    """A budget that is over after so many looks."""
+class CountdownBudget:
+    """A budget that runs out after a given number of checks."""
 
     memory_bytes = None
 
@@ -192,13 +192,13 @@ class Ends:
 @pytest.mark.parametrize("engine", ["pure", pytest.param("compiled", marks=pytest.mark.skipif(
     not compiled.is_available(), reason="the compiled engine is not built"))])
 @pytest.mark.parametrize("name", LONG)
-def test_the_budget_is_asked_all_the_way_and_its_end_gives_unknown(engine: Any, name: str) -> None:
+def test_the_budget_is_checked_throughout_and_its_end_gives_unknown(engine: Any, name: str) -> None:
     model, history = long_history(name, 2_000)
-    ample = Ends(10**9)
+    ample = CountdownBudget(10**9)
     assert linearizable(history, model, engine=engine, budget=ample).verdict == "valid"
     assert ample.looks > len(history) // 1_024
     for after in (0, ample.looks // 3, ample.looks * 2 // 3, ample.looks - 1):
-        short = Ends(after)
+        short = CountdownBudget(after)
         analysis = linearizable(history, model, engine=engine, budget=short)
         assert analysis.verdict == "unknown"
         assert short.looks == after + 1, "the first time that it is over is the last time that it is asked"

@@ -1,4 +1,4 @@
-"""`fencepost check --model`: the peers' own histories get the peers' verdicts, bad input gets one line."""
+"""`fencepost check --model` agrees with other checkers on their histories, and reports bad input in one line."""
 
 import io
 import json
@@ -48,10 +48,10 @@ def _stated() -> list[Expected]:
 @needs_histories
 @pytest.mark.parametrize("engine", [pytest.param("pure", marks=pytest.mark.soak), "auto"])
 @pytest.mark.parametrize("row", _stated(), ids=lambda row: f"{row.path}-{row.model[:2]}-{row.model[-5:]}")
-def test_the_peers_histories_get_their_verdicts(
+def test_the_histories_of_other_checkers_get_their_verdicts(
     fencepost: Command, monkeypatch: pytest.MonkeyPatch, row: Expected, engine: str
 ) -> None:
-    """Where some parts are wrong and others too hard, an idle machine would search until the time is up."""
+    """If some keys are invalid and others too hard, the search would otherwise run until the time limit."""
     monkeypatch.setattr(budget, "WallBudget", lambda _, memory_bytes: WorkBudget(100_000, memory_bytes))
     code, out, _ = fencepost(
         "check", HISTORIES / row.path, *MODEL_ARGUMENTS[row.model], "--engine", engine, "--json")
@@ -105,7 +105,7 @@ def test_a_violation_in_words_and_as_data(fencepost: Command, history: Path) -> 
     assert (code, violation["operation"]["f"], violation["operation"]["result"]) == (1, "read", 4)
 
 
-def test_explain_tells_the_counterexample(fencepost: Command, history: Path) -> None:
+def test_explain_prints_the_counterexample(fencepost: Command, history: Path) -> None:
     history.write_text(BAD)
     told = {explain: fencepost("check", history, "--model", "cas-register", *explain)[1]
             for explain in ((), ("--explain",))}
@@ -139,13 +139,13 @@ def test_standard_input(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> 
     assert out.startswith("standard input  register  2 operations")
 
 
-def test_the_first_content(fencepost: Command, history: Path) -> None:
+def test_the_initial_value(fencepost: Command, history: Path) -> None:
     history.write_text(GOOD.replace(":f :write, :value 3", ":f :cas, :value [7 3]"))
     assert [fencepost("check", history, "--model", "cas-register", "--initial", initial)[0]
             for initial in ("7", "8")] == [0, 1]
 
 
-def test_how_old_readings_may_be(fencepost: Command, tmp_path: Path) -> None:
+def test_bounded_staleness(fencepost: Command, tmp_path: Path) -> None:
     steps = [("write", 1, 0, 1), ("write", 2, 2, 3), ("read", 1, 10, 11)]
     stale = tmp_path / "stale.jsonl"
     stale.write_text("".join(
@@ -167,7 +167,7 @@ ASKED = "{:process 1, :type :invoke, :f :read, :value nil}\n"
     (WRITTEN + ASKED + ASKED.replace("invoke", "fail"), "register", 2, "no read ever returned"),
     (WRITTEN, "register", 2, "no answer could have contradicted the model"), (GOOD, "register", 0, "VALID"),
     (GOOD, "monotonic-reads", 2, "no process read a key twice"), (GOOD, "sequential", 0, "VALID"),
-    ("{:process :nemesis, :type :info, :f [:db :kill]}", "register", 2, "there is no operation"),
+    ("{:process :nemesis, :type :info, :f [:db :kill]}", "register", 2, "the history has no client operations"),
     ("{:type :invoke, :value [[:w 1 2]]}\n{:type :ok, :value [[:w 1 2]]}", "rw-register", 2,
      "no `ok` transaction has a read"),
     ("{:type :invoke, :f :send, :value [[:send 1 2]]}\n{:type :ok, :f :send, :value [[:send 1 [0 2]]]}", "kafka", 2,
@@ -209,7 +209,7 @@ def test_a_time_limit_gives_unknown(monkeypatch: pytest.MonkeyPatch, history: Pa
     assert "the time limit of 0 s" in " ".join(data["notes"])
 
 
-def test_what_the_process_holds_counts_from_the_start_on(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_memory_use_counts_from_the_start_of_the_check(monkeypatch: pytest.MonkeyPatch) -> None:
     held = [5_000]
     monkeypatch.setattr("fencepost.harness.runtime.budget.resident_bytes", lambda: held[0])
     searching, reading = WallBudget(None, memory_bytes=1_000), WallBudget(None, memory_bytes=1_000)
@@ -221,14 +221,14 @@ def test_what_the_process_holds_counts_from_the_start_on(monkeypatch: pytest.Mon
             limited.spend(configurations)
 
 
-def test_the_systems_word_for_what_the_process_holds() -> None:
+def test_the_memory_use_that_the_system_reports() -> None:
     before = resident_bytes()
     ballast = b"x" * 50_000_000
     if before:
         assert resident_bytes() - before > len(ballast) // 2
 
 
-def test_the_watch_is_told_how_far_it_is(history: Path) -> None:
+def test_the_listener_receives_progress(history: Path) -> None:
     history.write_text(GOOD * 1000)
     seen: dict[str, list[float]] = {}
 
@@ -255,7 +255,8 @@ def test_a_budget_says_which_limit_it_was() -> None:
 @pytest.mark.parametrize(("text", "arguments", "message"), [
     (GOOD, ["--model", "mutx"],
      "--model mutx: there is no such model; did you mean mutex? (`fencepost check --models` lists them all)"),
-    (GOOD[:-20], ["--model", "register"], "{path} line 4: torn: the history ends within this '{{' (its writer was "
+    (GOOD[:-20], ["--model", "register"], "{path} line 4: truncated: the history ends within this '{{' "
+                                          "(its writer was "
                                           "killed or the disk was full)"),
     (GOOD.partition("\n")[2], ["--model", "register"],
      "{path} line 1: ok of write by process 0, which has nothing open; each completion needs an invoke before it"),
@@ -286,8 +287,8 @@ def test_a_budget_says_which_limit_it_was() -> None:
      "--no-excuses: cannot be used with --model; it is for runs of Fencepost"),
     (GOOD, ["--per-key"], "--per-key: use it with --model"),
     (GOOD, ["--timeout", "3s"], "--timeout: use it with --model"),
-    (GOOD, [], "{path}: this is a history in edn, not a run of Fencepost; say with --model what to judge it by, such "
-               "as --model register (`fencepost check --models` lists them all)"),
+    (GOOD, [], "{path}: this is a history in edn, not a run of Fencepost; choose a model to check it against, "
+               "such as --model register (`fencepost check --models` lists them all)"),
 ])
 def test_bad_input_is_one_line(
     fencepost: Command, history: Path, text: str, arguments: list[str], message: str

@@ -37,7 +37,7 @@ def path(tmp_path: Path) -> Path:
     ([op("write", 5, type_="fail"), op("read")], "unknown", "every read returned nil"),
     ([WRITE, op("read", type_="info")], "unknown", "no read ever returned"),
     ([op("read", type_="fail")], "unknown", "no operation ever returned"),
-    ([[{"process": "nemesis", "type": "info", "f": "kill"}]], "unknown", "there is no operation"),
+    ([[{"process": "nemesis", "type": "info", "f": "kill"}]], "unknown", "the history has no client operations"),
 ])
 def test_python_and_the_command_agree(
     path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], operations: list[Any],
@@ -52,7 +52,7 @@ def test_python_and_the_command_agree(
     assert linearizable(read, make_model("cas-register")).verdict == verdict
 
 
-def test_operations_made_by_hand_need_evidence_only_on_request() -> None:
+def test_operations_built_in_python_need_evidence_only_on_request() -> None:
     writes = [Operation(0, 1, "write", 1)]
     assert [linearizable(writes, make_model("register"), require_evidence=required).verdict
             for required in (None, True)] == ["valid", "unknown"]

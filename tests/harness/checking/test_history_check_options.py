@@ -1,4 +1,4 @@
-"""Nothing that a user asks of `check_history`, or that a history says, is dropped on the way to the verdict."""
+"""`check_history` drops none of the user's options and none of the history's information."""
 
 from pathlib import Path
 from typing import Any

@@ -69,4 +69,4 @@ def test_skipped_input_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     fencepost: Command = in_process(monkeypatch, capsys)
     code, out, err = fencepost("convert", path, "--to", "edn")
     assert (code, out) == (0, "{:index 0, :type :invoke, :process 0, :f :read, :value nil}\n")
-    assert err.startswith("note: 1 line holds no operation and is passed over, first line 1: 'INFO")
+    assert err.startswith("note: 1 line holds no operation and is skipped, first line 1: 'INFO")

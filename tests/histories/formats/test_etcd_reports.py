@@ -48,13 +48,13 @@ def test_a_whole_report_is_read(report: Path) -> None:
     (report / "client-1" / "watch.json").write_text("{}")
     notes: list[str] = []
     ops = list(read_operations(report, notes=notes))
-    assert notes == ["the watches of 1 client are passed over"]
+    assert notes == ["the watches of 1 client are not checked"]
     assert [(op.index, op.process, op.type, op.f) for op in ops] == [
         (0, 1, "invoke", "txn"), (1, 1, "ok", "txn"), (2, 1, "invoke", "txn"), (3, 1, "info", "txn"),
         (4, 12, "invoke", "range"), (5, 12, "ok", "range")]
 
 
-def test_a_whole_report_is_judged(
+def test_a_whole_report_is_checked(
     report: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     fencepost: Command = in_process(monkeypatch, capsys)

@@ -1,4 +1,4 @@
-"""Reading and writing histories of others: each format as its tools write it, torn ones refused with their line."""
+"""Each format is read as its tools write it. A truncated or malformed file is rejected with a line number."""
 
 import gzip
 import io
@@ -35,8 +35,8 @@ def read(text: str, format_: str | None = None) -> list[HistoryOp]:
     return list(read_operations(io.BytesIO(text.encode()), format_, "h"))
 
 
-def told(ops: list[HistoryOp]) -> list[tuple[object, ...]]:
-    """What most tests look at of operations."""
+def summary(ops: list[HistoryOp]) -> list[tuple[object, ...]]:
+    """Return the fields of the operations that most tests compare."""
     return [(op.process, op.type, op.f, op.value) for op in ops]
 
 
@@ -58,8 +58,8 @@ def test_edn_values(text: str, value: object) -> None:
 
 
 @pytest.mark.parametrize(("text", "message"), [
-    ("[1 2", "h line 1: torn: the history ends within this '[' (its writer was killed or the disk was full)"),
-    ("1\n{:a\n1", "h line 2: torn: the history ends within this '{' (its writer was killed or the disk was full)"),
+    ("[1 2", "h line 1: truncated: the history ends within this '[' (its writer was killed or the disk was full)"),
+    ("1\n{:a\n1", "h line 2: truncated: the history ends within this '{' (its writer was killed or the disk was full)"),
     ('1\n "abc\nd', "h line 2: truncated: this string has no end"),
     ("{:a 1\n :b}", "h line 1: a map with a key that has no value"),
     ("1\n]", "h line 2: ']' closes nothing"),
@@ -68,12 +68,12 @@ def test_edn_values(text: str, value: object) -> None:
     ("[1]\n2", "h line 2: something follows the end of the history: '2'"),
     ("12ab", "h line 1: not EDN: '12ab'"), (":", "h line 1: not EDN: ':'"),
     (r"\unknown", r"h line 1: not EDN: '\\unknown'"),
-    ("#tag", "h line 1: torn: a tag without its form"),
+    ("#tag", "h line 1: truncated: a tag without its form"),
     ("{" + "[" * MAX_DEPTH, f"h line 1: nested too deep: there can be {MAX_DEPTH} levels at most"),
     ('"' + "x" * MAX_TEXT + "\nx", f"h line 1: this string has no end within {MAX_TEXT} characters"),
     ("9" * 5000, "h line 1: not EDN: '" + "9" * 40 + "'"),
 ])
-def test_edn_that_is_none_is_refused_in_one_line(text: str, message: str) -> None:
+def test_malformed_edn_is_rejected_in_one_line(text: str, message: str) -> None:
     with pytest.raises(HistoryError) as refusal:
         list(read_forms(lines(text)))
     assert str(refusal.value) == message
@@ -103,7 +103,7 @@ def test_edn_reads_or_refuses_anything(text: str) -> None:
         assert str(refusal).startswith("h line ")  # noqa: PT017  # both outcomes are fine, a crash is not
 
 
-def test_what_edn_has_no_notation_for_is_refused() -> None:
+def test_what_edn_has_no_notation_for_is_rejected() -> None:
     with pytest.raises(TypeError, match="EDN has no notation for set"):
         write_form({1, 2})
 
@@ -143,7 +143,7 @@ JSON_ARRAY = "[" + ",\n".join(line for line in JSON_LINES.splitlines() if line) 
     LOG.replace("INFO  jepsen.util - ", "2024-05-01 10:00:00,123{GMT}\tINFO\t[jepsen worker 0] jepsen.util: "),
 ])
 def test_formats_are_recognised(text: str) -> None:
-    assert told(read(text)) == WRITE_AND_READ
+    assert summary(read(text)) == WRITE_AND_READ
 
 
 def test_a_keyword_instead_of_a_value_is_the_error() -> None:
@@ -155,7 +155,7 @@ def test_other_fields_are_kept() -> None:
     assert op == HistoryOp(7, 81, "ok", "a", "cas", "/x", None, None, {"version": 3}, 1)
 
 
-def test_ellis_examples_may_leave_out_process_and_function() -> None:
+def test_elles_examples_may_leave_out_process_and_function() -> None:
     calls = pair(read("{:index 4 :type :invoke :value [[:r 1 nil]]}\n{:index 5 :type :ok :value [[:r 1 [2]]]}"))
     assert [(call.process, call.f, call.result, call.index) for call in calls] == [(None, "txn", [["r", 1, [2]]], 4)]
 
@@ -167,8 +167,9 @@ def test_jepsen_prints_what_an_operation_does_not_have() -> None:
         ("txn", 0, 0, 1), ("txn", 2, 2, 3)]
 
 
-def test_a_mark_of_byte_order_is_no_part_of_the_first_line() -> None:
-    assert told(list(read_operations(io.BytesIO(b"\xef\xbb\xbf" + b'{"type": "ok", "f": "read", "value": 3}\n')))) == [
+def test_a_byte_order_mark_is_not_part_of_the_first_line() -> None:
+    assert summary(
+        list(read_operations(io.BytesIO(b"\xef\xbb\xbf" + b'{"type": "ok", "f": "read", "value": 3}\n')))) == [
         (None, "ok", "read", 3)]
 
 
@@ -218,7 +219,7 @@ def test_go_writes_client_0_where_none_was_given() -> None:
     text = "".join(f'{{"ClientId": 0, "Call": {at}, "Return": 9, "Input": {{"op": "read"}}, "Output": 1}}\n'
                    for at in (1, 2))
     assert [call.process for call in pair(read(text), notes=notes)] == ["operation 0", "operation 1"]
-    assert notes == ["client 0 does several things at a time: each operation is taken for a client of its own"]
+    assert notes == ["client 0 has overlapping operations: each operation is treated as a separate client"]
     events = "".join(f'{{"ClientId": 0, "Kind": {kind}, "Id": {identity}, "Value": {{"op": "read"}}}}\n'
                      for kind, identity in (("false", 0), ("false", 1), ("true", 0), ("true", 1)))
     assert [call.process for call in pair(read(events))] == [0, "operation 1"]
@@ -228,7 +229,7 @@ def test_what_json_marshal_indent_writes() -> None:
     indented = "".join(json.dumps(json.loads(line), indent=2) + "\n" for line in GO.splitlines())
     assert [op._replace(line=0) for op in read(indented)] == [op._replace(line=0) for op in read(GO)]
     assert [op.line for op in read(indented)][:4] == [1, 1, 11, 11]
-    with pytest.raises(HistoryError, match=r"h line 11: torn"):
+    with pytest.raises(HistoryError, match=r"h line 11: truncated"):
         read("\n".join(indented.splitlines()[:14]))
 
 
@@ -245,7 +246,7 @@ def test_commands_have_no_result_though_go_writes_one() -> None:
 
 
 @pytest.mark.parametrize("output", ['"OK"', '{"value": "OK"}'])
-def test_what_a_command_answers_is_kept_and_is_not_what_it_wrote(output: str) -> None:
+def test_a_commands_output_is_kept_apart_from_its_value(output: str) -> None:
     (call,) = pair(read(f'{{"Call": 5, "Return": 6, "Input": {{"op": "put", "value": "a"}}, "Output": {output}}}\n'))
     assert (call.argument, call.result, call.extra_ok) == ("a", None, {"output": "OK"})
 
@@ -264,7 +265,7 @@ def test_a_log_holds_more_than_operations() -> None:
         (0, "write", [1, 2], None), (0, "write", [1, 2], "indeterminate: {type=UNKNOWN"),
         ("nemesis", ["db", "kill"], {"n1": "killed"}, None)]
     assert len(notes) == 1
-    assert notes[0].startswith("303 lines hold no operation and are passed over, first line 1: '2024-05-01")
+    assert notes[0].startswith("303 lines hold no operation and are skipped, first line 1: '2024-05-01")
 
 
 def test_numbers_and_types_as_spreadsheets_write_them() -> None:
@@ -284,7 +285,7 @@ def test_times_under_other_names() -> None:
     assert notes[1] == 'lines have no field "time", and "timestamp" is not a whole number: it is ignored'
 
 
-def test_events_may_be_told_by_their_type() -> None:
+def test_events_may_be_identified_by_their_type() -> None:
     events = JSON_EVENTS.replace('"kind": "', '"type": "')
     assert read(events) == read(JSON_EVENTS)
 
@@ -312,7 +313,7 @@ def test_of_our_own_histories_only_the_operations_of_clients(tmp_path: Path) -> 
 def test_gzip_is_read_as_it_is(tmp_path: Path) -> None:
     path = tmp_path / "h"
     path.write_bytes(gzip.compress(EDN_LINES.encode()))
-    assert told(list(read_operations(path))) == WRITE_AND_READ
+    assert summary(list(read_operations(path))) == WRITE_AND_READ
 
 
 def test_standard_input(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -320,12 +321,12 @@ def test_standard_input(monkeypatch: pytest.MonkeyPatch) -> None:
         buffer = io.BufferedReader(io.BytesIO(gzip.compress(JSON_LINES.encode())))
 
     monkeypatch.setattr(sys, "stdin", Stdin)
-    assert told(list(read_operations("-"))) == WRITE_AND_READ
+    assert summary(list(read_operations("-"))) == WRITE_AND_READ
 
 
 def test_a_directory_of_jepsens(tmp_path: Path) -> None:
     (tmp_path / "history.edn").write_text(EDN_LINES)
-    assert told(list(read_operations(tmp_path))) == WRITE_AND_READ
+    assert summary(list(read_operations(tmp_path))) == WRITE_AND_READ
 
 
 @pytest.mark.parametrize(("folder", "name"), [
@@ -338,12 +339,12 @@ def test_a_whole_store_of_jepsens(tmp_path: Path, folder: str, name: str) -> Non
     text = (EDN_LINES if "edn" in name else LOG).encode()
     (tmp_path / folder / name).write_bytes(gzip.compress(text) if name.endswith("gz") else text)
     notes: list[str] = []
-    assert told(list(read_operations(tmp_path, notes=notes))) == WRITE_AND_READ
+    assert summary(list(read_operations(tmp_path, notes=notes))) == WRITE_AND_READ
     assert notes[0] == f"{tmp_path} holds several runs: {tmp_path / folder / name} is read"
 
 
 def test_lines_are_read_as_they_are_asked_for() -> None:
-    """What is not yet asked for is not read, so that memory does not grow with the file."""
+    """The file is read lazily, so memory does not grow with its size."""
     given = 0
 
     class Endless(io.RawIOBase):
@@ -370,7 +371,7 @@ OPERATION = '{"process": 0, "type": "invoke", "f": "read"}\n'
     ("JEPSEN\0\0\1", "h line 1: Jepsen's binary format; give the history.edn beside it, or the folder"),
     ("INFO  started\nINFO  stopped\n", "h line 2: no Jepsen operation was found in this log"),
     ("hello\n", "h line 1: unknown format: 'hello'; specify it with --format"),
-    (OPERATION + '{"process": 0, "ty', "h line 2: torn (its writer was killed or the disk was full): "
+    (OPERATION + '{"process": 0, "ty', "h line 2: truncated (its writer was killed or the disk was full): "
                                        "'{\"process\": 0, \"ty'"),
     (OPERATION + "}\n", "h line 2: not JSON: '}'"),
     (OPERATION + "[1]\n", None),
@@ -392,15 +393,15 @@ OPERATION = '{"process": 0, "type": "invoke", "f": "read"}\n'
     ("{:type :invoke}\n{:type :ok :value {1 2 1 3}}", "h line 2: a map with one key twice"),
     (OPERATION + '{"type": "ok", "value": NaN}\n', "h line 2: not JSON: '{\"type\": \"ok\", \"value\": NaN}'"),
     (OPERATION + "[" * 100_000 + "\n", None),
-    ("[" + OPERATION, "h line 2: torn: the array goes on without a comma or an end"),
-    ("[" + OPERATION + ",", "h line 2: torn: the array has no end (its writer was killed or the disk was full)"),
+    ("[" + OPERATION, "h line 2: truncated: the array goes on without a comma or an end"),
+    ("[" + OPERATION + ",", "h line 2: truncated: the array has no end (its writer was killed or the disk was full)"),
     ("[" + OPERATION + ",{]", "h line 2: not JSON, or truncated: '{]'"),
     ("[" + OPERATION + "]\n3", "h line 2: something follows the end of the array"),
     ("{:type :invoke}\n{:type :done}", "h line 2: type 'done'; the type must be one of invoke, ok, fail, info"),
     ("INFO jepsen.util - 0\t:invoke\t:read\tnil\nINFO jepsen.util - 0\t:o",
-     "h line 2: torn (its writer was killed or the disk was full): 'INFO jepsen.util - 0\\t:o'"),
+     "h line 2: truncated (its writer was killed or the disk was full): 'INFO jepsen.util - 0\\t:o'"),
     ("0\t:invoke\t:read\tnil\n0\t:ok\t:cas\t[1 2\n",
-     "h line 2: torn: the history ends within this '[' (its writer was killed or the disk was full)"),
+     "h line 2: truncated: the history ends within this '[' (its writer was killed or the disk was full)"),
     ("0\t:invoke\t:read\tnil\n0\t:ok\t:read\n",
      "h line 2: not an operation (process, :type, :f and value): '0\\t:ok\\t:read'"),
     ('{"header": {"format": 99}}\n',
@@ -413,7 +414,7 @@ OPERATION = '{"process": 0, "type": "invoke", "f": "read"}\n'
     ('{"kind": "call", "id": 3, "value": {"op": "a"}}\n' * 2, "h line 2: the call 3 is open already"),
     ('{"kind": "stop", "id": 3}\n', "h line 1: kind 'stop', id 3: the kind must be call or return, the id a number"),
 ])
-def test_bad_histories_are_refused_in_one_line(text: str, message: str | None) -> None:
+def test_bad_histories_are_rejected_in_one_line(text: str, message: str | None) -> None:
     with pytest.raises(HistoryError) as refusal:
         read(text)
     assert str(refusal.value).count("\n") == 0
@@ -422,28 +423,28 @@ def test_bad_histories_are_refused_in_one_line(text: str, message: str | None) -
         assert str(refusal.value) == message
 
 
-def test_a_torn_gzip_is_refused_with_its_line() -> None:
+def test_a_truncated_gzip_is_rejected_with_its_line() -> None:
     data = gzip.compress((OPERATION * 20).encode(), mtime=0)
     with pytest.raises(HistoryError, match=r"h line \d+: the gzipped data is truncated here"):
         list(read_operations(io.BytesIO(data[:-12]), "jsonl", "h"))
 
 
-def test_what_is_no_text_is_refused_with_its_line() -> None:
+def test_a_binary_file_is_rejected_with_its_line() -> None:
     with pytest.raises(HistoryError, match=r"h line 2: not UTF-8 text \(invalid start byte at byte 1 of the line\)"):
         list(read_operations(io.BytesIO(OPERATION.encode() + b"a\xff\n"), "jsonl", "h"))
 
 
-def test_a_format_that_is_not_known_is_refused() -> None:
+def test_a_format_that_is_not_known_is_rejected() -> None:
     with pytest.raises(InputError, match=f"unknown format 'xml'; must be one of {', '.join(FORMATS)}"):
         list(read_operations(io.BytesIO(b""), "xml"))
 
 
-def test_a_file_that_is_not_there_is_refused(tmp_path: Path) -> None:
+def test_a_file_that_is_not_there_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(InputError, match="no such run directory or history"):
         list(read_operations(tmp_path / "none"))
 
 
-def test_overlapping_events_of_one_process_are_refused_with_their_line() -> None:
+def test_overlapping_events_of_one_process_are_rejected_with_their_line() -> None:
     text = "".join(f'{{"process": 3, "time": {time}, "type": "{type_}", "f": "read"}}\n'
                    for time, type_ in ((1, "invoke"), (9, "ok"), (2, "invoke")))
     with pytest.raises(HistoryError) as refusal:
@@ -481,7 +482,7 @@ def test_what_is_written_is_read_again(write: object, ops: list[HistoryOp]) -> N
 
 @needs_histories
 @pytest.mark.parametrize("path", sorted({row.path for row in expected()}))
-def test_the_peers_histories_are_read_and_paired(path: str) -> None:
+def test_the_histories_of_other_checkers_are_read_and_paired(path: str) -> None:
     ops = list(read_operations(HISTORIES / path))
     calls = pair(ops, path)
     assert len(calls) == sum(op.type == "invoke" and op.process != "nemesis" for op in ops)

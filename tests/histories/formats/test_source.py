@@ -20,7 +20,7 @@ LOG = "0\t:invoke\t:write\t1\n"
 
 
 def ending_at(look: int) -> ReadContext:
-    """A reading whose limit is reached at this look."""
+    """Return a context whose limit is reached at this check."""
     looks = count(1)
 
     def pace() -> None:
@@ -65,7 +65,7 @@ def test_the_memory_limit_holds_while_reading(tmp_path: Path, monkeypatch: pytes
         "unknown", ["undecided within the memory limit of 1,000 bytes: the history is not yet read"])
 
 
-def test_a_line_beyond_the_limit_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_line_beyond_the_limit_is_rejected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     path = tmp_path / "h"
     path.write_text(JSON.replace("1}", '"' + "é" * 1_500_000 + '"}') + JSON, encoding="utf-8")
     assert [len(str(line.value)) for line in read_operations(path)] == [1_500_000, 1]

@@ -360,7 +360,7 @@ def test_turns_find_the_get_that_does_not_write_back(example: Path, monkeypatch:
     assert (code, "1 failed" in output) == (1, True), output
     example_line = next(line for line in output.splitlines() if "interleaving=Interleaving(" in line)
     assert example_line.count("Call(") <= 4
-    assert "cannot be placed after" in output
+    assert "cannot be linearized after" in output
     assert "what the clients saw:" in output
 
 
@@ -373,4 +373,4 @@ def test_rounds_find_the_get_that_asks_the_nearest_replica(example: Path, monkey
     plans = set(re.findall(r"plan=(\[\[.*?\]\])", output, re.DOTALL))
     assert plans, output
     assert all("'put'" in plan and "'get'" in plan for plan in plans), plans
-    assert output.count("cannot be placed after") >= 2
+    assert output.count("cannot be linearized after") >= 2

@@ -57,7 +57,7 @@ def test_the_two_values_of_a_compare_and_set(check: Check, old: str, new: str) -
     (({"Op": 1, "Value": 4}, {"Took": 3, "Kept": False}), ({"Op": 0}, 4), {"Kept": "applied"}),
     (({"Verb": "write", "Value": 4}, {}), ({"Verb": "read"}, 7), {"Verb": "f"}),
 ])
-def test_another_field_of_a_struct_is_refused_with_the_option_that_reads_it(
+def test_another_field_of_a_struct_is_rejected_with_the_option_that_reads_it(
     check: Check, write: Any, read: Any, fields: dict[str, str]
 ) -> None:
     ((theirs, ours),) = fields.items()
@@ -149,7 +149,7 @@ def test_common_spellings_of_python_are_read(check: Check) -> None:
     ([op("write", 5, status="rejected"), op("read", None, 5)], {"status": "applied"}),
     ([op("write", 5, durable=False), op("read", None, 5)], {"durable": "applied"}),
 ])
-def test_a_field_that_may_matter_is_refused_with_the_option_that_reads_it(
+def test_a_field_that_may_matter_is_rejected_with_the_option_that_reads_it(
     check: Check, operations: list[Any], fields: dict[str, str]
 ) -> None:
     ((theirs, ours),) = fields.items()
@@ -165,7 +165,7 @@ def test_other_fields_do_not_change_the_verdict(check: Check) -> None:
     assert result.evidence.left_out["values of the field node"] == 4
 
 
-def test_an_ok_with_an_error_is_refused(check: Check) -> None:
+def test_an_ok_with_an_error_is_rejected(check: Check) -> None:
     history = (WRITE, op("write", 6, error="timeout"), op("read", None, 5))
     with pytest.raises(InputError, match="is ok but has the error 'timeout'"):
         check("register", *history)
@@ -272,7 +272,7 @@ def test_an_answer_of_false_changed_nothing(check: Check, model: str, before: An
     ("rw-register", op("txn", [["r", "x", None]], [["r", "y", 2]])),
     ("multi-register", op("txn", [["w", "x", 1], ["r", "x", None]], [["w", "x", 1]])),
 ])
-def test_a_completion_that_contradicts_its_invocation_is_refused(check: Check, model: str, operation: Any) -> None:
+def test_a_completion_that_contradicts_its_invocation_is_rejected(check: Check, model: str, operation: Any) -> None:
     with pytest.raises(InputError, match=r"h.json line \d: .* invoked"):
         check(model, operation)
 

@@ -1,4 +1,4 @@
-"""Every search against brute force; and what it leaves out made wrong, which that notices."""
+"""Tests every pure search against brute force, and checks that these tests detect wrong pruning rules."""
 
 import random
 from collections.abc import Callable, Iterator
@@ -38,7 +38,7 @@ SEARCHES: dict[str, Callable[[Part], Search]] = {
 
 
 def run(search: Search) -> Progress:
-    """Run it to its end in small pieces."""
+    """Run the search to its end, in small slices."""
     progress = Progress.RUNNING
     while progress is Progress.RUNNING:
         progress = search.advance(3)
@@ -51,7 +51,7 @@ def only_part(operations: list[Operation], model: Model) -> Part:
 
 
 def histories(count: int, seed: int) -> Iterator[tuple[Model, list[Operation]]]:
-    """So many small histories of each kind, always the same."""
+    """Return a fixed sample of small histories of each kind."""
     for model, make in CASES:
         draw = random.Random(seed)
         for _ in range(count):
@@ -64,7 +64,7 @@ def test_every_search_agrees_with_brute_force() -> None:
     for model, operations in histories(600, seed=1):
         possible = brute_force(operations, model)
         verdicts.append(possible)
-        deaths = set()
+        failure_points = set()
         for name, make in SEARCHES.items():
             search = make(only_part(operations, model))
             progress = run(search)
@@ -77,14 +77,14 @@ def test_every_search_agrees_with_brute_force() -> None:
                 continue
             assert progress is (Progress.ACCEPTED if possible else Progress.REJECTED), (name, operations)
             if progress is Progress.REJECTED:
-                deaths.add(search.failure_point().operation)
-        assert len(deaths) <= 1, f"the first return that cannot be placed is the same to all: {operations}"
+                failure_points.add(search.failure_point().operation)
+        assert len(failure_points) <= 1, f"the first return that fails is the same in every search: {operations}"
     assert refuted > 50
     assert len(verdicts) // 5 < sum(verdicts) < len(verdicts) * 4 // 5, "both verdicts are tried"
 
 
 def test_counterexamples_hold() -> None:
-    """What is said of a death is true: the orders are possible, hold all that returned, and none can go on."""
+    """Each linearization in a counterexample is legal, contains all returned operations, and cannot be extended."""
     seen = 0
     for model, operations in histories(400, seed=2):
         search = DepthFirst(only_part(operations, model))
@@ -113,8 +113,8 @@ def test_counterexamples_hold() -> None:
 # --- foresight --------------------------------------------------------------------------------------------------------
 
 
-def crowded_histories() -> Iterator[list[Operation]]:
-    """Many clients on a register of ten values; one answer may be wrong."""
+def concurrent_histories() -> Iterator[list[Operation]]:
+    """Histories of many clients on a register with ten values. One result may be wrong."""
     draw = random.Random(9)
     for _ in range(4):
         yield running_register(draw, 60, 1_000, 10, 0.0)
@@ -128,9 +128,9 @@ def looks(kind: Callable[[Part], Search], operations: list[Operation], limit: in
     return progress, search.explored
 
 
-def test_foresight_accepts_where_plain_depth_first_loses_its_way() -> None:
+def test_lookahead_accepts_where_plain_depth_first_gets_stuck() -> None:
     plain = foreseeing = accepted = 0
-    for operations in crowded_histories():
+    for operations in concurrent_histories():
         progress, looked = looks(LookaheadSearch, operations, 10_000)
         if progress is Progress.ACCEPTED:
             accepted += 1
@@ -142,8 +142,8 @@ def test_foresight_accepts_where_plain_depth_first_loses_its_way() -> None:
     assert 3 * foreseeing < plain
 
 
-def test_foresight_goes_back_and_gets_further(monkeypatch: pytest.MonkeyPatch) -> None:
-    """With little patience it leaves much untried, and is right all the same."""
+def test_lookahead_restarts_and_makes_progress(monkeypatch: pytest.MonkeyPatch) -> None:
+    """With frequent restarts it skips many configurations, and is still correct."""
     monkeypatch.setattr("fencepost.checkers.linearizability.pure.lookahead_search._PATIENCE", 1)
     monkeypatch.setattr("fencepost.checkers.linearizability.pure.lookahead_search._SPAN", 2)
     gone_back = accepted = 0
@@ -158,7 +158,7 @@ def test_foresight_goes_back_and_gets_further(monkeypatch: pytest.MonkeyPatch) -
 
 
 @pytest.mark.parametrize("blind", ["_is_supplied", "_next_supply"])
-def test_foresight_that_overlooks_a_supply_is_noticed(monkeypatch: pytest.MonkeyPatch, blind: str) -> None:
+def test_lookahead_that_overlooks_a_supply_is_noticed(monkeypatch: pytest.MonkeyPatch, blind: str) -> None:
     overlooked: Any = {"_is_supplied": lambda *_: False, "_next_supply": lambda *_: 1 << 62}[blind]
     monkeypatch.setattr(Lookahead, blind, overlooked)
     draw = random.Random(6)
@@ -174,7 +174,7 @@ def test_foresight_that_overlooks_a_supply_is_noticed(monkeypatch: pytest.Monkey
 
 
 def is_noticed(tries: int = 30_000, model: Model = CASES[0][0]) -> bool:
-    """Whether, for one of so many small histories, some search judges wrongly or finds a hint of the model wrong."""
+    """Return whether some search gives a wrong verdict, or reports a wrong hint, on one of the small histories."""
     draw = random.Random(3)
     for _ in range(tries):
         operations = random_register_history(draw)
@@ -192,7 +192,7 @@ def test_without_a_mutation_nothing_is_noticed() -> None:
 
 
 def test_read_without_purity_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Placing at once whatever leaves this state unchanged, though it may be needed later."""
+    """The mutation linearizes every operation that leaves the current state unchanged, even if it is needed later."""
     enter = Expansion.enter
 
     def greedy(self: Expansion, configuration: Configuration, pures: list[Pending]) -> Configuration:
@@ -246,7 +246,7 @@ def test_leaving_out_a_crashed_overwrite_that_was_read_is_noticed(monkeypatch: p
 
 
 def test_a_transition_refused_is_not_a_state() -> None:
-    """The number for a refusal is no state's number."""
+    """`REFUSED` is not the number of any state."""
     transitions = only_part([Operation(0, 1, "read", None, 5)], HintedRegister()).transitions
     assert transitions.ask(transitions.initial, 0) == REFUSED < transitions.initial
 
@@ -254,7 +254,7 @@ def test_a_transition_refused_is_not_a_state() -> None:
 # --- hints ------------------------------------------------------------------------------------------------------------
 
 
-def test_a_wrong_overwrites_hint_is_told() -> None:
+def test_a_wrong_overwrites_hint_is_reported() -> None:
     class Wrong(HintedRegister):
         def overwrites(self, operation: Operation) -> bool:
             return operation.f in ("write", "cas")

@@ -1,4 +1,4 @@
-"""Turns, limits and refutations, with searches that do what they are told."""
+"""Tests the portfolio's turns, limits and refutations with scripted searches."""
 
 from collections.abc import Sequence
 
@@ -10,7 +10,7 @@ from fencepost.checkers.linearizability.search.portfolio import Portfolio, Searc
 
 
 class Scripted:
-    """Explores one configuration a piece of work, and ends after so many with what it is told."""
+    """Explores one configuration per unit of work, and ends with a given outcome after a given number."""
 
     memory_bytes = 100
 
@@ -43,7 +43,7 @@ class ScriptedPart:
 
 
 def portfolio_of(*parts: ScriptedPart, budget: WorkBudget, crowds: Sequence[int] = ()) -> Portfolio:
-    """All parts have as many searches; the first of them are only for crowds of so many."""
+    """All parts have the same number of searches. The first search runs only from `min_concurrency` on."""
     count = len(parts[0].searches)
     strategies = tuple(
         SearchStrategy(lambda part, number=number: part.searches[number], 1,  # type: ignore[misc]
@@ -73,14 +73,14 @@ def test_the_search_that_decides_first_decides() -> None:
 
 
 @pytest.mark.parametrize(("min_concurrency", "explored"), [(20, 5), (21, 0)])
-def test_what_is_for_crowds_has_its_turn_only_in_one(min_concurrency: int, explored: int) -> None:
+def test_a_search_for_high_concurrency_runs_only_there(min_concurrency: int, explored: int) -> None:
     plain, for_crowds = Scripted(9, Progress.REJECTED), Scripted(5, Progress.ACCEPTED)
     (task,) = decide(ScriptedPart("x", for_crowds, plain), crowds=[min_concurrency]).tasks
     assert task.decided is (Progress.ACCEPTED if explored else Progress.REJECTED)
     assert for_crowds.explored == explored
 
 
-def test_a_bad_part_answers_however_hard_the_others_are() -> None:
+def test_an_invalid_part_is_found_however_hard_the_others_are() -> None:
     hard, bad = Scripted(10**9, Progress.ACCEPTED), Scripted(50, Progress.REJECTED)
     portfolio = portfolio_of(ScriptedPart("hard", hard), ScriptedPart("bad", bad), budget=WorkBudget(1_000))
     with pytest.raises(Exhausted):
@@ -88,12 +88,12 @@ def test_a_bad_part_answers_however_hard_the_others_are() -> None:
     assert [task.decided for task in portfolio.tasks] == [Progress.RUNNING, Progress.REJECTED]
 
 
-def test_once_a_part_is_refused_the_others_get_about_as_much_work_again() -> None:
+def test_once_a_part_is_invalid_the_others_get_about_as_much_work_again() -> None:
     hard, bad, easy = (Scripted(10**9, Progress.ACCEPTED), Scripted(5_000, Progress.REJECTED),
                        Scripted(6_000, Progress.ACCEPTED))
     parts = [ScriptedPart(key, search) for key, search in zip("hbe", (hard, bad, easy), strict=True)]
     portfolio = portfolio_of(*parts, budget=WorkBudget(10**9))
-    with pytest.raises(Exhausted, match="once a history is refused"):
+    with pytest.raises(Exhausted, match="after the first violation"):
         play(portfolio)
     assert [task.decided for task in portfolio.tasks] == [Progress.RUNNING, Progress.REJECTED, Progress.ACCEPTED]
     assert hard.explored < 40_000
@@ -104,13 +104,13 @@ def test_a_part_whose_searches_all_gave_up_is_left_undecided() -> None:
     assert task.decided is Progress.GAVE_UP
 
 
-def test_a_refutation_is_explained_by_a_search_that_stands_there() -> None:
+def test_a_refutation_is_explained_by_a_search_that_reached_that_return() -> None:
     there, elsewhere = Scripted(10**9, Progress.ACCEPTED, placed=7), Scripted(10**9, Progress.ACCEPTED, placed=3)
     (task,) = decide(ScriptedPart("x", elsewhere, there, refuter=Scripted(2, Progress.REFUTED, placed=7))).tasks
     assert (task.decided, task.by) == (Progress.REJECTED, there)
 
 
-def test_what_a_refuter_passes_is_not_placed() -> None:
+def test_a_refuters_progress_does_not_count_as_linearized() -> None:
     search, refuter = Scripted(10**9, Progress.ACCEPTED, placed=3), Scripted(2, Progress.GAVE_UP, placed=9)
     portfolio = portfolio_of(ScriptedPart("x", search, refuter=refuter), budget=WorkBudget(50))
     with pytest.raises(Exhausted):
