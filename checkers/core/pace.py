@@ -14,7 +14,7 @@ Spend = Callable[[int], None]
 T = TypeVar("T")
 
 
-def unhurried(_: int) -> None:
+def no_limit(_: int) -> None:
     """The `Spend` of who has no limit."""
 
 

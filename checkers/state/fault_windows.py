@@ -42,8 +42,8 @@ class FaultWindows:
         self._down: dict[int, str] = {}
         #: node -> when its process was last started, or went on
         self._back_us: dict[int, int] = {}
-        #: What `calmest_majority` said since something changed last: it is asked for every gap, again and again.
-        self._calmest: dict[tuple[int, ...], tuple[int, tuple[int, ...]]] = {}
+        #: What `earliest_majority` said since something changed last: it is asked for every gap, again and again.
+        self._earliest: dict[tuple[int, ...], tuple[int, tuple[int, ...]]] = {}
 
     def take(self, event: Event) -> None:
         """Learn from an event."""
@@ -62,7 +62,7 @@ class FaultWindows:
             else:
                 self._down.pop(event.node, None)
                 self._back_us[event.node] = event.time_us
-        self._calmest.clear()
+        self._earliest.clear()
 
     def _fault(self, event: Event, value: dict[str, Any]) -> None:
         duration_us = value.get("duration_us", 0)
@@ -93,7 +93,7 @@ class FaultWindows:
         """Whether the process runs and is not paused."""
         return node not in self._down
 
-    def calm_since(self, nodes: Iterable[int]) -> int:
+    def healthy_since(self, nodes: Iterable[int]) -> int:
         """Since when (or, if that lies ahead, from when on) these nodes are calm and connected with each other."""
         members = sorted(set(nodes))
         if any(node in self._down for node in members):
@@ -106,17 +106,17 @@ class FaultWindows:
                 since_us = max(since_us, self._struck.get(link, (0, ""))[0])
         return since_us
 
-    def calmest_majority(self, members: Sequence[int], *others: int) -> tuple[int, tuple[int, ...]]:
+    def earliest_majority(self, members: Sequence[int], *others: int) -> tuple[int, tuple[int, ...]]:
         """The majority of the members that is calm since the earliest, together with others: (since when, who)."""
         asked = (len(members), *members, *others)
-        found = self._calmest.get(asked)
+        found = self._earliest.get(asked)
         if found is None:
             least = len(members) // 2 + 1
-            found = self._calmest[asked] = min(
-                ((self.calm_since((*each, *others)), each) for each in combinations(members, least)), default=(0, ()))
+            found = self._earliest[asked] = min(
+                ((self.healthy_since((*ids, *others)), ids) for ids in combinations(members, least)), default=(0, ()))
         return found
 
-    def words(self, time_us: int) -> str:
+    def describe(self, time_us: int) -> str:
         """What strikes now, and whom."""
         found = [f"{abs(node)} {state}" for node, state in sorted(self._down.items())]
         struck: dict[str, dict[int, None]] = {}

@@ -37,7 +37,7 @@ class Registration(NamedTuple):
         return not self.fenced and not self.in_controlled_shutdown
 
 
-class PartitionState(NamedTuple):
+class PartitionMetadata(NamedTuple):
     """A partition as the quorum has it. adding, removing: while it is reassigned."""
 
     replicas: tuple[int, ...]
@@ -63,7 +63,7 @@ class Election(NamedTuple):
     offset: int
     event: int
     time_us: int
-    before: PartitionState | None
+    before: PartitionMetadata | None
 
 
 class PartitionChange(NamedTuple):
@@ -71,8 +71,8 @@ class PartitionChange(NamedTuple):
 
     partition: str
     offset: int
-    before: PartitionState | None
-    after: PartitionState | None
+    before: PartitionMetadata | None
+    after: PartitionMetadata | None
 
 
 class BrokerChange(NamedTuple):
@@ -142,7 +142,7 @@ class MetadataView:
         self.new_records: list[tuple[int, str, dict[str, Any]]] = []
         self.next_offset = 0
         self.brokers: dict[int, Registration] = {}
-        self.partitions: dict[str, PartitionState] = {}
+        self.partitions: dict[str, PartitionMetadata] = {}
         self.elections: dict[tuple[str, int], Election] = {}
         self.removed: dict[str, Removal] = {}
         self.created: dict[str, int] = {}
@@ -234,7 +234,7 @@ class MetadataView:
             return
         self._topic_partitions[fields["topic_id"]][partition] = fields["partition"]
         before = self.partitions.get(partition)
-        after = PartitionState(
+        after = PartitionMetadata(
             tuple(fields["replicas"]), tuple(fields["isr"]), fields["leader"], fields["leader_epoch"],
             fields["partition_epoch"], tuple(fields.get("eligible_leader_replicas") or ()),
             tuple(fields.get("last_known_elr") or ()), tuple(fields.get("adding_replicas") or ()),
@@ -251,7 +251,7 @@ class MetadataView:
             return
         leader = fields.get("leader", _NO_LEADER_CHANGE)
         elects = leader != _NO_LEADER_CHANGE
-        after = PartitionState(
+        after = PartitionMetadata(
             _merged(fields.get("replicas"), before.replicas), _merged(fields.get("isr"), before.isr),
             leader if elects else before.leader, before.leader_epoch + 1 if elects else before.leader_epoch,
             before.partition_epoch + 1,
@@ -298,7 +298,7 @@ class MetadataView:
         return identity(f"{name}-{fields['partition']}", fields["topic_id"])
 
     def _note_election(
-        self, partition: str, before: PartitionState | None, after: PartitionState, offset: int, event: Event
+        self, partition: str, before: PartitionMetadata | None, after: PartitionMetadata, offset: int, event: Event
     ) -> None:
         self.elections[(partition, after.leader_epoch)] = Election(
             after.leader, after.leader_epoch, offset, event.index, event.time_us, before)
@@ -312,7 +312,7 @@ class MetadataView:
             self._known_brokers[broker] = None
         changes.note(BrokerChange(broker, offset, before, after))
 
-    def _set(self, partition: str, after: PartitionState | None) -> None:
+    def _set(self, partition: str, after: PartitionMetadata | None) -> None:
         before = self.partitions.get(partition)
         for broker in before.isr if before is not None else ():
             self._listed.get(broker, {}).pop(partition, None)

@@ -19,7 +19,7 @@ with an rw edge from each reader and a ww edge to each writer. That keeps the si
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol
 
-from fencepost.checkers.core.pace import Spend, paced, unhurried
+from fencepost.checkers.core.pace import Spend, no_limit, paced
 from fencepost.histories.event import OK
 
 WW, WR, RW, PROCESS, REALTIME = 1, 2, 4, 8, 16
@@ -81,7 +81,7 @@ class DependencyGraph:
     Methods that traverse the whole graph call `spend` and propagate its exceptions.
     """
 
-    def __init__(self, transactions: Sequence[Node], spend: Spend = unhurried) -> None:
+    def __init__(self, transactions: Sequence[Node], spend: Spend = no_limit) -> None:
         self._spend = spend
         self.transactions = transactions
         self.edges: dict[int, dict[int, int]] = {}
@@ -156,7 +156,7 @@ class DependencyGraph:
         return strong_components(self.edges, self._spend)
 
 
-def strong_components(edges: Mapping[int, Iterable[int]], spend: Spend = unhurried) -> list[list[int]]:
+def strong_components(edges: Mapping[int, Iterable[int]], spend: Spend = no_limit) -> list[list[int]]:
     """Return the strongly connected components of more than one node, in a deterministic order."""
     left = _without_sources(edges, spend)
     if not left:
@@ -187,7 +187,7 @@ def _without_sources(edges: Mapping[int, Iterable[int]], spend: Spend) -> dict[i
     return {node: list(out) for node, out in paced(edges.items(), spend) if node not in gone}
 
 
-def real_time_order(transactions: Mapping[int, Node], spend: Spend = unhurried) -> list[tuple[int, int]]:
+def real_time_order(transactions: Mapping[int, Node], spend: Spend = no_limit) -> list[tuple[int, int]]:
     """Return the transitive reduction of "completed before the other was invoked", as (before, after) pairs.
 
     Intervals are closed: a transaction invoked exactly when another completes overlaps it.

@@ -19,7 +19,7 @@ from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.anomalies.transactions.graph import real_time_order, strong_components
 from fencepost.checkers.anomalies.transactions.observations import Observations
 from fencepost.checkers.anomalies.transactions.transaction import READ, Transaction, shown
-from fencepost.checkers.core.pace import Spend, paced, unhurried
+from fencepost.checkers.core.pace import Spend, no_limit, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import OK
 
@@ -75,7 +75,7 @@ class VersionOrders:
     accesses: for each transaction of `history.possible`, its access to each key.
     """
 
-    def __init__(self, history: Observations, assumptions: Mapping[str, bool], spend: Spend = unhurried) -> None:
+    def __init__(self, history: Observations, assumptions: Mapping[str, bool], spend: Spend = no_limit) -> None:
         self.history = history
         self._spend = spend
         self.accesses = [key_accesses(transaction) for transaction in paced(history.possible, spend)]

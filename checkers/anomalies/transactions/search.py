@@ -5,7 +5,7 @@ The work limit (in visited edges) only ends the search for a shorter result. It 
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from fencepost.checkers.core.pace import Spend, paced, unhurried
+from fencepost.checkers.core.pace import Spend, no_limit, paced
 
 #: A directed graph: node -> the nodes that its edges lead to.
 Adjacency = dict[int, list[int]]
@@ -72,7 +72,7 @@ def shortest_cycle(adjacency: Adjacency, component: Sequence[int], effort: Effor
 
 
 def returning(
-    adjacency: Adjacency, edges: Iterable[tuple[int, int]], spend: Spend = unhurried
+    adjacency: Adjacency, edges: Iterable[tuple[int, int]], spend: Spend = no_limit
 ) -> Iterator[tuple[int, int]]:
     """Yield the edges that close a cycle: `adjacency` has a path, possibly empty, from their end to their start."""
     wanted = sorted(edges)

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import NamedTuple
 
-from fencepost.checkers.core.pace import Spend, paced, unhurried
+from fencepost.checkers.core.pace import Spend, no_limit, paced
 from fencepost.histories.pairing import Call
 
 
@@ -37,7 +37,7 @@ class OrderConstraints:
     spend: called during long loops, to enforce the budget.
     """
 
-    spend: Spend = unhurried
+    spend: Spend = no_limit
     _reasons: dict[tuple[Hashable, Hashable], Reason] = field(default_factory=dict)
 
     def add(self, before: Hashable, after: Hashable, because: Reason) -> None:

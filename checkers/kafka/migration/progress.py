@@ -130,11 +130,11 @@ class DuringMigration(DuringFaults):
             self._claims, self._others = self._others, self._claims
             self._look_for_controller(event)
 
-    def _calmest(self, *others: int) -> int:
-        since_us = max([super()._calmest(*others), *map(self._managed_since_us, others)])
+    def _earliest(self, *others: int) -> int:
+        since_us = max([super()._earliest(*others), *map(self._managed_since_us, others)])
         if self._zookeeper:
             return since_us
-        return max(since_us, self.state.faults.calmest_majority(self._controllers, *others)[0])
+        return max(since_us, self.state.faults.earliest_majority(self._controllers, *others)[0])
 
 
 class MigrationProgress(MigrationChecker):
@@ -200,7 +200,7 @@ class MigrationProgress(MigrationChecker):
         waiting = self._waiting
         if waiting is None or waiting.node is None or self._taken_over_us is None or not self._within_us:
             return
-        calm_us = max(self.state.faults.calmest_majority(members, waiting.node)[0]
+        calm_us = max(self.state.faults.earliest_majority(members, waiting.node)[0]
                       for members in (self._controllers, self._ensemble))
         if event.time_us > max(waiting.time_us, self._taken_over_us, calm_us) + self._within_us:
             self._waiting = None

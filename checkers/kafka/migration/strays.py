@@ -99,7 +99,7 @@ class Strays(MigrationChecker):
             calm_us = max(
                 since_us, stray_us, self._changed_us.get(node, 0),
                 self.state.faults.directory_repaired_us.get(node, 0),
-                *(self.state.faults.calmest_majority(members, driver, node)[0]
+                *(self.state.faults.earliest_majority(members, driver, node)[0]
                   for members in (self._controllers, self._ensemble)))
             if event.time_us > calm_us + self._within_us:
                 del self._held[node, name], self._strays[node, name]

@@ -186,7 +186,7 @@ class DuringFaults(BaseChecker):
         if event.type != FAULT:
             self._look_for_controller(event)
             self._look_at_all(event)
-        self._stopped.stop(event, self._calmest())
+        self._stopped.stop(event, self._earliest())
 
     def _strike_servers(self, event: Event) -> None:
         """Where servers of the ensemble end, are struck, or are cut off from somebody, others may be looked for."""
@@ -198,13 +198,13 @@ class DuringFaults(BaseChecker):
             return
         now_us, leader, disturbances = event.time_us, self.state.ensemble.leader, self.state.faults
         back_us = now_us + self._bounds["quorum"]
-        if leader is None or disturbances.calmest_majority(self._quorum, leader)[0] > now_us:
+        if leader is None or disturbances.earliest_majority(self._quorum, leader)[0] > now_us:
             self._ensemble_back_us = back_us
             return
         for broker in self._brokers:
             server = self.state.ensemble.server_of(broker)
             if server is None or max(
-                    disturbances.calm_since((broker, server, leader)), self._managed_since_us(broker)) > now_us:
+                    disturbances.healthy_since((broker, server, leader)), self._managed_since_us(broker)) > now_us:
                 self._server_back_us[broker] = back_us
 
     def _on_voters(self, event: Event) -> None:
@@ -228,7 +228,7 @@ class DuringFaults(BaseChecker):
             assert node is not None
             if event.value["state"] == "leader":
                 self._elected_voter = node
-            if self._calmest(node) > event.time_us:
+            if self._earliest(node) > event.time_us:
                 self._contested_us = event.time_us
 
     def _claimed(self, event: Event) -> None:
@@ -365,7 +365,7 @@ class DuringFaults(BaseChecker):
     def _forgive_leader(self, name: str, former: int, event: Event) -> None:
         """The time that a disturbed leader took, until it ended or another was elected, is not its successor's."""
         gap = (LEADER, name, -1)
-        if gap in self._gaps and self._calmest(former) > self._gaps[gap]:
+        if gap in self._gaps and self._earliest(former) > self._gaps[gap]:
             self._gaps[gap] = event.time_us
             self._due_us = 0
 
@@ -385,11 +385,11 @@ class DuringFaults(BaseChecker):
             else:
                 self._due_us = min(self._due_us, due_us)
 
-    def _calmest(self, *others: int) -> int:
+    def _earliest(self, *others: int) -> int:
         """Since when a majority of the quorum is calm, with others; on ZooKeeper, one broker at least."""
         if self._zookeeper and not others:
-            return min((self._calmest(broker) for broker in self._brokers), default=FOREVER_US)
-        return max(self.state.faults.calmest_majority(voters, *others)[0]
+            return min((self._earliest(broker) for broker in self._brokers), default=FOREVER_US)
+        return max(self.state.faults.earliest_majority(voters, *others)[0]
                    for voters in (self._quorum, *self._also_counted))
 
     def _due(self, gap: Gap, since_us: int) -> int:
@@ -398,10 +398,10 @@ class DuringFaults(BaseChecker):
         bounds = self._bounds
         if rule == CONTROLLER:
             if self._zookeeper:
-                settled_us = self._calmest() + bounds["connections"] + bounds["quorum"]
+                settled_us = self._earliest() + bounds["connections"] + bounds["quorum"]
                 return max(since_us, settled_us) + bounds["brokers"]
             slow_us = self._slow_until_us.get(self._elected_voter, 0)
-            return max(since_us, self._contested_us, slow_us, self._calmest()) + bounds["quorum"]
+            return max(since_us, self._contested_us, slow_us, self._earliest()) + bounds["quorum"]
         if self._controller is None or (name and self._is_unwanted(name)):
             return FOREVER_US
         needed = self._needed(rule, name, node)
@@ -413,14 +413,14 @@ class DuringFaults(BaseChecker):
 
     def _served(self, *nodes: int) -> int:
         """From when on these nodes can work together, with the quorum."""
-        calm_us = self._calmest(*nodes) + self._bounds["connections"]
+        calm_us = self._earliest(*nodes) + self._bounds["connections"]
         if self._server_back_us:
             calm_us = max(calm_us, *(self._server_back_us.get(node, 0) for node in nodes))
         return calm_us
 
     def _may_ask_in_vain(self, leader: int, since_us: int) -> bool:
         """Whether a former controller was out of the leader's reach since then."""
-        return any(former not in (leader, self._controller) and self._calmest(leader, former) > since_us
+        return any(former not in (leader, self._controller) and self._earliest(leader, former) > since_us
                    for former in self._former_controllers)
 
     def _needed(self, rule: Rule, name: str, node: int) -> list[tuple[int, ...]]:
@@ -473,7 +473,7 @@ class DuringFaults(BaseChecker):
         self.report(
             rule, f"Since {seconds(since_us)} {what}. {whom} were up, connected and not slowed down, and it was due at "
             f"{seconds(due_us)}. What was disturbed elsewhere at {seconds(event.time_us)}: "
-            f"{self.state.faults.words(event.time_us)}.", event, (), None if node < 0 else node, key or None)
+            f"{self.state.faults.describe(event.time_us)}.", event, (), None if node < 0 else node, key or None)
 
 
 class Stopped:

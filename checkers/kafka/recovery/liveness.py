@@ -48,7 +48,7 @@ from fencepost.checkers.kafka.recovery.remaining_faults import RemainingFaults
 from fencepost.checkers.kafka.recovery.services import CONSUMED, SERVICE_RULES, SERVICES, LateOperations
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause
-from fencepost.checkers.state.metadata_view import Changes, PartitionState
+from fencepost.checkers.state.metadata_view import Changes, PartitionMetadata
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
@@ -256,7 +256,7 @@ class Liveness(BaseChecker):
         # A new leader can name the log's end only once its high watermark moves, which takes as many as a write.
         return why or self._outside.why_too_few(state, topic_of(identity), self.state.metadata)
 
-    def _why_without_leader(self, identity: str, state: PartitionState) -> str | None:
+    def _why_without_leader(self, identity: str, state: PartitionMetadata) -> str | None:
         """Why nobody can lead a partition without the nodes outside of the core, or None."""
         return self._outside.why_without_leader(state)
 

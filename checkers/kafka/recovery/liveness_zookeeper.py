@@ -29,7 +29,7 @@ from fencepost.checkers.kafka.recovery.liveness import (
     topic_of,
 )
 from fencepost.checkers.kafka.recovery.services import CONSUMED, SERVICE_RULES
-from fencepost.checkers.state.metadata_view import Changes, PartitionState
+from fencepost.checkers.state.metadata_view import Changes, PartitionMetadata
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
 
@@ -115,7 +115,7 @@ class ZkLiveness(Liveness):
                     if other.partition("/")[2] == topic_id for replica in state.replicas]
         return self._outside.why_not_deleted(replicas, topic_of(identity), self._created_us.get(identity, 0))
 
-    def _why_without_leader(self, identity: str, state: PartitionState) -> str | None:
+    def _why_without_leader(self, identity: str, state: PartitionMetadata) -> str | None:
         """As elsewhere; a topic that is being deleted has no leaders."""
         return super()._why_without_leader(identity, state) or self._why_not_deleted(identity)
 

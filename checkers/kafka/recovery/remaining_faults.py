@@ -5,7 +5,7 @@ these nodes could do is not demanded of the others. Whatever is excused so is to
 import sys
 from collections.abc import Iterable, Sequence
 
-from fencepost.checkers.state.metadata_view import MetadataView, PartitionState
+from fencepost.checkers.state.metadata_view import MetadataView, PartitionMetadata
 from fencepost.histories.event import FAIL, INFO, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
@@ -71,13 +71,13 @@ class RemainingFaults:
         """Those of the core."""
         return [node for node in nodes if node not in self.nodes]
 
-    def why_without_leader(self, partition: PartitionState) -> str | None:
+    def why_without_leader(self, partition: PartitionMetadata) -> str | None:
         """Why nobody of the core can lead a partition, or None."""
         if any(map(partition.may_elect, self.within(partition.replicas))) or not self.nodes:
             return None
         return f"whoever may lead it (ISR {list(partition.isr)}) is outside of the core"
 
-    def why_too_few(self, partition: PartitionState, topic: str, view: MetadataView) -> str | None:
+    def why_too_few(self, partition: PartitionMetadata, topic: str, view: MetadataView) -> str | None:
         """Why the ISR is too small for the high watermark to move, or None."""
         wanted = int(view.setting(topic, "min.insync.replicas", "1"))
         if len(partition.isr) >= wanted or not self.nodes.intersection(partition.replicas):

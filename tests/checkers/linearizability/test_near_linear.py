@@ -23,7 +23,7 @@ from unique_histories import (
     versioned,
 )
 
-from fencepost.checkers.core.pace import unhurried
+from fencepost.checkers.core.pace import no_limit
 from fencepost.checkers.linearizability import Exhausted, Model, Operation, compiled, linearizable
 from fencepost.checkers.linearizability.models import Register, make_model
 
@@ -72,7 +72,7 @@ def generated(kind: str, seed: int) -> tuple[Any, list[Operation]]:
 @given(st.sampled_from(list(KINDS)), st.integers(0, 2**32))
 def test_every_decision_agrees_with_brute_force(kind: str, seed: int) -> None:
     model, operations = generated(kind, seed)
-    outcome = model.near_linear(operations, unhurried)
+    outcome = model.near_linear(operations, no_limit)
     if outcome is not None:
         assert outcome.valid is brute_force(operations, model), outcome.reason
 
@@ -82,7 +82,7 @@ def test_most_histories_are_decided_and_violations_have_a_reason(kind: str) -> N
     verdicts: Counter[bool | None] = Counter()
     for seed in range(300):
         model, operations = generated(kind, seed)
-        outcome = model.near_linear(operations, unhurried)
+        outcome = model.near_linear(operations, no_limit)
         verdicts[None if outcome is None else outcome.valid] += 1
         if outcome is not None and not outcome.valid:
             assert outcome.reason
@@ -105,7 +105,7 @@ def test_a_contradiction_counts_whichever_of_several_appends_is_which() -> None:
     again = [Operation(0, 90, "append", ("x", f"{piece:02};"), process=piece) for piece in range(12) for _ in range(2)]
     history = [*again, Operation(0, 1, "append", ("x", "a")), Operation(2, 3, "append", ("x", "b")),
                Operation(4, 90, "get", "x", "".join(f"{piece:02};{piece:02};" for piece in range(12)) + "ba")]
-    outcome = make_model("kv").near_linear(history, unhurried)
+    outcome = make_model("kv").near_linear(history, no_limit)
     assert outcome is not None
     assert outcome.valid is False
     assert outcome.operations == (history[-3], history[-2])
@@ -143,8 +143,8 @@ def test_a_model_that_inherits_is_searched_since_it_may_step_otherwise() -> None
             return state if operation.f == "write" and state else super().step(state, operation)
 
     history = [Operation(0, 1, "write", 1), Operation(2, 3, "write", 2), Operation(4, 5, "read", None, 1)]
-    assert Sticky().near_linear(history, unhurried) is None
-    assert Register().near_linear(history, unhurried) is not None
+    assert Sticky().near_linear(history, no_limit) is None
+    assert Register().near_linear(history, no_limit) is not None
 
 
 LONG = ["register", "versioned-register", "log", "fifo-queue", "set", "set-read", "kv"]

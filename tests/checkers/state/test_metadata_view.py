@@ -2,7 +2,7 @@
 
 from replica_story import KEY, TOPIC, TOPIC_ID, Story
 
-from fencepost.checkers.state.metadata_view import MetadataView, PartitionState
+from fencepost.checkers.state.metadata_view import MetadataView, PartitionMetadata
 
 NAME = f"{KEY}/{TOPIC_ID}"
 
@@ -18,9 +18,9 @@ def view_of(story: Story) -> MetadataView:
 def test_a_change_keeps_what_it_does_not_name() -> None:
     story = Story()
     story.commit(story.change((1, 2)))
-    assert view_of(story).partitions[NAME] == PartitionState((1, 2, 3), (1, 2), 1, 0, 1, (), ())
+    assert view_of(story).partitions[NAME] == PartitionMetadata((1, 2, 3), (1, 2), 1, 0, 1, (), ())
     story.commit(story.change(None, 2, eligible_leader_replicas=[3], last_known_elr=[3]))
-    assert view_of(story).partitions[NAME] == PartitionState((1, 2, 3), (1, 2), 2, 1, 2, (3,), (3,))
+    assert view_of(story).partitions[NAME] == PartitionMetadata((1, 2, 3), (1, 2), 2, 1, 2, (3,), (3,))
 
 
 def test_every_election_is_remembered_with_what_was_before() -> None:

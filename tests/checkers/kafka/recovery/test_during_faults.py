@@ -263,11 +263,11 @@ def test_nodes_are_calm_together_since_the_last_fault_between_them_ended() -> No
     disturbances = FaultWindows(VoterSets({}))
     for event in history.recorder.events:
         disturbances.take(event)
-    assert disturbances.calm_since([1]) == disturbances.calm_since([2]) == 0
-    assert disturbances.calm_since([1, 2]) == 2 * SECOND
-    assert disturbances.calm_since([1, 3]) == 4_500_000
-    assert disturbances.calm_since([1, 4]) == FOREVER_US
-    assert disturbances.calmest_majority((1, 2, 3)) == (2 * SECOND, (1, 2))
+    assert disturbances.healthy_since([1]) == disturbances.healthy_since([2]) == 0
+    assert disturbances.healthy_since([1, 2]) == 2 * SECOND
+    assert disturbances.healthy_since([1, 3]) == 4_500_000
+    assert disturbances.healthy_since([1, 4]) == FOREVER_US
+    assert disturbances.earliest_majority((1, 2, 3)) == (2 * SECOND, (1, 2))
 
 
 # --- what is appended -------------------------------------------------------------------------------------------------
