@@ -17,7 +17,7 @@ from fencepost.harness.report.page import packed, page
 from fencepost.harness.report.picture import picture
 from fencepost.harness.report.steps import steps_to_violations
 from fencepost.harness.runs.replay import stored_results
-from fencepost.harness.simulation.generated_cluster import GENERATED
+from fencepost.harness.simulation.generated_cluster import GENERATED_WORDS
 from fencepost.harness.text.words import count, joined
 from fencepost.histories.durations import duration, seconds
 from fencepost.histories.errors import FencepostError, HistoryError, InputError, StoreError
@@ -203,7 +203,7 @@ def _cluster_words(config: Any) -> list[str]:
         return []
     settings = [str(words) for words in config["drawn"] if "=" in str(words)]
     return [f"Kafka {config.get('release')}, {config.get('nodes')}",
-            *([f"{GENERATED}: {', '.join(settings)}"] if settings else [])]
+            *([f"{GENERATED_WORDS}: {', '.join(settings)}"] if settings else [])]
 
 
 def _shown(directory: Path) -> str:

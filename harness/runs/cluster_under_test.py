@@ -8,7 +8,13 @@ from dataclasses import asdict, dataclass, field
 from pathlib import PurePath
 from typing import Any
 
-from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS, GENERATED, REPLICAS_WORDS, release_of
+from fencepost.harness.simulation.generated_cluster import (
+    BROKERS_WORDS,
+    GENERATED,
+    GENERATED_WORDS,
+    REPLICAS_WORDS,
+    release_of,
+)
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.text.words import shape_words
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, SHORTENED_BY
@@ -55,7 +61,7 @@ class ClusterUnderTest:
             min_isr = values["min.insync.replicas"]
             replicas = REPLICAS_WORDS if self.varies else f"{values['default.replication.factor']} replicas"
             return [f"{cluster}, {replicas}, min.insync.replicas={min_isr}",
-                    *([f"{GENERATED}: {', '.join(self.drawn)}"] if self.drawn else []), *racks]
+                    *([f"{GENERATED_WORDS}: {', '.join(self.drawn)}"] if self.drawn else []), *racks]
         shortened = f"; all times divided by {self.times_divided_by}" if self.times_divided_by > 1 else ""
         return [f"{cluster}, {self.nodes}{shortened}", *racks, *_by_source(self.settings)]
 

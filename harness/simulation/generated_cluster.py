@@ -16,6 +16,8 @@ from fencepost.model.kernel.randomness import Stream
 
 #: The source of a generated setting. It is stored in `spec.json`.
 GENERATED = "drawn from the seed"
+#: How output describes such settings. `GENERATED` cannot change, because specs store it.
+GENERATED_WORDS = "chosen by the seed"
 
 #: The only modelled setting whose default differs between Kafka 4.0 and 4.1 (KIP-966).
 _ELR_SETTING = "eligible.leader.replicas.enable"

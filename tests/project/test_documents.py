@@ -37,14 +37,12 @@ def test_the_failure_that_is_explained_is_what_the_command_prints(tmp_path: Path
     assert is_excerpt(example.shown, output)
 
 
-def test_the_zombie_controller_in_the_readme_is_fenced_and_obeyed_as_it_says(tmp_path: Path, command: Command) -> None:
-    found = [example for example in examples(ROOT / "README.md") if example.shown]
-    codes = []
-    for example in found:
-        code, output, _ = command(*example.arguments)
-        codes.append(code)
-        assert example.shown in words(output)
-    assert codes == [1, 0]
+def test_the_zombie_controller_of_the_readme_is_obeyed_only_with_the_bug(command: Command) -> None:
+    (example,) = [example for example in examples(ROOT / "README.md") if example.shown]
+    code, output, _ = command(*example.arguments)
+    assert code == 1
+    assert is_excerpt(example.shown, output)
+    assert command(*example.arguments[:example.arguments.index("--bug")])[0] == 0
 
 
 @pytest.mark.soak
