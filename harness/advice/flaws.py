@@ -78,10 +78,10 @@ _FLAWS = (
           _is_replicated_without_fsync, fixed=(4, 0)),
     _Flaw("KAFKA-20634", "kraft", "a deposed coordinator acknowledges a commit that is lost (a fix exists: see your "
           "release notes)", _has_replicated_offsets, (4, 0)),
-    _Flaw("LATE-ALTER-PARTITION", "kraft", _LATE_ISR, _is_replicated, (3, 3), seen=((3, 9), (4, 0), (4, 1))),
+    _Flaw("LATE-ALTER-PARTITION", "kraft", _LATE_ISR, _is_replicated, (3, 3), seen=((3, 9), (4, 0), (4, 1), (4, 4))),
     _Flaw("LATE-ALTER-PARTITION", "zk", _LATE_ISR, _is_replicated, (3, 3), seen=()),
     _Flaw("ELR-CLEARED", "kraft", "a partition without a leader stays offline if min.insync.replicas is changed",
-          _has_elr, (4, 0), seen=((4, 1),)),
+          _has_elr, (4, 0), seen=((4, 1), (4, 4))),
     _Flaw("LATE-FORWARDED-REQUEST", "kraft", "a late deletion deletes a new topic of the same name", seen=((4, 1),)),
     _Flaw("LATE-REGISTRATION", "kraft", "a late registration locks a broker out until it restarts",
           seen=((3, 9), (4, 0), (4, 1))),

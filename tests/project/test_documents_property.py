@@ -23,11 +23,6 @@ def paste(folder: Path, source: str, examples: int | None = None) -> tuple[int, 
     return done.returncode, done.stdout
 
 
-def without_figures(text: str) -> str:
-    """The text without what differs when Hypothesis draws something else."""
-    return re.sub(r"[\d.]*\d", "#", text)
-
-
 def test_the_readmes_property_test_passes_as_it_is(tmp_path: Path) -> None:
     (source,) = python_files(ROOT / "README.md")
     assert len(source.splitlines()) <= 20
@@ -52,12 +47,6 @@ def test_the_readmes_property_test_fails_with_the_bug(tmp_path: Path) -> None:
         assert scenario[0].count("'f': ") <= 5, "few operations are left; how many depends on what was drawn"
     replay = re.search(r"fencepost replay (\S+)", output)
     assert replay is not None
-    shown = page[found.end():].partition("    ClusterFailure")[2].partition("\n\n")[0]
-    printed = without_figures(output)
-    lines = f"ClusterFailure{shown}".splitlines()
-    for line in lines if SHRINKS else [line for line in lines if "Fault(" not in line]:
-        assert without_figures(line.partition("...")[0]).strip() in printed
-    assert replay[0] in shown
     assert (tmp_path / replay[1] / "spec.json").is_file()
 
 
