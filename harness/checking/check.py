@@ -212,7 +212,7 @@ def _model_name(name: str) -> str:
 def _check_options(request: CheckRequest) -> dict[str, Any]:
     """Validate the request before a long history is read, and return the anomaly model's options."""
     if request.engine == "compiled" and not compiled.is_available():
-        raise InputError("--engine compiled: it was not built here; install with a C compiler, or leave --engine out")
+        raise InputError("--engine compiled: it was not built here; install with a C compiler, or remove --engine")
     if request.model not in MODELS:
         model = _anomaly_models()[request.model]
         options = model.read_options(request.options)

@@ -184,7 +184,7 @@ class _Reader:
                 f"truncated: the history ends within this {frame.opened!r} (its writer was killed or the disk was "
                 "full)", frame.line)
         if self._tag:
-            raise self._lines.error("truncated: a tag without its form", self._tag)
+            raise self._lines.error("truncated: a tag is not followed by a value", self._tag)
 
     def _begin(self, token: str, line: int) -> tuple[Any, int]:
         """Handle a token that is a value or opens a form."""
@@ -227,7 +227,7 @@ class _Reader:
         frame = self._stack.pop() if self._stack else None
         if frame is None or _CLOSES.get(frame.opened) != token or self._tag:
             against = f"; line {frame.line} opened {frame.opened!r}" if frame is not None else ""
-            raise self._lines.error(f"{token!r} closes nothing{against}")
+            raise self._lines.error(f"{token!r} has no matching opening bracket{against}")
         if frame.streamed:
             self._ended = True
             return _NOTHING, frame.line
@@ -239,7 +239,7 @@ class _Reader:
             if 2 * len(made) < len(items):
                 made = dict(zip(distinct_keys([*map(_hashable, items[::2])]), items[1::2], strict=True))
             if 2 * len(made) < len(items):
-                raise self._lines.error("a map with one key twice", frame.line)
+                raise self._lines.error("a map has the same key twice", frame.line)
             return made, frame.line
         return (Elements(_sorted(items)) if frame.opened == "#{" else items), frame.line
 

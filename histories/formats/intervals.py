@@ -107,7 +107,7 @@ class _Reader:
     def _interval(self, data: dict[str, Any]) -> _Found:
         called = time_of(self._lines, self._number, "call", data.pop("call", None))
         if called is None:
-            raise self._error("an operation without its call" + _field_suggestion(data, "call"))
+            raise self._error("the operation has no field call" + _field_suggestion(data, "call"))
         returned = data.pop("return", None)
         if returned in _NEVER and returned != called:
             returned = None
@@ -153,7 +153,7 @@ class _Reader:
             invocation = self._open.pop(identity, None)
             if invocation is None:
                 raise self._error(
-                    f"the return of {identity}, which no call opened; each completion needs an invoke before it")
+                    f"the return of {identity}, which has no open call; each completion needs an invoke before it")
             self._busy.pop(invocation.process, None)
             type_, result, error, extra, ok = self._output(invocation.f, data.pop("output", value), data)
             return [(invocation._replace(index=self._position, type=type_, value=result, error=error, extra=extra,

@@ -109,67 +109,67 @@ class Counter:
         return None
 
 
-def random_register_history(draw: random.Random) -> list[Operation]:
+def random_register_history(rng: random.Random) -> list[Operation]:
     """Return up to seven operations on a register. Few times and values are used, so many operations overlap.
 
     The results come from some order of the operations. In about half of the histories, one result is then changed.
     """
     operations = []
-    values = range(draw.choice((2, 3, 5)))
+    values = range(rng.choice((2, 3, 5)))
     held = 0
-    count = draw.randint(1, 7)
-    odd = draw.randrange(2 * count)
+    count = rng.randint(1, 7)
+    odd = rng.randrange(2 * count)
     for process in range(count):
-        call, ret = _interval(draw, process)
-        f = draw.choice(("read", "read", "write", "write", "cas"))
+        call, ret = _interval(rng, process)
+        f = rng.choice(("read", "read", "write", "write", "cas"))
         argument: Any = None
         result: Any = None
         if f == "write":
-            argument = held = draw.choice(values)
+            argument = held = rng.choice(values)
         elif f == "cas":
-            expected = held if draw.random() < 0.7 else draw.choice(values)
-            argument = (expected, draw.choice(values))
+            expected = held if rng.random() < 0.7 else rng.choice(values)
+            argument = (expected, rng.choice(values))
             result = None if ret is None else (expected == held) is not (process == odd)
             held = argument[1] if expected == held else held
         elif ret is not None:
-            result = draw.choice(values) if process == odd else held
+            result = rng.choice(values) if process == odd else held
         operations.append(Operation(call, ret, f, argument, result, process))
-    draw.shuffle(operations)
+    rng.shuffle(operations)
     return operations
 
 
-def random_counter_history(draw: random.Random) -> list[Operation]:
+def random_counter_history(rng: random.Random) -> list[Operation]:
     """Return up to seven operations on a counter, generated like `random_register_history`."""
     operations = []
     held = 0
-    count = draw.randint(1, 7)
-    odd = draw.randrange(2 * count)
+    count = rng.randint(1, 7)
+    odd = rng.randrange(2 * count)
     for process in range(count):
-        call, ret = _interval(draw, process)
-        f = draw.choice(("read", "add", "add", "reset", "take"))
-        argument = draw.randint(1, 2) if f == "add" else None
+        call, ret = _interval(rng, process)
+        f = rng.choice(("read", "add", "add", "reset", "take"))
+        argument = rng.randint(1, 2) if f == "add" else None
         result = None
         if ret is not None and f in ("read", "take"):
-            result = draw.randint(0, 3) if process == odd else held
+            result = rng.randint(0, 3) if process == odd else held
         held = {"read": held, "add": held + (argument or 0), "reset": 0, "take": 0}[f]
         operations.append(Operation(call, ret, f, argument, result, process))
-    draw.shuffle(operations)
+    rng.shuffle(operations)
     return operations
 
 
-def running_register(draw: random.Random, clients: int, count: int, values: int, crashed: float) -> list[Operation]:
+def running_register(rng: random.Random, clients: int, count: int, values: int, crashed: float) -> list[Operation]:
     """Return a history of a correct register. In about half of the histories, one result is then changed."""
-    free = [(draw.randint(0, 20), client) for client in range(clients)]
+    free = [(rng.randint(0, 20), client) for client in range(clients)]
     effects: list[tuple[int, int, str, Any, int]] = []
     for _ in range(count):
         free.sort()
         call, client = free.pop(0)
-        effect = call + draw.randint(0, 20)
-        f = draw.choice(("read", "read", "write", "cas"))
-        argument = None if f == "read" else draw.randrange(values) if f == "write" else (
-            draw.randrange(values), draw.randrange(values))
+        effect = call + rng.randint(0, 20)
+        f = rng.choice(("read", "read", "write", "cas"))
+        argument = None if f == "read" else rng.randrange(values) if f == "write" else (
+            rng.randrange(values), rng.randrange(values))
         effects.append((effect, call, f, argument, client))
-        free.append((effect + draw.randint(0, 20), client))
+        free.append((effect + rng.randint(0, 20), client))
     effects.sort(key=lambda effect: effect[0])
     held, operations = 0, []
     for effect, call, f, argument, client in effects:
@@ -178,20 +178,20 @@ def running_register(draw: random.Random, clients: int, count: int, values: int,
             held = argument
         elif f == "cas" and result:
             held = argument[1]
-        if draw.random() < crashed:
+        if rng.random() < crashed:
             operations.append(Operation(call, None, f, argument, None, client))
         else:
-            operations.append(Operation(call, effect + draw.randint(0, 20), f, argument, result, client))
+            operations.append(Operation(call, effect + rng.randint(0, 20), f, argument, result, client))
     reads = [place for place, operation in enumerate(operations) if operation.f == "read" and not operation.crashed]
-    if reads and draw.random() < 0.5:
-        place = draw.choice(reads)
-        operations[place] = operations[place]._replace(result=draw.randrange(values))
+    if reads and rng.random() < 0.5:
+        place = rng.choice(reads)
+        operations[place] = operations[place]._replace(result=rng.randrange(values))
     return operations
 
 
-def _interval(draw: random.Random, place: int) -> tuple[int, int | None]:
-    call = max(0, 2 * place - draw.randint(0, 6))
-    return call, None if draw.random() < 0.2 else max(2 * place, call) + draw.randint(0, 6)
+def _interval(rng: random.Random, place: int) -> tuple[int, int | None]:
+    call = max(0, 2 * place - rng.randint(0, 6))
+    return call, None if rng.random() < 0.2 else max(2 * place, call) + rng.randint(0, 6)
 
 
 #: (the model, the generator of its histories)

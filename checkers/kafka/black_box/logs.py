@@ -287,8 +287,8 @@ class ReadLogs(BaseChecker):
         operations = list(shown)
         analysis = linearizable(operations, _LOG)
         self._cannot_check("the order of records could not be decided", key, len(records) if analysis.undecided else 0)
-        for _, death in analysis.deaths:
-            words, members = misplaced(key, death, operations, end.time_us)
+        for _, counterexample in analysis.counterexamples:
+            words, members = misplaced(key, counterexample, operations, end.time_us)
             self.report(LINEARIZABLE, words, end, [
                 index for member in members for index in shown.get(member, ())], key=key)
 

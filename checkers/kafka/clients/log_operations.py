@@ -3,7 +3,7 @@
 from typing import Any
 
 from fencepost.checkers.core.observations import ACKS_ALL
-from fencepost.checkers.linearizability import Death
+from fencepost.checkers.linearizability import Counterexample
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
@@ -28,20 +28,23 @@ class Produce:
         return completion
 
 
-def misplaced(key: str, death: Death, operations: list[Operation], end_us: int) -> tuple[str, list[Operation]]:
+def misplaced(
+    key: str, counterexample: Counterexample, operations: list[Operation], end_us: int,
+) -> tuple[str, list[Operation]]:
     """Why an operation on that partition's log has no place in any order, in words, and the operations that show it.
 
     end_us: the history's last moment, for operations that were never answered.
     """
-    operation = death.operation
+    operation = counterexample.operation
     late = _too_late(operation, operations)
-    reasons = "; ".join(death.reasons) or "no order of the operations allows it"
+    reasons = "; ".join(counterexample.reasons) or "no order of the operations allows it"
     because = "".join(
         f"; {found.argument!r}, whose produce by process {found.process} began only at {seconds(found.call)}, "
         f"lies before it at offset {found.result}" for found in late)
     return (
         f"no log explains what clients saw of {key}: {operation.words()} by process {operation.process}, answered at "
-        f"{seconds(operation.ret or end_us)}, cannot be placed: {reasons}{because}", [*death.related, *late, operation])
+        f"{seconds(operation.ret or end_us)}, cannot be placed: {reasons}{because}",
+        [*counterexample.related, *late, operation])
 
 
 def _too_late(operation: Operation, operations: list[Operation]) -> list[Operation]:

@@ -35,7 +35,7 @@ from fencepost.checkers.kafka.clients.log_operations import (
     records_of,
     told_offset,
 )
-from fencepost.checkers.linearizability import Death
+from fencepost.checkers.linearizability import Counterexample
 from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import Log
 from fencepost.checkers.linearizability.operation import Operation
@@ -172,8 +172,8 @@ class ClientLogs(BaseChecker):
             Operation(invocation.time_us, completion.time_us, "read", offset, record, completion.process)
             for (offset, record), (invocation, completion) in shown.items() if offset < len(committed)]
         analysis = linearizable(operations, _LOG)
-        for _, death in analysis.deaths:
-            self._report(partition, death, operations, shown, end)
+        for _, counterexample in analysis.counterexamples:
+            self._report(partition, counterexample, operations, shown, end)
         return resolved
 
     def _contradictions(self, partition: PartitionLedger) -> list[Operation]:
@@ -190,10 +190,10 @@ class ClientLogs(BaseChecker):
         return operations
 
     def _report(
-        self, partition: PartitionLedger, death: Death, operations: list[Operation],
+        self, partition: PartitionLedger, counterexample: Counterexample, operations: list[Operation],
         shown: dict[tuple[int, str], tuple[Event, Event]], end: Event,
     ) -> None:
-        words, members = misplaced(partition.key, death, operations, end.time_us)
+        words, members = misplaced(partition.key, counterexample, operations, end.time_us)
         indexes = [index for member in members for index in self._events(member, shown)]
         self.report(LINEARIZABLE, words, end, indexes, key=partition.key)
 

@@ -25,7 +25,7 @@ from fencepost.checkers.core.rule import (
     Rule,
 )
 from fencepost.checkers.kafka.checker import BaseChecker, Target
-from fencepost.checkers.linearizability import Death
+from fencepost.checkers.linearizability import Counterexample
 from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import Log, SequentialModel
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
@@ -191,21 +191,21 @@ class ClientMetadata(BaseChecker):
         return begun[0].invocation, record.committed, True
 
     def _judge(self, placed: list[Operation], names: dict[str, list[Operation]], end: Event) -> None:
-        for _, death in linearizable(placed, _LOG).deaths:
-            self._report(death, "the order in which they were committed", end)
+        for _, counterexample in linearizable(placed, _LOG).counterexamples:
+            self._report(counterexample, "the order in which they were committed", end)
         for name, operations in names.items():
-            for _, death in linearizable(operations, _NAME).deaths:
-                self._report(death, f"who bore the name {name}", end)
+            for _, counterexample in linearizable(operations, _NAME).counterexamples:
+                self._report(counterexample, f"who bore the name {name}", end)
 
-    def _report(self, death: Death, what: str, end: Event) -> None:
-        operation = death.operation
+    def _report(self, counterexample: Counterexample, what: str, end: Event) -> None:
+        operation = counterexample.operation
         words = operation.argument if operation.f == "append" else f"{operation.f} of {operation.argument}"
         events = [
             event.index for writes in self._writes.values() for write in writes
             for event in (write.invocation, write.completion)
             if event is not None and write.invocation.time_us == operation.call
             and write.invocation.process == operation.process]
-        reasons = "; ".join(death.reasons) or "no order of the writes allows it"
+        reasons = "; ".join(counterexample.reasons) or "no order of the writes allows it"
         self.report(
             RULE, f"the clients' writes of the metadata do not explain {what}: {words} by process {operation.process} "
             f"cannot be placed: {reasons}", end, events)

@@ -31,7 +31,7 @@ from fencepost.checkers.core.rule import (
 )
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.committed_offsets import KAFKA, NONE_COMMITTED, ZOOKEEPER
-from fencepost.checkers.linearizability import Death
+from fencepost.checkers.linearizability import Counterexample
 from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import ConsumerOffset
 from fencepost.checkers.linearizability.operation import Operation
@@ -191,8 +191,8 @@ class ClientOffsets(BaseChecker):
             operations += [
                 Operation(event.time_us, None, "forget", None, None, event.process)
                 for event in (*self._deletions.get(partition.rpartition("-")[0], ()), *expired)]
-            for _, death in linearizable(operations, _MODEL).deaths:
-                self._report(OFFSETS, group, epoch, f"answered about {partition}", death, end)
+            for _, counterexample in linearizable(operations, _MODEL).counterexamples:
+                self._report(OFFSETS, group, epoch, f"answered about {partition}", counterexample, end)
 
     def _judge_generations(self, group: str, epoch: int, joins: list[Event], end: Event) -> None:
         operations = [
@@ -203,18 +203,20 @@ class ClientOffsets(BaseChecker):
             operations.append(Operation(
                 accepted.call.time_us, until.time_us, "commit", (_generation(accepted.observed), NONE_COMMITTED), None,
                 accepted.call.process))
-        for _, death in linearizable(operations, _MODEL).deaths:
-            self._report(GENERATIONS, group, epoch, "accepted", death, end)
+        for _, counterexample in linearizable(operations, _MODEL).counterexamples:
+            self._report(GENERATIONS, group, epoch, "accepted", counterexample, end)
 
-    def _report(self, rule: Rule, group: str, epoch: int, what: str, death: Death, end: Event) -> None:
-        operation = death.operation
+    def _report(
+        self, rule: Rule, group: str, epoch: int, what: str, counterexample: Counterexample, end: Event,
+    ) -> None:
+        operation = counterexample.operation
         events = [event for fetch in self._fetched.get((group, epoch), ()) for event in fetch]
         events += [
             event for accepted in self._accepted.get((group, epoch), {}).values()
             for event in (accepted.call, accepted.observed, accepted.ret) if event is not None]
         shown = [event.index for event in events if event.process == operation.process
                  and event.time_us in (operation.call, operation.ret)]
-        reasons = "; ".join(death.reasons) or "no order of the operations allows it"
+        reasons = "; ".join(counterexample.reasons) or "no order of the operations allows it"
         self.report(
             rule, f"what the coordinator of {group} {what} at coordinator epoch {epoch} is no register: "
             f"{operation.words()} by process {operation.process} cannot be placed: {reasons}", end, shown, key=group)

@@ -79,10 +79,11 @@ class ClientWrites(BaseChecker):
         events = {event.index: event for event in self._events}
         ends = {(call.process, call.call): call.index if call.completion_index is None else call.completion_index
                 for call in calls}
-        for part, death in analysis.deaths:
-            shown = sorted({ends[operation.process, operation.call] for operation in (death.operation, *death.related)})
+        for part, counterexample in analysis.counterexamples:
+            shown = sorted({ends[operation.process, operation.call]
+                            for operation in (counterexample.operation, *counterexample.related)})
             last = events[max(shown, key=lambda index: events[index].time_us)]
-            self.report(LINEARIZABLE, death.words(part), last, shown, key=str(part))
+            self.report(LINEARIZABLE, counterexample.words(part), last, shown, key=str(part))
         for undecided in analysis.undecided:
             self.gap(f"{undecided.part}: undecided within {undecided.reason}")
         return super().finish()

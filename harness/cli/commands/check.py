@@ -42,7 +42,7 @@ def check(
     history: Path | None, store: Path, models: bool, report: Path | None, no_excuses: bool, as_json: bool,
     **options: Any
 ) -> int:
-    r"""Check a stored run again, or check any history against a model.
+    """Check a stored run again, or check any history against a model.
 
     \b
     fencepost check store/kraft-7

@@ -40,7 +40,7 @@ VIEWERS = ("perfetto", "shiviz")
 def convert(
     history: Path, to: str, format_: str | None, output: Path | None, field: tuple[str, ...], function: tuple[str, ...]
 ) -> int:
-    r"""Write a history as EDN or JSON Lines, or a run for another viewer.
+    """Write a history as EDN or JSON Lines, or a run for another viewer.
 
     \b
     fencepost convert store/kraft-7 --to edn -o kraft-7.edn

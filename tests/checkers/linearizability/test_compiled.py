@@ -76,9 +76,9 @@ def run(search: Search) -> Progress:
 @built
 def test_every_compiled_search_agrees_with_brute_force() -> None:
     for model, make in CASES:
-        draw = random.Random(4)
+        rng = random.Random(4)
         for _ in range(1_600):
-            operations = make(draw)
+            operations = make(rng)
             _agree(operations, model, brute_force(operations, model))
 
 
@@ -184,11 +184,11 @@ def test_malformed_operations_are_rejected(operation: Any, error: type[Exception
 
 @built
 def test_times_far_apart_and_out_of_order_are_sorted() -> None:
-    draw = random.Random(8)
-    starts = sorted(draw.randrange(-2**62, 2**62) for _ in range(500))
+    rng = random.Random(8)
+    starts = sorted(rng.randrange(-2**62, 2**62) for _ in range(500))
     history = [Operation(start, start + 1, "write", n) for n, start in enumerate(starts)]
     history += [Operation(start + 2, start + 3, "read", None, n) for n, start in enumerate(starts)]
-    draw.shuffle(history)
+    rng.shuffle(history)
     assert linearizable(history, models.REGISTER, engine="compiled", specialised=False).verdict == "valid"
     history.append(Operation(starts[300] + 4, starts[300] + 5, "read", None, 299))
     assert linearizable(history, models.REGISTER, engine="compiled", specialised=False).verdict == "invalid"
@@ -290,8 +290,8 @@ def test_a_limit_of_memory_gives_unknown(engine: Any) -> None:
 
 @built
 def test_nothing_leaks() -> None:
-    draw = random.Random(12)
-    histories = [random_register_history(draw) for _ in range(40)]
+    rng = random.Random(12)
+    histories = [random_register_history(rng) for _ in range(40)]
 
     def judge_all() -> None:
         for operations in histories:
@@ -312,4 +312,4 @@ def test_nothing_leaks() -> None:
         tracemalloc.stop()
     # The interpreter caches some freed objects, but that levels off. A leak would continue in the second half.
     grown = held[2] - held[1]
-    assert grown < 12 * rounds * len(histories), f"{grown} bytes more after {rounds * len(histories)} judgements"
+    assert grown < 12 * rounds * len(histories), f"{grown} bytes more after {rounds * len(histories)} checks"

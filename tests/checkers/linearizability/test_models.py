@@ -138,8 +138,8 @@ def test_a_good_history_is_valid_and_a_bad_one_is_rejected_with_the_models_reaso
 @pytest.mark.parametrize("name", MODELS)
 def test_a_models_rejections_have_a_reason_and_name_an_unknown_operation(name: str) -> None:
     model = make_model(name, EXAMPLES[name][0])
-    told = [Operation(0, 1, "boil", ("x", "y"), None)]
-    assert f"an operation 'boil', which {name} does not have" in linearizable(told, model).words()
+    unknown = [Operation(0, 1, "boil", ("x", "y"), None)]
+    assert f"an operation 'boil', which {name} does not have" in linearizable(unknown, model).words()
 
 
 def test_a_token_that_a_crashed_acquire_created_may_appear_later_but_only_as_one_number() -> None:
@@ -301,11 +301,11 @@ def test_knossos_leaves_failures_out_and_porcupine_takes_a_failed_cas_as_evidenc
     assert read("etcd", ("invoke", "cas", [1, 2]), ("info", "cas", "timed-out")) == [("cas", (1, 2), None, True)]
 
 
-@pytest.mark.parametrize(("asked", "told", "done"), [
+@pytest.mark.parametrize(("invoked", "completed", "done"), [
     (None, 5, 5), (3, None, 3), (3, True, 3), (3, "OK", 3), ("a", "OK", "a"), (False, False, False)])
-def test_the_value_of_an_ok_completes_the_invocations(asked: object, told: object, done: object) -> None:
-    assert read("register", ("invoke", "write", asked), ("ok", "write", told)) == [("write", done, None, False)]
-    assert read("register", ("invoke", "write", asked), ("info", "write", None)) == [("write", asked, None, True)]
+def test_the_value_of_an_ok_completes_the_invocations(invoked: object, completed: object, done: object) -> None:
+    assert read("register", ("invoke", "write", invoked), ("ok", "write", completed)) == [("write", done, None, False)]
+    assert read("register", ("invoke", "write", invoked), ("info", "write", None)) == [("write", invoked, None, True)]
 
 
 def test_nil_is_anything_to_knossos_and_a_value_to_porcupine() -> None:

@@ -98,7 +98,7 @@ def test_a_violation_in_words_and_as_data(fencepost: Command, history: Path) -> 
     history.write_text(BAD)
     code, out, _ = fencepost("check", history, "--model", "register")
     assert code == 1
-    assert "INVALID  1 violation\n" in out
+    assert out.startswith("INVALID  1 violation\n")
     assert "read 4 but the register holds 3" in out
     code, out, _ = fencepost("check", history, "--model", "register", "--json")
     (violation,) = json.loads(out)["violations"]
@@ -107,10 +107,10 @@ def test_a_violation_in_words_and_as_data(fencepost: Command, history: Path) -> 
 
 def test_explain_prints_the_counterexample(fencepost: Command, history: Path) -> None:
     history.write_text(BAD)
-    told = {explain: fencepost("check", history, "--model", "cas-register", *explain)[1]
+    outputs = {explain: fencepost("check", history, "--model", "cas-register", *explain)[1]
             for explain in ((), ("--explain",))}
     prefix = "write(3) by process 0 (called at 0, returned at 1)"
-    assert [prefix in out for out in told.values()] == [False, True]
+    assert [prefix in out for out in outputs.values()] == [False, True]
 
 
 def test_the_models_are_listed_a_line_each(fencepost: Command) -> None:
@@ -136,7 +136,7 @@ def test_standard_input(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> 
     monkeypatch.setattr(sys, "stdin", Stdin)
     code, out, _ = fencepost("check", "-", "--model", "register")
     assert code == 1
-    assert out.startswith("standard input  register  2 operations")
+    assert "  history  standard input: 2 operations, model register, " in out
 
 
 def test_the_initial_value(fencepost: Command, history: Path) -> None:
@@ -232,14 +232,14 @@ def test_the_listener_receives_progress(history: Path) -> None:
     history.write_text(GOOD * 1000)
     seen: dict[str, list[float]] = {}
 
-    class Told(ProgressListener):
+    class Recorder(ProgressListener):
         def begin(self, what: str, unit: str = "", total: float | None = None, limit_s: float | None = None) -> None:
             seen[what] = []
 
         def at(self, done: float, also: str = "") -> None:
             list(seen.values())[-1].append(done)
 
-    run_check(CheckRequest(history, "register"), WallBudget(None), Told())
+    run_check(CheckRequest(history, "register"), WallBudget(None), Recorder())
     assert list(seen) == ["reading", "searching"]
     assert seen["reading"] == [1000, 2000, 3000, 4000]
 
@@ -303,7 +303,7 @@ def test_a_search_that_was_not_built_is_one_line(
 ) -> None:
     monkeypatch.setattr(compiled, "is_available", lambda: False)
     code, out, err = fencepost("check", history, "--model", "register", "--engine", "compiled")
-    words = "--engine compiled: it was not built here; install with a C compiler, or leave --engine out"
+    words = "--engine compiled: it was not built here; install with a C compiler, or remove --engine"
     assert (code, out, err) == (254, "", f"fencepost: {words}\n")
 
 

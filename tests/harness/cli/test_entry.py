@@ -90,7 +90,7 @@ def test_help_imports_nothing_heavy():
     (["fly"], "No such command 'fly'"),
     (["replay"], "store: there is no such store; run one with `fencepost run`"),
     (["shrink"], "store: there is no such store; "), (["check", "--store", "."], ".: there is no run in it; run one"),
-    (["check", "--model", "register"], "--model: say which history to judge"),
+    (["check", "--model", "register"], "--model: name the history to check"),
     (["replay", "none"], "none: no such run directory"),
     (["replay", "."], "it has no spec.json"),
     (["replay", ".", "--at", "later"], "'later' is not a duration"),

@@ -54,4 +54,4 @@ def test_vector_clocks_tick_on_their_host_and_take_over_what_was_sent(command: C
 def test_only_runs_can_be_exported(command: Command, tmp_path: Path) -> None:
     (tmp_path / "history.edn").write_text("{:type :invoke, :f :read, :value nil, :process 0}\n")
     code, _, err = command("convert", tmp_path / "history.edn", "--to", "perfetto")
-    assert (code, "is no run of Fencepost" in err) == (254, True)
+    assert (code, "is not a Fencepost run" in err) == (254, True)

@@ -53,9 +53,9 @@ def only_part(operations: list[Operation], model: Model) -> Part:
 def histories(count: int, seed: int) -> Iterator[tuple[Model, list[Operation]]]:
     """Return a fixed sample of small histories of each kind."""
     for model, make in CASES:
-        draw = random.Random(seed)
+        rng = random.Random(seed)
         for _ in range(count):
-            yield model, make(draw)
+            yield model, make(rng)
 
 
 def test_every_search_agrees_with_brute_force() -> None:
@@ -110,14 +110,14 @@ def test_counterexamples_hold() -> None:
     assert seen > 100
 
 
-# --- foresight --------------------------------------------------------------------------------------------------------
+# --- lookahead --------------------------------------------------------------------------------------------------------
 
 
 def concurrent_histories() -> Iterator[list[Operation]]:
     """Histories of many clients on a register with ten values. One result may be wrong."""
-    draw = random.Random(9)
+    rng = random.Random(9)
     for _ in range(4):
-        yield running_register(draw, 60, 1_000, 10, 0.0)
+        yield running_register(rng, 60, 1_000, 10, 0.0)
 
 
 def looks(kind: Callable[[Part], Search], operations: list[Operation], limit: int) -> tuple[Progress, int]:
@@ -161,9 +161,9 @@ def test_lookahead_restarts_and_makes_progress(monkeypatch: pytest.MonkeyPatch) 
 def test_lookahead_that_overlooks_a_supply_is_noticed(monkeypatch: pytest.MonkeyPatch, blind: str) -> None:
     overlooked: Any = {"_is_supplied": lambda *_: False, "_next_supply": lambda *_: 1 << 62}[blind]
     monkeypatch.setattr(Lookahead, blind, overlooked)
-    draw = random.Random(6)
+    rng = random.Random(6)
     for _ in range(3_000):
-        operations = random_register_history(draw)
+        operations = random_register_history(rng)
         if run(LookaheadSearch(only_part(operations, CASES[0][0]))) is Progress.GAVE_UP and brute_force(
                 operations, CASES[0][0]):
             return
@@ -175,9 +175,9 @@ def test_lookahead_that_overlooks_a_supply_is_noticed(monkeypatch: pytest.Monkey
 
 def is_noticed(tries: int = 30_000, model: Model = CASES[0][0]) -> bool:
     """Return whether some search gives a wrong verdict, or reports a wrong hint, on one of the small histories."""
-    draw = random.Random(3)
+    rng = random.Random(3)
     for _ in range(tries):
-        operations = random_register_history(draw)
+        operations = random_register_history(rng)
         expected = Progress.ACCEPTED if brute_force(operations, model) else Progress.REJECTED
         try:
             if run(DepthFirst(only_part(operations, model))) is not expected:
