@@ -6,7 +6,7 @@ STALE_BROKER_EPOCH.
 """
 
 from fencepost.checkers.kafka.checker import BaseChecker, Target
-from fencepost.checkers.kafka.metadata.epoch_fencing import RULE
+from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
@@ -15,7 +15,7 @@ class StaleRequests(BaseChecker):
     """Checks the rule in constant time per event."""
 
     name = "stale-requests"
-    rules = (RULE,)
+    rules = (EPOCH_FENCING,)
     targets = (Target.REAL_KAFKA,)
     needs = frozenset({"stale-request"})
     consumes = frozenset({"stale-request"})
@@ -24,5 +24,5 @@ class StaleRequests(BaseChecker):
         if event.error is None:
             epochs = ", ".join(f"{name.replace('_', ' ')} {epoch}" for name, epoch in (event.epochs or {}).items())
             self.report(
-                RULE, f"At {seconds(event.time_us)} node {event.node} accepted {event.value['request']} with {epochs}, "
+                EPOCH_FENCING, f"At {seconds(event.time_us)} node {event.node} accepted {event.value['request']} with {epochs}, "
                 "though that is over.", event)

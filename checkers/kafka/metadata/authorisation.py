@@ -1,21 +1,19 @@
-"""AclEnforced: a broker decides by the ACLs that it has applied.
+"""Checks that brokers enforce the ACLs that they have applied (AclEnforced).
 
-Each decision (`authorised`) says up to which metadata offset the broker's image went. The ACLs at that offset are known
-from the committed records, and so is what they say: a matching DENY wins; otherwise the request is allowed iff an ALLOW
-matches. An ACL matches by resource (its name or "*"), principal (or "User:*") and operation (or ALL); READ, WRITE,
-DELETE and ALTER allow DESCRIBE as well. A broker that has not yet applied an ACL need not follow it.
+Example: an ACL that denies User:client2 WRITE on orders is committed at offset 40. Broker 11 has applied offset 45, and
+still lets User:client2 write to orders.
 
-Example: the denial of WRITE on orders for User:client2 is committed at offset 40; broker 11, which has applied offset
-45, lets User:client2 write to orders.
+Each `authorised` event has the metadata offset that the broker had applied. The checker evaluates the ACLs that were
+committed at that offset. If no controller has reported that offset yet, the check waits until one does.
 
-Decisions at offsets that no controller was yet seen to apply wait until one is. Resources without any ACL are left out:
-what then counts is a setting (allow.everyone.if.no.acl.found).
+Resources without any ACL are not checked, because allow.everyone.if.no.acl.found decides for them.
 """
 
 from bisect import bisect_left
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import Authorised, MetadataApplied
 from fencepost.checkers.core.rule import (
     Rule,
 )
@@ -24,7 +22,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-RULE = Rule(
+ACL_ENFORCED = Rule(
     "AclEnforced", "A broker allows or denies each request according to the ACLs that it has applied.",
     "KIP-11, KIP-801")
 
@@ -37,43 +35,43 @@ Acl = tuple[str, str, str, str, str]
 
 
 class AclEnforced(BaseChecker):
-    """Checks the rule; work per decision is that of the ACLs of its resource."""
+    """The work for each decision is linear in the number of ACLs."""
 
     name = "authorisation"
-    rules = (RULE,)
+    rules = (ACL_ENFORCED,)
     views = (View.QUORUM, View.ZOOKEEPER)
     needs = frozenset({"authorised", "metadata-applied"})
     consumes = frozenset({"authorised", "metadata-applied"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._folded_end = 0
-        #: offsets of the changes, and by each change: the ACLs from there on -> event of the record
+        self._known_end = 0
+        #: The offset of each ACL change, and the ACLs after it, each with the index of the event that added it.
         self._offsets: list[int] = []
         self._states: list[dict[Acl, int]] = []
         self._waiting: list[Event] = []
 
     def feed(self, event: Event) -> None:
         if event.f == "authorised":
-            if event.value["metadata_offset"] <= self._folded_end:
-                self._judge(event)
+            if Authorised(event).metadata_offset <= self._known_end:
+                self._check_decision(event)
             else:
                 self._waiting.append(event)
-        elif event.value["role"] == "controller":
-            self._fold(event)
+        elif (applied := MetadataApplied(event)).role == "controller":
+            self._apply(event, applied)
 
     def finish(self) -> Result:
-        """Judge what still waits: nothing but NoOp records can lie between."""
+        """Check the decisions that still wait. Only NoOp records can lie between them and the last known offset."""
         for event in self._waiting:
-            self._judge(event)
+            self._check_decision(event)
         self._waiting.clear()
         return super().finish()
 
     # --- the committed ACLs -----------------------------------------------------------------------------------------
 
-    def _fold(self, event: Event) -> None:
-        for offset, kind, fields in event.value.get("records") or ():
-            if offset >= self._folded_end and kind in ("AccessControlEntryRecord", "RemoveAccessControlEntryRecord"):
+    def _apply(self, event: Event, applied: MetadataApplied) -> None:
+        for offset, kind, fields in applied.records or ():
+            if offset >= self._known_end and kind in ("AccessControlEntryRecord", "RemoveAccessControlEntryRecord"):
                 acl: Acl = (
                     fields["principal"], fields["operation"], fields["permission"], fields["resource_type"],
                     fields["resource_name"])
@@ -84,17 +82,17 @@ class AclEnforced(BaseChecker):
                     state.pop(acl, None)
                 self._offsets.append(offset)
                 self._states.append(state)
-        if event.value["end_offset"] > self._folded_end:
-            self._folded_end = event.value["end_offset"]
+        if applied.end_offset > self._known_end:
+            self._known_end = applied.end_offset
             waiting, self._waiting = self._waiting, []
             for decision in waiting:
                 self.feed(decision)
 
     # --- decisions --------------------------------------------------------------------------------------------------
 
-    def _judge(self, event: Event) -> None:
-        value = event.value
-        changes = bisect_left(self._offsets, value["metadata_offset"])
+    def _check_decision(self, event: Event) -> None:
+        decision = Authorised(event)
+        changes = bisect_left(self._offsets, decision.metadata_offset)
         if changes == 0 or event.key is None:
             return
         resource_type, _, name = event.key.partition(":")
@@ -104,29 +102,33 @@ class AclEnforced(BaseChecker):
         }
         if not acls:
             return
-        principal, operation, allowed = value["principal"], value["operation"], value["allowed"]
+        principal, operation, allowed = decision.principal, decision.operation, decision.allowed
         expected, deciding = decide(list(acls), principal, operation)
         if allowed == expected:
             return
-        why = "no ACL allows it"
+        reason = "no ACL allows it"
         if deciding is not None:
-            why = f"the ACL {' '.join(deciding)} (event {acls[deciding]}) decides"
+            reason = f"the ACL {' '.join(deciding)} (event {acls[deciding]}) decides"
         self.report(
-            RULE,
+            ACL_ENFORCED,
             f"At {seconds(event.time_us)} broker {event.node} {'allowed' if allowed else 'refused'} {principal} the "
             f"operation {operation} on {event.key}. It had applied the metadata up to offset "
-            f"{value['metadata_offset']}, by which {why}: it must be {'allowed' if expected else 'refused'}.",
+            f"{decision.metadata_offset}. There, {reason}: it must be {'allowed' if expected else 'refused'}.",
             event, () if deciding is None else (acls[deciding],))
 
 
 def decide(acls: list[Acl], principal: str, operation: str) -> tuple[bool, Acl | None]:
-    """What the ACLs of a resource say of a request, and which of them decides (None: that none allows it)."""
-    mine = [acl for acl in acls if acl[0] in (principal, "User:*")]
-    for acl in mine:
+    """Return whether a resource's ACLs allow a request, and the ACL that decides (None if no ACL matches).
+
+    A matching DENY wins. Otherwise a matching ALLOW is needed. An ACL matches by principal (or "User:*") and by
+    operation (or ALL). An ALLOW for READ, WRITE, DELETE or ALTER also allows DESCRIBE.
+    """
+    matching = [acl for acl in acls if acl[0] in (principal, "User:*")]
+    for acl in matching:
         if acl[2] == "DENY" and acl[1] in (operation, "ALL"):
             return False, acl
     allowing = IMPLY_DESCRIBE if operation == "DESCRIBE" else frozenset({operation, "ALL"})
-    for acl in mine:
+    for acl in matching:
         if acl[2] == "ALLOW" and acl[1] in allowing:
             return True, acl
     return False, None

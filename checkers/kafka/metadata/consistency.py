@@ -1,34 +1,25 @@
-"""Rules about the committed metadata: one sequence of records, one state at each offset, on every node.
+"""Checks that all nodes apply the same metadata records, and that these records are consistent with each other.
 
-*StateMachineDeterminism.* Whoever has applied the metadata up to an offset has the same image. Example: a deposed
-controller does not take back all that was not committed; at offset 90 its image is another than the brokers'
-(KAFKA-13114).
+Examples of violations:
 
-*MetadataLogMatching.* What a node applies is a prefix of what the quorum committed: in order, at the same offsets under
-the same epochs, and never ahead of what a leader has committed.
+- StateMachineDeterminism: a deposed controller does not revert all uncommitted records. At offset 90 its image differs
+  from that of the brokers (KAFKA-13114).
+- MetadataLogMatching: a broker applies offset 50 while the leader's high watermark is 48.
+- BrokerEpochUnique: broker 2 restarts and gets the broker epoch of its previous incarnation.
+- BrokerEpochOnlyOnRestart: the response to broker 11's registration is late. The broker retries and gets a new epoch,
+  which fences its own requests. The rule does not hold in ZooKeeper mode, where each session has a new broker epoch.
+- PartitionEpochMonotone: the controller accepts an ISR change for partition epoch 6 while the partition is at 7.
+- BootstrapRecordsPresent: the first controller is deposed before metadata.version is committed. It is elected again,
+  and continues without writing the record again.
+- TopicIdConsistency: a controller becomes active before it has replayed its log, and creates "orders" a second time.
 
-*BrokerEpochUnique.* A broker epoch stands for one incarnation of one broker, and a broker's next one is higher.
-
-*BrokerEpochOnlyOnRestart.* The same incarnation keeps its broker epoch. Example: broker 11's registration is answered
-too late, it asks again, and gets another epoch that fences its own requests (KAFKA-16952). Who was unregistered by an
-operator gets a new one. With ZooKeeper a new session means a new broker epoch, so that the rule does not hold there.
-
-*PartitionEpochMonotone.* An accepted ISR change expects the partition epoch that the partition has; nothing sets a
-partition's epochs back.
-
-*BootstrapRecordsPresent.* The first records that a new cluster commits name its metadata.version; what comes later is
-written and read by it. Example: the first controller is deposed before they are committed, is elected again and goes on
-as if they were (KAFKA-20839).
-
-*TopicIdConsistency.* A name stands for one topic at a time, an id for one topic ever, and records name existing topics
-and partitions. Example: a controller that claimed before it had replayed its log creates "orders" a second time.
-
-The committed records are taken from the controllers' `metadata-applied` (with ZooKeeper, the ensemble's), each offset
-once, from whoever is first.
+The committed records come from the `metadata-applied` events of the controllers, or of the ZooKeeper servers. The first
+report of each offset counts.
 """
 
 from typing import Any
 
+from fencepost.checkers.core.observations import AlterPartition, MetadataApplied, OptionalEpochs, RaftHighWatermark
 from fencepost.checkers.core.rule import (
     WITH_QUORUM,
     Rule,
@@ -67,7 +58,7 @@ BOOTSTRAP = Rule(
 
 
 class MetadataConsistency(BaseChecker):
-    """Checks the rules above; work per event is that of the records it names."""
+    """The work for each event is linear in the number of its records."""
 
     name = "metadata-consistency"
     rules = (DETERMINISM, LOG_MATCHING, EPOCH_UNIQUE, EPOCH_ON_RESTART, PARTITION_EPOCH, TOPIC_ID, BOOTSTRAP)
@@ -84,14 +75,14 @@ class MetadataConsistency(BaseChecker):
         self._sees_commits = offered is None or "raft-high-watermark" in offered
         self._keeps_broker_epochs = header.get("mode") != "zk"
         if not self._keeps_broker_epochs:
-            self.notes.append(f"{EPOCH_ON_RESTART.name} is a rule of KRaft mode: not checked")
+            self.notes.append(f"{EPOCH_ON_RESTART.name} was not checked, because it holds only in KRaft mode")
         self._committed_end = -1
-        #: end offset -> digest, epoch and event of the first that applied it
+        #: end offset -> (image digest, leader epoch, event) of the first node that applied it
         self._images: dict[int, tuple[str, int, Event]] = {}
         #: (node, role) -> (end offset, event) in this incarnation
         self._positions: dict[tuple[int, str], tuple[int, int]] = {}
-        self._folded_end = 0
-        #: the event that first wrote metadata.version, committed or not
+        self._has_committed_records = False
+        #: The index of the first event that wrote metadata.version, committed or not.
         self._bootstrap: int | None = None
         #: broker epoch -> (broker, incarnation, event); broker -> (broker epoch, incarnation, event)
         self._broker_epochs: dict[int, tuple[int, str, int]] = {}
@@ -112,13 +103,15 @@ class MetadataConsistency(BaseChecker):
         if event.f == "metadata-applied":
             self._on_applied(event)
         elif event.f == "raft-high-watermark":
-            if event.value["state"] == "leader":
-                self._committed_end = max(self._committed_end, event.value["high_watermark"])
+            commit = RaftHighWatermark(event)
+            if commit.state == "leader":
+                self._committed_end = max(self._committed_end, commit.high_watermark)
         elif event.f == "node-started":
             for role in ("controller", "broker"):
                 self._positions.pop((event.node or 0, role), None)
         elif event.f == "metadata-write":
-            if self._bootstrap is None and not self._folded_end and any(map(_is_version, event.value["records"])):
+            is_first = self._bootstrap is None and not self._has_committed_records
+            if is_first and any(map(_is_version, event.value["records"])):
                 self._bootstrap = event.index
         elif event.f == "alter-partition":
             self._on_alter_partition(event)
@@ -128,60 +121,57 @@ class MetadataConsistency(BaseChecker):
     # --- images and order -------------------------------------------------------------------------------------------
 
     def _on_applied(self, event: Event) -> None:
-        end, digest = event.value["end_offset"], event.value["digest"]
-        epoch = (event.epochs or {}).get("leader_epoch", -1)
-        who = f"At {seconds(event.time_us)} the {event.value['role']} of node {event.node}"
-        known = self._images.setdefault(end, (digest, epoch, event))
-        other = known[2]
-        if known[0] != digest:
+        applied = MetadataApplied(event)
+        end, digest, epoch = applied.end_offset, applied.digest, OptionalEpochs(event).leader_epoch
+        first_digest, first_epoch, first = self._images.setdefault(end, (digest, epoch, event))
+        if first_digest != digest:
             self.report(
                 DETERMINISM,
-                f"{who} has applied the metadata up to offset {end} and has the image {digest}; the "
-                f"{other.value['role']} of node {other.node} had the image {known[0]} there (event {other.index}). The "
-                f"same records must give the same state.", event, (other.index,))
-        if known[1] != epoch:
+                f"At {seconds(event.time_us)} {_applier(event)} had applied the metadata up to offset {end}, with the "
+                f"image {digest}. But {_applier(first)} had the image {first_digest} there (event {first.index}). The "
+                "same records must give the same state.", event, (first.index,))
+        if first_epoch != epoch:
             self.report(
                 LOG_MATCHING,
-                f"{who} applied a batch that ends at offset {end} under epoch {epoch}; the {other.value['role']} of "
-                f"node {other.node} applied one there under epoch {known[1]} (event {other.index}). What is committed "
-                f"is the same everywhere.", event, (other.index,))
-        self._check_order(event, end, who)
+                f"At {seconds(event.time_us)} {_applier(event)} applied a batch of epoch {epoch} that ends at offset "
+                f"{end}. But {_applier(first)} applied a batch of epoch {first_epoch} there (event {first.index}). "
+                "Committed batches must be the same on all nodes.", event, (first.index,))
+        self._check_order(event, applied)
         if self._sees_commits and end > self._committed_end:
             self.report(
                 LOG_MATCHING,
-                f"{who} applied the metadata up to offset {end}, but no leader of the quorum has committed more than "
-                f"{max(0, self._committed_end)}. Only what is committed may be applied.", event)
-        if event.value["role"] == "controller":
-            self._fold(event)
+                f"At {seconds(event.time_us)} {_applier(event)} applied the metadata up to offset {end}, but no leader "
+                f"of the quorum had committed more than {max(0, self._committed_end)}. A node must apply only "
+                "committed records.", event)
+        self._check_new_records(event)
 
-    def _check_order(self, event: Event, end: int, who: str) -> None:
-        position = (event.node or 0, event.value["role"])
+    def _check_order(self, event: Event, applied: MetadataApplied) -> None:
+        position, end = (event.node or 0, applied.role), applied.end_offset
         before = self._positions.get(position)
         if before is not None and end <= before[0]:
             self.report(
                 LOG_MATCHING,
-                f"{who} applied the metadata up to offset {end} after it had been at offset {before[0]} (event "
-                f"{before[1]}). Records are applied once and in order.", event, (before[1],))
+                f"At {seconds(event.time_us)} {_applier(event)} applied the metadata up to offset {end}, after it had "
+                f"reached offset {before[0]} (event {before[1]}). Records must be applied once and in order.",
+                event, (before[1],))
         self._positions[position] = (end, event.index)
 
-    def _fold(self, event: Event) -> None:
-        """Take the committed records that nobody has shown before."""
-        for offset, kind, fields in event.value.get("records") or ():
-            if offset >= self._folded_end:
-                if not self._folded_end and self._bootstrap is not None:
-                    self._check_bootstrap(event, self._bootstrap, offset, [kind, fields])
-                self._folded_end = offset + 1
-                handler = self._handlers.get(kind)
-                if handler is not None:
-                    handler(event, offset, fields)
+    def _check_new_records(self, event: Event) -> None:
+        for offset, kind, fields in self.state.metadata.new_records:
+            if not self._has_committed_records and self._bootstrap is not None:
+                self._check_bootstrap(event, self._bootstrap, offset, [kind, fields])
+            self._has_committed_records = True
+            handler = self._handlers.get(kind)
+            if handler is not None:
+                handler(event, offset, fields)
 
     def _check_bootstrap(self, event: Event, written: int, offset: int, record: list[Any]) -> None:
         if not _is_version(record):
             self.report(
                 BOOTSTRAP,
-                f"The first record that the new cluster has committed, at offset {offset}, is a {record[0]}. Its first "
-                f"controller wrote the metadata.version before all others (event {written}), which was not committed; "
-                f"nobody has written it again.", event, (written,))
+                f"The first committed record of the new cluster, at offset {offset}, is a {record[0]}. The first "
+                f"controller wrote metadata.version (event {written}), but that record was never committed or written "
+                "again.", event, (written,))
 
     # --- brokers ----------------------------------------------------------------------------------------------------
 
@@ -199,16 +189,17 @@ class MetadataConsistency(BaseChecker):
         if before is None:
             return
         if before[1] == incarnation and before[0] != epoch:
-            self._violate_same_incarnation(event, broker, incarnation, before[0], epoch, before[2])
+            self._report_needless_epoch(event, broker, incarnation, before[0], epoch, before[2])
         elif before[1] != incarnation and epoch <= before[0]:
             self.report(
                 EPOCH_UNIQUE,
                 f"The committed registration at offset {offset} gives the new incarnation {incarnation} of broker "
-                f"{broker} the broker epoch {epoch}; the one before had {before[0]} (event {before[2]}). It must rise.",
+                f"{broker} the broker epoch {epoch}. It must be higher than the previous one, {before[0]} (event "
+                f"{before[2]}).",
                 event, (before[2],), node=broker)
 
     def _on_unregister_broker(self, event: Event, offset: int, fields: dict[str, Any]) -> None:
-        """Its process may register again, under a broker epoch that is higher still."""
+        """Clear the incarnation, so that the same process may register again with a higher broker epoch."""
         self._brokers[fields["broker_id"]] = (fields["broker_epoch"], "", event.index)
 
     def _on_registration(self, event: Event) -> None:
@@ -216,9 +207,9 @@ class MetadataConsistency(BaseChecker):
         epoch, before = epochs.get("broker_epoch", -1), epochs.get("previous_broker_epoch", -1)
         same = value["incarnation_id"] == value.get("previous_incarnation_id")
         if event.error is None and same and before >= 0 and epoch != before:
-            self._violate_same_incarnation(event, value["broker"], value["incarnation_id"], before, epoch, event.index)
+            self._report_needless_epoch(event, value["broker"], value["incarnation_id"], before, epoch, event.index)
 
-    def _violate_same_incarnation(
+    def _report_needless_epoch(
         self, event: Event, broker: int, incarnation: str, before: int, epoch: int, index: int,
     ) -> None:
         if not self._keeps_broker_epochs or self._reregistered.setdefault((broker, epoch), False):
@@ -228,21 +219,22 @@ class MetadataConsistency(BaseChecker):
             EPOCH_ON_RESTART,
             f"At {seconds(event.time_us)} controller {event.node} gave broker {broker} the broker epoch {epoch}, "
             f"although the same incarnation ({incarnation}) is registered under {before}. That fences the broker's own "
-            f"requests; only a new process gets a new epoch.", event, (index,), node=broker)
+            "requests. Only a new process may get a new epoch.", event, (index,), node=broker)
 
     # --- partitions -------------------------------------------------------------------------------------------------
 
     def _on_alter_partition(self, event: Event) -> None:
         epochs = event.epochs or {}
         sent, current = epochs.get("partition_epoch"), epochs.get("current_partition_epoch")
-        if event.value.get("unchanged"):
+        request = AlterPartition(event)
+        if request.unchanged:
             return
         if event.error in (None, "NEW_LEADER_ELECTED") and sent is not None and current is not None and sent != current:
             self.report(
                 PARTITION_EPOCH,
-                f"At {seconds(event.time_us)} controller {event.node} accepted broker {event.value['broker']}'s ISR "
-                f"{event.value['isr']} for {event.key}, decided at partition epoch {sent}, while the partition is at "
-                f"{current}. The change was decided from another state and must be refused.", event)
+                f"At {seconds(event.time_us)} controller {event.node} accepted broker {request.broker}'s ISR "
+                f"{request.isr} for {event.key} with partition epoch {sent}, but the partition is at {current}. The "
+                "controller must refuse a change that is based on another state.", event)
 
     def _on_partition(self, event: Event, offset: int, fields: dict[str, Any]) -> None:
         key = (fields["topic_id"], fields["partition"])
@@ -253,8 +245,8 @@ class MetadataConsistency(BaseChecker):
             self.report(
                 PARTITION_EPOCH,
                 f"The committed PartitionRecord at offset {offset} sets {self._name(*key)} to leader epoch {epochs[0]} "
-                f"and partition epoch {epochs[1]}, after it had been at {before[0]} and {before[1]}. They only "
-                f"rise.", event)
+                f"and partition epoch {epochs[1]}, after it had been at {before[0]} and {before[1]}. Epochs must "
+                "never decrease.", event)
         self._partitions[key] = epochs
 
     def _on_partition_change(self, event: Event, offset: int, fields: dict[str, Any]) -> None:
@@ -289,7 +281,7 @@ class MetadataConsistency(BaseChecker):
             self.report(
                 TOPIC_ID,
                 f"The committed TopicRecord at offset {offset} gives topic {name} the id {topic_id}, which topic "
-                f"{used[0]} has or had (event {used[1]}). An id is used once.", event, (used[1],), key=name)
+                f"{used[0]} has or had (event {used[1]}). An id must not be reused.", event, (used[1],), key=name)
         self._topics[name] = topic_id
         self._topic_ids[topic_id] = (name, event.index)
 
@@ -302,7 +294,7 @@ class MetadataConsistency(BaseChecker):
             del self._partitions[key]
 
     def _require_topic(self, event: Event, offset: int, topic_id: str, kind: str) -> bool:
-        """Whether the topic exists here; a record that names another one is a violation."""
+        """Return whether the topic exists at this offset. Report a violation if it does not."""
         name = self._topic_ids.get(topic_id, ("", 0))[0]
         if self._topics.get(name) == topic_id:
             return True
@@ -311,6 +303,10 @@ class MetadataConsistency(BaseChecker):
             f"The committed {kind} at offset {offset} names topic id {topic_id}, which does not exist at this offset.",
             event, key=name or None)
         return False
+
+
+def _applier(event: Event) -> str:
+    return f"the {MetadataApplied(event).role} of node {event.node}"
 
 
 def _is_version(record: list[Any]) -> bool:

@@ -1,31 +1,25 @@
-"""EpochFencing: whoever acts under an old epoch is refused. *LeaderEpochMonotone*: a replica's leader epoch only rises.
+"""Checks that nodes refuse requests with stale epochs (EpochFencing, LeaderEpochMonotone).
 
-Four things are checked:
+- Accepted requests. The leader epoch and the group generation must equal those of the receiver: an older sender is a
+  zombie, and a newer one knows a later leader (KIP-320). Partition, broker and controller epochs must not be older.
+  Example: broker 11 leads orders-0 in epoch 3, and counts a fetch that was sent in epoch 1 (KAFKA-7395).
+- Static members. After a new member has taken over an instance id, every request of the old member must fail with
+  FENCED_INSTANCE_ID. Otherwise the old member rejoins and evicts the new one (KIP-345).
+- The controller. An accepted ISR change has the current leader epoch and the sender's current broker epoch, and no new
+  ISR member has a stale broker epoch (KIP-903). An accepted heartbeat has the registered broker epoch. An earlier
+  incarnation gets STALE_BROKER_EPOCH before any other error (KIP-380). A new incarnation cannot register while the
+  session of the previous one is alive.
+- Order. Within a process these never decrease: the partition epoch and leader epoch of a partition (with the same topic
+  id), the broker's own epoch, and the epoch in which a controller writes. Example: a new controller resends its state,
+  and broker 2, already the leader in epoch 4, starts epoch 4 again (KAFKA-1188).
 
-- *Guards.* A request that a guard let pass carries the epochs of the receiver: the same leader epoch (an older sender
-  is a zombie, a newer one knows a leader that the receiver is not, KIP-320), the same generation of a group, and no
-  older partition, broker or controller epoch. Example: broker 11 leads orders-0 in epoch 3 and counts a fetch that was
-  sent under epoch 1 (KAFKA-7395).
-- *Static members.* A member whose instance id another one has taken is told FENCED_INSTANCE_ID, whatever it asks for:
-  it must not join again, and throw its successor out (KIP-345).
-- *The controller.* An ISR change that it accepts names its own partition's leader and partition epoch and the sender's
-  broker epoch; no member of the new ISR comes with the broker epoch of an earlier incarnation (KIP-903); a heartbeat
-  that it accepts carries the registered broker epoch. An earlier incarnation is told that it is one
-  (STALE_BROKER_EPOCH), whatever else is wrong with what it asks for (KIP-380): nothing else it says can be relied on.
-  No incarnation takes the place of one that was heard within its session.
-- *Order.* What a process applies never goes back: partition epochs of a partition (as long as its topic id is the
-  same), a broker's own broker epoch, the epochs under which a controller writes; and, under the name
-  LeaderEpochMonotone, a partition's leader epoch. A role in a partition is taken anew under a newer leader epoch only.
-  Example: a new controller tells everybody again what it has read, and broker 2, the leader in epoch 4, begins epoch 4
-  once more (KAFKA-1188).
-
-Unset epochs (null or below 0) are those of clients that send none, and are not checked; but a controller of ZooKeeper
-mode that sends none has last read, or has not, that its receiver is registered anew: what it sends until then is meant
-for another incarnation (KIP-380). `PartitionEpochMonotone` and `BrokerEpochUnique` are in `metadata.consistency`.
+An epoch that is null or negative was not sent, and is not checked. The exception is a ZooKeeper-mode controller that
+sends no broker epoch: the checker then uses the receiver's last registration that this controller has read (KIP-380).
 """
 
 from typing import Any
 
+from fencepost.checkers.core.observations import AlterPartition, Epochs, MetadataApplied, OptionalEpochs
 from fencepost.checkers.core.rule import (
     Rule,
 )
@@ -34,7 +28,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-RULE = Rule(
+EPOCH_FENCING = Rule(
     "EpochFencing",
     "A node refuses a request with a stale epoch, generation or static member id, and never returns to an older "
     "epoch.",
@@ -45,21 +39,21 @@ LEADER_EPOCH_MONOTONE = Rule(
     "KAFKA-1188")
 
 
-#: epochs that must be the receiver's own; of the others, older ones must not pass
+#: These epochs must equal the receiver's. The other epochs must not be older than the receiver's.
 EXACT = frozenset({"leader_epoch", "generation"})
-#: errors with which the controller answers a change that it made
+#: The errors with which the controller responds to an ISR change that it has made.
 ACCEPTED = (None, "NEW_LEADER_ELECTED")
 STALE_BROKER_EPOCH = "STALE_BROKER_EPOCH"
 FENCED_INSTANCE_ID = "FENCED_INSTANCE_ID"
-#: how many of the changes that one request made are told
-TOLD = 3
+#: A message lists at most this many of the changes that a request made.
+MAX_CHANGES_SHOWN = 3
 
 
 class EpochFencing(BaseChecker):
-    """Checks the rule in constant time per event."""
+    """Takes constant time for each event."""
 
     name = "epoch-fencing"
-    rules = (RULE, LEADER_EPOCH_MONOTONE)
+    rules = (EPOCH_FENCING, LEADER_EPOCH_MONOTONE)
     views = (View.WHOLE,)
     consumes = frozenset({
         "request-accepted", "alter-partition", "broker-heartbeat", "leader-start", "follower-start", "isr-changed",
@@ -69,14 +63,14 @@ class EpochFencing(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        #: node -> (partition or what else, topic id, epoch's name) -> (epoch, event), of this incarnation
+        #: node -> (partition or role, topic id, name of the epoch) -> (epoch, event index), since the node started
         self._applied: dict[int, dict[tuple[str, str, str], tuple[int, int]]] = {}
         #: controller node -> broker -> (broker epoch of its last registration that this controller applied, event)
         self._registered: dict[int, dict[int, tuple[int, int]]] = {}
-        #: node -> (partition, topic id) -> (leader epoch of its last role, event), since the partition was opened
+        #: node -> (partition, topic id) -> (leader epoch of its last role, event index), since the log was opened
         self._roles: dict[int, dict[tuple[str, str], tuple[int, int]]] = {}
-        #: controller epoch -> broker -> (broker epoch, event), as its controller last read it (ZooKeeper mode)
-        self._lists: dict[int, dict[int, tuple[int, int]]] = {}
+        #: controller epoch -> broker -> (broker epoch, event index), as that controller last read it from ZooKeeper
+        self._broker_lists: dict[int, dict[int, tuple[int, int]]] = {}
         #: controller epoch -> the event of its claim
         self._claims: dict[int, int] = {}
         self._handlers = {
@@ -97,7 +91,7 @@ class EpochFencing(BaseChecker):
         self._roles.pop(node, None)
         self._registered.pop(node, None)
 
-    # --- guards -----------------------------------------------------------------------------------------------------
+    # --- accepted requests ------------------------------------------------------------------------------------------
 
     def _on_request_accepted(self, event: Event, node: int) -> None:
         self._check_instance(event, node)
@@ -114,8 +108,8 @@ class EpochFencing(BaseChecker):
                 age = "older" if sent < own else "newer"
                 about = f" about {event.key}" if event.key else ""
                 self.report(
-                    RULE,
-                    f"At {seconds(event.time_us)} node {node} accepted {_a(value.get('request', 'request'))}"
+                    EPOCH_FENCING,
+                    f"At {seconds(event.time_us)} node {node} accepted {_a_or_an(value.get('request', 'request'))}"
                     f"{about} from node {value.get('from')} with {_words(name)} {sent}, which is {age} than its own "
                     f"({own}). It must refuse this request.{_changes(value)}", event, others)
 
@@ -125,60 +119,60 @@ class EpochFencing(BaseChecker):
         if holder not in (None, member):
             answer = "accepted it" if event.error is None else f"answered {event.error}"
             self.report(
-                RULE,
-                f"At {seconds(event.time_us)} member {member} of group {event.key} sent {_a(value['request'])}, and "
-                f"node {node} {answer}. Instance {value['instance']} is member {holder} by now: the old one must be "
-                f"told {FENCED_INSTANCE_ID}, or it joins again and throws the new one out.", event)
+                EPOCH_FENCING,
+                f"At {seconds(event.time_us)} member {member} of group {event.key} sent {_a_or_an(value['request'])}, and "
+                f"node {node} {answer}. But member {holder} has taken over instance {value['instance']}. The old "
+                f"member must get {FENCED_INSTANCE_ID}, or it rejoins and evicts the new one.", event)
 
     def _check_unset(self, event: Event, node: int, name: str, own: int, others: tuple[int, ...]) -> None:
-        """A controller that names no broker epoch means the registration that it has read last."""
-        listed = self._lists.get((event.epochs or {}).get("controller_epoch", -1), {}).get(node)
+        """Check a request without a broker epoch against the last registration that its sender has read."""
+        listed = self._broker_lists.get(OptionalEpochs(event).controller_epoch, {}).get(node)
         if name == "broker_epoch" and listed is not None and listed[0] < own:
             self.report(
-                RULE,
-                f"At {seconds(event.time_us)} node {node} accepted {_a(event.value.get('request', 'request'))} from "
-                f"{event.value.get('from')} without a broker epoch. It is registered under {own}, and the sender has "
-                f"only read of {listed[0]} (event {listed[1]}): it meant an earlier incarnation. A controller names "
-                f"the broker epoch, so that this can be refused.", event, (*others, listed[1]))
+                EPOCH_FENCING,
+                f"At {seconds(event.time_us)} node {node} accepted {_a_or_an(event.value.get('request', 'request'))} from "
+                f"node {event.value.get('from')} without a broker epoch. Its broker epoch is {own}, but the sender "
+                f"last read {listed[0]} (event {listed[1]}), so the request was for an earlier incarnation. A "
+                "controller must send the broker epoch, so that the broker can refuse such a request.",
+                event, (*others, listed[1]))
 
     def _on_broker_list(self, event: Event, node: int) -> None:
-        epoch = (event.epochs or {})["controller_epoch"]
-        self._lists[epoch] = {broker: (czxid, event.index) for broker, czxid in event.value["brokers"]}
+        epoch = Epochs(event).controller_epoch
+        self._broker_lists[epoch] = {broker: (czxid, event.index) for broker, czxid in event.value["brokers"]}
 
     def _on_claimed(self, event: Event, node: int) -> None:
-        self._claims[(event.epochs or {})["controller_epoch"]] = event.index
+        self._claims[Epochs(event).controller_epoch] = event.index
 
     # --- the controller ---------------------------------------------------------------------------------------------
 
     def _on_alter_partition(self, event: Event, node: int) -> None:
-        epochs, value = event.epochs or {}, event.value
+        epochs, request = event.epochs or {}, AlterPartition(event)
         if event.error not in ACCEPTED:
             sent, current = epochs.get("broker_epoch", -1), epochs.get("current_broker_epoch", -1)
             if 0 <= sent < current and event.error != STALE_BROKER_EPOCH:
                 self.report(
-                    RULE,
-                    f"At {seconds(event.time_us)} controller {node} answered broker {value['broker']} {event.error}, "
-                    f"which asked for an ISR of {event.key} under broker epoch {sent}. It is registered under "
-                    f"{current} by now: whoever asks is an earlier incarnation, and must be told "
-                    f"{STALE_BROKER_EPOCH}.", event)
+                    EPOCH_FENCING,
+                    f"At {seconds(event.time_us)} controller {node} answered {event.error} to broker {request.broker}, "
+                    f"which proposed an ISR for {event.key} with broker epoch {sent}. The registered epoch is "
+                    f"{current}, so the answer must be {STALE_BROKER_EPOCH}.", event)
             return
         for name in ("leader_epoch", "broker_epoch"):
             sent, current = epochs.get(name, -1), epochs.get(f"current_{name}", -1)
             if sent != current and sent >= 0 and current >= 0:
                 self.report(
-                    RULE,
-                    f"At {seconds(event.time_us)} controller {node} accepted the ISR {value['isr']} for {event.key} "
-                    f"from broker {value['broker']} under {_words(name)} {sent}, while the current one is {current}. "
-                    f"It must be refused.", event)
+                    EPOCH_FENCING,
+                    f"At {seconds(event.time_us)} controller {node} accepted the ISR {request.isr} for {event.key} "
+                    f"from broker {request.broker} with {_words(name)} {sent}, but the current one is {current}. "
+                    "It must refuse this request.", event)
         registered = self._registered.get(node, {})
-        for broker, sent in zip(value["isr"], value.get("broker_epochs") or (), strict=False):
+        for broker, member_epoch in zip(request.isr, request.broker_epochs or (), strict=False):
             current, index = registered.get(broker, (-1, 0))
-            if sent is not None and 0 <= sent < current:
+            if member_epoch is not None and 0 <= member_epoch < current:
                 self.report(
-                    RULE,
+                    EPOCH_FENCING,
                     f"At {seconds(event.time_us)} controller {node} let broker {broker} into the ISR of {event.key} "
-                    f"with broker epoch {sent}, although it had applied broker {broker}'s registration under epoch "
-                    f"{current} (event {index}). What the leader saw was an earlier incarnation; its log may be gone.",
+                    f"with broker epoch {member_epoch}, although it had applied that broker's registration with epoch "
+                    f"{current} (event {index}). The leader saw an earlier incarnation, whose log may be lost.",
                     event, (index,))
 
     def _on_heartbeat(self, event: Event, node: int) -> None:
@@ -186,19 +180,19 @@ class EpochFencing(BaseChecker):
         sent, current = epochs.get("broker_epoch", -1), epochs.get("current_broker_epoch", -1)
         if event.error is None and sent != current:
             self.report(
-                RULE,
+                EPOCH_FENCING,
                 f"At {seconds(event.time_us)} controller {node} accepted a heartbeat of broker {event.value['broker']} "
-                f"with broker epoch {sent}, while the registered one is {current}. It must be refused.", event)
+                f"with broker epoch {sent}, but the registered one is {current}. It must refuse this request.", event)
 
     def _on_registration(self, event: Event, node: int) -> None:
         value = event.value
         silent_us = value.get("previous_silent_us")
         if event.error is None and silent_us is not None:
             self.report(
-                RULE,
+                EPOCH_FENCING,
                 f"At {seconds(event.time_us)} controller {node} registered broker {value['broker']} as incarnation "
-                f"{value['incarnation_id']}. It had heard of {value['previous_incarnation_id']} {seconds(silent_us)} "
-                f"before, which is within its session: it must refuse this registration.", event)
+                f"{value['incarnation_id']}. It had heard from {value['previous_incarnation_id']} {seconds(silent_us)} "
+                "earlier, so that session was still alive. It must refuse this registration.", event)
 
     # --- order ------------------------------------------------------------------------------------------------------
 
@@ -212,15 +206,15 @@ class EpochFencing(BaseChecker):
 
     def _on_role(self, event: Event, node: int) -> None:
         self._on_partition(event, node)
-        epoch = (event.epochs or {}).get("leader_epoch", -1)
+        epoch = OptionalEpochs(event).leader_epoch
         roles = self._roles.setdefault(node, {})
         what = (str(event.key), str(event.value.get("topic_id")))
         known = roles.get(what)
         if known is not None and known[0] == epoch:
             self.report(
                 LEADER_EPOCH_MONOTONE,
-                f"At {seconds(event.time_us)} node {node} took its role in {event.key} ({event.f}) under leader epoch "
-                f"{epoch} once more (event {known[1]}). A role is taken under a newer leader epoch only.",
+                f"At {seconds(event.time_us)} node {node} started its role in {event.key} ({event.f}) in leader epoch "
+                f"{epoch} a second time (event {known[1]}). A new role needs a newer leader epoch.",
                 event, (known[1],))
         roles[what] = (epoch, event.index)
 
@@ -239,20 +233,20 @@ class EpochFencing(BaseChecker):
         if known is not None and epoch < known[0]:
             about = f" of {event.key}" if event.key else ""
             self.report(
-                LEADER_EPOCH_MONOTONE if what[2] == "leader_epoch" else RULE,
+                LEADER_EPOCH_MONOTONE if what[2] == "leader_epoch" else EPOCH_FENCING,
                 f"At {seconds(event.time_us)} node {node} went back to {_words(what[2])} {epoch}{about} ({event.f}), "
-                f"after it had applied {known[0]} (event {known[1]}). Within a process epochs only rise.",
+                f"after it had applied {known[0]} (event {known[1]}). Epochs must never decrease within a process.",
                 event, (known[1],))
         applied[what] = (epoch, event.index)
 
     def _on_applied(self, event: Event, node: int) -> None:
-        for _, kind, fields in event.value.get("records") or ():
+        for _, kind, fields in MetadataApplied(event).records or ():
             if kind == "RegisterBrokerRecord":
                 brokers = self._registered.setdefault(node, {})
                 brokers[fields["broker_id"]] = (fields["broker_epoch"], event.index)
 
 
-def _a(request: str) -> str:
+def _a_or_an(request: str) -> str:
     return f"{'an' if request[0] in 'AEIOU' else 'a'} {request}"
 
 
@@ -261,13 +255,13 @@ def _words(name: str) -> str:
 
 
 def _changes(value: dict[str, Any]) -> str:
-    """What a request that must be refused has changed, where the receiver tells."""
+    """Describe what a wrongly accepted request changed, if the receiver reported that."""
     changes = value.get("changed")
     if changes is None:
         return ""
-    told = [_change(what, before, after) for what, before, after in changes[:TOLD]]
-    more = [f"{len(changes) - TOLD} more changes"] if len(changes) > TOLD else []
-    return f" The request changed {'; '.join((*told, *more)) or 'nothing'}."
+    shown = [_change(what, before, after) for what, before, after in changes[:MAX_CHANGES_SHOWN]]
+    more = [f"{len(changes) - MAX_CHANGES_SHOWN} more changes"] if len(changes) > MAX_CHANGES_SHOWN else []
+    return f" The request changed {'; '.join((*shown, *more)) or 'nothing'}."
 
 
 def _change(what: str, before: list[int] | None, after: list[int] | None) -> str:
@@ -280,4 +274,4 @@ def _change(what: str, before: list[int] | None, after: list[int] | None) -> str
 
 
 def _leader(known: list[int]) -> str:
-    return f"{'nobody' if known[0] < 0 else known[0]} (leader epoch {known[1]})"
+    return f"{'none' if known[0] < 0 else known[0]} (leader epoch {known[1]})"

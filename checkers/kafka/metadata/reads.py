@@ -1,21 +1,17 @@
-"""Rules about what clients are told of the metadata.
+"""Checks the reads and writes of metadata that clients make.
 
-*CommittedMetadataRead.* A broker answers from its applied image without asking anybody, so a read may be old; but it is
-the committed image at the offset that it names. Example: `describe-topics` at offset 40 lists "orders", which offset 35
-removed.
+Examples of violations:
 
-*MonotonicMetadataRead.* For one client on one broker that offset never falls, not even over the broker's restart, for
-a broker serves nobody before it has applied its own, later, registration.
+- CommittedMetadataRead: `describe-topics` at offset 40 lists "orders", which was removed at offset 35.
+- MonotonicMetadataRead: a broker answers from offset 40, restarts, and answers the same client from offset 30. A
+  correct broker serves no client before it has applied its new registration, which has a later offset.
+- AcknowledgedMetadataWrite: a controller acknowledges `create-topic` before the record is committed, and is deposed.
 
-A broker of ZooKeeper mode knows no offset and names -1: its reads are not judged.
+A ZooKeeper-mode broker reports offset -1, so its reads are not checked.
 
-*AcknowledgedMetadataWrite.* A write that was answered ok is committed: the topic was created with that id, the topic
-was deleted, the setting had that value, the ACL existed. Example: a controller answers `create-topic` before the record
-is committed and is deposed; no committed record creates the topic.
-
-A write that changes nothing writes no record, and a deposed controller may answer it from an old state; therefore it is
-asked whether what was acknowledged ever was, not whether it is at that time, and deletions of ACLs, quotas and
-credentials are not judged.
+A write that changes nothing creates no record, and a deposed controller may acknowledge it from a stale state. The
+checker therefore only requires that the written value was committed at some earlier time. For the same reason it does
+not check deletions of ACLs, quotas and credentials.
 """
 
 from bisect import bisect_right
@@ -49,7 +45,7 @@ WRITES = frozenset({"create-topic", "delete-topic", "alter-config", "alter-clien
 
 
 class Versions:
-    """A table as it was from each offset on."""
+    """All versions of a table, by metadata offset."""
 
     __slots__ = ("_offsets", "_tables")
 
@@ -58,7 +54,7 @@ class Versions:
         self._tables: list[dict[str, Any]] = []
 
     def set(self, offset: int, key: str, value: Any) -> None:
-        """The record at `offset` sets an entry; None removes it."""
+        """Add a version in which one entry is set, or removed if `value` is None."""
         table = {**self._tables[-1]} if self._tables else {}
         if value is None:
             table.pop(key, None)
@@ -67,22 +63,22 @@ class Versions:
         self.replace(offset, table)
 
     def replace(self, offset: int, table: dict[str, Any]) -> None:
-        """The record at `offset` changes the whole table."""
+        """Add a version that replaces the whole table."""
         self._offsets.append(offset)
         self._tables.append(table)
 
     def ever_lacked(self, key: str) -> bool:
-        """Whether there was a time without that entry, after the first record."""
+        """Return whether any version lacks the entry."""
         return any(key not in table for table in self._tables)
 
     def at(self, offset: int) -> dict[str, Any]:
-        """The table once the record at `offset` is applied."""
+        """Return the table after the record at `offset` was applied."""
         position = bisect_right(self._offsets, offset)
         return self._tables[position - 1] if position else {}
 
 
 class MetadataReads(BaseChecker):
-    """Checks the rules above; reads are compared with the records at the end."""
+    """Checks writes and the order of reads at once, and the contents of reads at the end."""
 
     name = "metadata-reads"
     rules = (COMMITTED, MONOTONIC, ACKNOWLEDGED)
@@ -91,15 +87,15 @@ class MetadataReads(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        #: A client's process ids differ by this many.
+        #: A process id modulo this number is its client.
         self._clients = max(1, len(header.get("clients") or ()))
         self._names: dict[str, str] = {}
         self._topics = Versions()
         self._configs: dict[str, Versions] = {}
-        #: what ever was: (operation, what) -> event of the record
-        self._ever: dict[tuple[str, ...], int] = {}
+        #: (operation, its arguments...) -> event index, for every write that was ever committed
+        self._committed_writes: dict[tuple[str, ...], int] = {}
         self._reads: list[Event] = []
-        self._unplaced = 0
+        self._reads_without_offset = 0
         #: process -> the value of its open invocation
         self._invoked: dict[int, Any] = {}
         #: (client, broker) -> offset and event of its last read
@@ -114,7 +110,7 @@ class MetadataReads(BaseChecker):
         elif event.type == OK:
             invoked = self._invoked.pop(event.process, None) or {}
             if event.f in READS and event.value["offset"] < 0:
-                self._unplaced += 1
+                self._reads_without_offset += 1
             elif event.f in READS:
                 self._reads.append(event)
                 self._check_order(event, event.process % self._clients)
@@ -122,11 +118,10 @@ class MetadataReads(BaseChecker):
                 self._check_write(event, {**invoked, **(event.value or {})})
 
     def finish(self) -> Result:
-        """Compare the reads with the records."""
         for event in self._reads:
             self._check_read(event)
-        if self._unplaced:
-            self.notes.append(f"{self._unplaced} reads name no metadata offset: "
+        if self._reads_without_offset:
+            self.notes.append(f"{self._reads_without_offset} reads name no metadata offset: "
                               f"{COMMITTED.name} and {MONOTONIC.name} were not checked")
         return super().finish()
 
@@ -136,25 +131,25 @@ class MetadataReads(BaseChecker):
         if kind == "TopicRecord":
             self._names[fields["topic_id"]] = fields["name"]
             self._topics.set(offset, fields["name"], fields["topic_id"])
-            self._ever[("create-topic", fields["name"], fields["topic_id"])] = index
+            self._committed_writes[("create-topic", fields["name"], fields["topic_id"])] = index
         elif kind == "RemoveTopicRecord":
             name = self._names.get(fields["topic_id"], "")
             self._topics.set(offset, name, None)
             self._configs.setdefault(name, Versions()).replace(offset, {})
-            self._ever[("delete-topic", name, fields["topic_id"])] = index
+            self._committed_writes[("delete-topic", name, fields["topic_id"])] = index
         elif kind == "ConfigRecord" and fields["resource_type"] == "topic":
             topic, name, value = fields["resource_name"], fields["name"], fields["value"]
             self._configs.setdefault(topic, Versions()).set(offset, name, value)
-            self._ever[("alter-config", topic, name, str(value))] = index
+            self._committed_writes[("alter-config", topic, name, str(value))] = index
         elif kind == "ClientQuotaRecord":
             entity = f"{fields['entity_type']}:{fields['entity_name']}"
-            self._ever[("alter-client", entity, fields["key"], str(fields["value"]))] = index
+            self._committed_writes[("alter-client", entity, fields["key"], str(fields["value"]))] = index
         elif kind == "UserScramCredentialRecord":
-            self._ever[("alter-client", f"user:{fields['name']}", fields["mechanism"], fields["salt"])] = index
+            self._committed_writes[("alter-client", f"user:{fields['name']}", fields["mechanism"], fields["salt"])] = index
         elif kind == "AccessControlEntryRecord":
             resource = f"{fields['resource_type']}:{fields['resource_name']}"
             acl = (fields["principal"], fields["operation"], fields["permission"])
-            self._ever[("create-acl", resource, *acl)] = index
+            self._committed_writes[("create-acl", resource, *acl)] = index
 
     # --- reads ------------------------------------------------------------------------------------------------------
 
@@ -166,8 +161,8 @@ class MetadataReads(BaseChecker):
             self.report(
                 MONOTONIC,
                 f"At {seconds(event.time_us)} broker {broker} answered client {client}'s {event.f} from metadata "
-                f"offset {offset}, after it had answered it from offset {before[0]} (event {before[1]}). A broker does "
-                f"not go back.", event, (before[1],), node=broker)
+                f"offset {offset}, after an answer from offset {before[0]} (event {before[1]}). The offset must "
+                "never decrease.", event, (before[1],), node=broker)
 
     def _check_read(self, event: Event) -> None:
         offset = event.value["offset"]
@@ -183,8 +178,8 @@ class MetadataReads(BaseChecker):
             self.report(
                 COMMITTED,
                 f"At {seconds(event.time_us)} broker {event.value['node']} answered {event.f}"
-                f"{f' of {event.key}' if event.key else ''} from metadata offset {offset} with what is not committed "
-                f"there: {what}.", event, node=event.value["node"])
+                f"{f' of {event.key}' if event.key else ''} from metadata offset {offset}. The answer differs from the "
+                f"committed metadata at that offset: {what}.", event, node=event.value["node"])
 
     # --- writes -----------------------------------------------------------------------------------------------------
 
@@ -195,15 +190,16 @@ class MetadataReads(BaseChecker):
             "alter-client": ("name", "value"), "create-acl": ("principal", "operation", "permission"),
         }[event.f]
         what = (event.f, key, *(str(value.get(name)) for name in names))
-        if what not in self._ever and not self._was_unset(event.f, key, value):
+        if what not in self._committed_writes and not self._was_unset(event.f, key, value):
             described = ", ".join(f"{name} {value.get(name)}" for name in names)
             self.report(
                 ACKNOWLEDGED,
-                f"At {seconds(event.time_us)} process {event.process}'s {event.f} of {key} ({described}) was answered "
-                f"ok, but no committed record does that. What is acknowledged must be committed before.", event)
+                f"At {seconds(event.time_us)} process {event.process}'s {event.f} of {key} ({described}) was "
+                "acknowledged, but no committed record makes that change. A write must be committed before it is "
+                "acknowledged.", event)
 
     def _was_unset(self, f: str, topic: str, value: dict[str, Any]) -> bool:
-        """Whether a setting was deleted that was not there at some time: that writes no record."""
+        """Return whether this deletes a setting that may not have existed. Such a write creates no record."""
         if f == "alter-client":
             return value.get("value") is None
         if f != "alter-config" or value.get("value") is not None or topic not in self._names.values():

@@ -1,18 +1,19 @@
-"""SingleControllerPerEpoch: for each controller epoch at most one node acts as the controller.
+"""Checks that each controller epoch has one controller, which starts from the complete metadata.
 
-In KRaft mode the controller epoch is the epoch of the metadata quorum, in ZooKeeper mode what /controller_epoch holds.
-Acting is: claiming the epoch, writing metadata under it, and (with ZooKeeper) sending requests to brokers under it. Who
-claims an epoch has won it, in this very process: a replica that led an epoch before a restart has lost what it knew and
-must not act in it again (KAFKA-17333). Example: node 101 writes a TopicRecord under epoch 4; node 102, claimed under
-epoch 4, writes one as well.
+The controller epoch is the quorum's epoch in KRaft mode, and the content of /controller_epoch in ZooKeeper mode. A node
+acts as the controller when it claims the epoch, writes metadata, or (in ZooKeeper mode) sends requests to brokers.
 
-*ControllerStateIsPrefix.* Who claims an epoch has replayed everything up to its beginning, for what it decides follows
-from its state. Example: node 102 claims epoch 5, which begins at offset 90, with its state at offset 88: it has yet to
-hear of the topic that was created at 89, and creates it again (KAFKA-15345).
+Examples of violations:
+
+- SingleControllerPerEpoch: nodes 101 and 102 both write a TopicRecord in epoch 4. A node that led an epoch before a
+  restart has lost its state, and must not act in that epoch again (KAFKA-17333).
+- ControllerStateIsPrefix: node 102 claims epoch 5, which begins at offset 90, with its state at offset 88. It misses
+  the topic that was created at offset 89, and creates it again.
 """
 
 from typing import Any
 
+from fencepost.checkers.core.observations import RaftState
 from fencepost.checkers.core.rule import (
     Rule,
 )
@@ -21,7 +22,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-RULE = Rule(
+SINGLE_CONTROLLER = Rule(
     "SingleControllerPerEpoch",
     "At most one process acts as the controller in a controller epoch, and only after it has won that epoch.",
     "KIP-631")
@@ -30,17 +31,17 @@ PREFIX = Rule(
     "KAFKA-15345")
 
 
-_DEEDS = {
-    "controller-claimed": "claimed", "metadata-write": "wrote metadata under",
-    "control-request": "sent a request to a broker under",
+_ACTIONS = {
+    "controller-claimed": "claimed", "metadata-write": "wrote metadata in",
+    "control-request": "sent a request to a broker in",
 }
 
 
 class SingleController(BaseChecker):
-    """Checks the rule in constant time per event."""
+    """Takes constant time for each event."""
 
     name = "single-controller"
-    rules = (RULE, PREFIX)
+    rules = (SINGLE_CONTROLLER, PREFIX)
     views = (View.QUORUM, View.ZOOKEEPER)
     needs = frozenset({"controller-claimed"})
     consumes = frozenset({
@@ -50,9 +51,9 @@ class SingleController(BaseChecker):
         super().__init__(header, state)
         offered = header.get("observations")
         self._sees_elections = header.get("mode") != "zk" and (offered is None or "raft-state" in offered)
-        #: controller epoch -> (node, event) of the first that acted under it
+        #: controller epoch -> (node, event index) of the first action in that epoch
         self._actors: dict[int, tuple[int, int]] = {}
-        #: node -> the epochs that it won in this incarnation (a claim may be late), and the events
+        #: node -> epoch -> event index, for all elections won since the node started, because a claim may be late
         self._won: dict[int, dict[int, int]] = {}
 
     def feed(self, event: Event) -> None:
@@ -63,30 +64,30 @@ class SingleController(BaseChecker):
         if event.f == "node-started":
             self._won.pop(node, None)
         elif event.f == "raft-state":
-            if event.value["state"] == "leader":
+            if RaftState(event).state == "leader":
                 self._won.setdefault(node, {})[epochs["leader_epoch"]] = event.index
         else:
             epoch = epochs["controller_epoch"]
-            self._act(event, node, epoch)
+            self._check_action(event, node, epoch)
             if event.f == "controller-claimed":
                 self._check_claim(event, node, epoch)
 
-    def _act(self, event: Event, node: int, epoch: int) -> None:
+    def _check_action(self, event: Event, node: int, epoch: int) -> None:
         first, index = self._actors.setdefault(epoch, (node, event.index))
         if first != node:
-            did = _DEEDS[event.f]
+            action = _ACTIONS[event.f]
             self.report(
-                RULE,
-                f"At {seconds(event.time_us)} node {node} {did} controller epoch {epoch}, under which node {first} had "
-                f"acted (event {index}). An epoch has one controller.", event, (index,))
+                SINGLE_CONTROLLER,
+                f"At {seconds(event.time_us)} node {node} {action} controller epoch {epoch}, in which node {first} had "
+                f"acted (event {index}). An epoch must have only one controller.", event, (index,))
 
     def _check_claim(self, event: Event, node: int, epoch: int) -> None:
         won = self._won.get(node, {})
         index = won.get(epoch, event.index)
         if self._sees_elections and epoch not in won:
-            last = f"last won epoch {max(won)} (event {won[max(won)]})" if won else "has won none"
+            last = f"last won epoch {max(won)} (event {won[max(won)]})" if won else "has won no election"
             self.report(
-                RULE,
+                SINGLE_CONTROLLER,
                 f"At {seconds(event.time_us)} the controller of node {node} became active in epoch {epoch}, but its "
                 f"replica {last} since the process started. Only the leader of the quorum's epoch may act.",
                 event, (index,))
@@ -95,5 +96,5 @@ class SingleController(BaseChecker):
             self.report(
                 PREFIX,
                 f"At {seconds(event.time_us)} the controller of node {node} became active in epoch {epoch} with its "
-                f"state at offset {next_offset}, although its epoch begins at offset {epoch_start}. It decides from a "
-                f"state that lacks what was committed before.", event, (index,))
+                f"state at offset {next_offset}, although its epoch begins at offset {epoch_start}. Its state lacks "
+                "records that were committed earlier.", event, (index,))

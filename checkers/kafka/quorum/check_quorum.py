@@ -1,21 +1,22 @@
-"""StaleLeaderBoundedTime: a leader that no majority fetches from gives up, also while faults go on.
+"""Checks that a leader without a majority resigns in time, even during faults (StaleLeaderBoundedTime).
 
-A running, unpaused leader that for 1.5 fetch time-outs has not heard from enough voters to make a majority with itself
-resigns (CheckQuorum). With four voters or more it may take 3, for the check counts in windows that begin anew whenever
-enough voters have fetched. Example: a firewall drops everything towards leader 1, whose own requests still arrive; 2 s
-later it leads on, and brokers that reach it take it for a live controller (KAFKA-15489).
+Example: a firewall drops all packets to leader 1, whose own requests still arrive. It goes on leading, and the brokers
+that reach it treat it as the active controller.
 
-Fetches are seen through `raft-fetch`, which says of each voter at most one each half fetch time-out; so half a fetch
-time-out is added, and a quarter for the time that messages, timers and fsyncs take. A pause, and a fault that holds
-up the disk or the timers, begin the time anew when they end, the latter with the last of these. A node whose wall clock
-is moved is exempt for the rest of its process, for Raft's timers run on that clock, and so is one whose clock is yet to
-be put right. A sole voter has nobody to hear from. Where voters can change, a leader counts by its own last ones, and
-itself only if it is one of them; the time begins anew with each change.
+The limit is 1.5 fetch timeouts. With four or more voters it is 3, because Kafka's CheckQuorum counts in windows that
+restart whenever enough voters have fetched. The checker adds half a fetch timeout, because `raft-fetch` is recorded at
+most that often for each voter. It adds another quarter for messages, timers and fsyncs.
+
+- The limit restarts after a pause, after a change of voters, and after the last fsync or timer that a fault delays.
+- A process that runs while its wall clock is moved is exempt until it stops, because Raft's timers use that clock.
+- A single voter is exempt.
+- Where voters can change, a leader uses its own latest voter set, and counts itself only if it is in that set.
 """
 
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import Epochs, RaftState
 from fencepost.checkers.core.rule import (
     INTACT_CLOCKS,
     WITH_QUORUM,
@@ -29,33 +30,42 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, Event
 from fencepost.histories.fault_traits import Trait, kinds_with
 
-RULE = Rule(
+STALE_LEADER = Rule(
     "StaleLeaderBoundedTime",
     "A leader of the quorum resigns if no majority has fetched from it for 1.5 fetch timeouts (3 with four or more "
     "voters).",
     "KAFKA-15489", modes=WITH_QUORUM, assumes=INTACT_CLOCKS)
 
 
-#: Faults that hold up a node's fsyncs, on which its Raft thread waits, or its timers,
-#: and faults that move its wall clock.
-HOLD_UPS = frozenset(kinds_with(Trait.DELAYS_FSYNC | Trait.DELAYS_TIMERS))
+#: Faults that delay a node's timers or its fsyncs, for which the Raft thread waits; faults that move its wall clock.
+DELAY_FAULTS = frozenset(kinds_with(Trait.DELAYS_FSYNC | Trait.DELAYS_TIMERS))
 CLOCK_FAULTS = frozenset(kinds_with(Trait.MOVES_CLOCK))
-#: The fetch time-out where the header does not say: Kafka's default.
+#: Kafka's default, used if the header has no fetch timeout.
 DEFAULT_FETCH_TIMEOUT_US = 2_000_000
 
 
 class Leadership:
-    """A leader that runs. contacts: voter -> when it was last heard of; `since_us`: when the time began anew.
+    """A running leader.
 
-    others: the other voters by which it counts. wanted: how many of them it has to hear from.
+    contacts: voter -> time of its last fetch. since_us: when the time limit last restarted.
+    others: the other voters in the leader's voter set. needed: how many of them must fetch for a majority.
     """
 
     __slots__ = (
-        "contacts", "epoch", "event", "exempt_until_us", "last_event", "others", "reported", "since_us", "wanted")
+        "contacts",
+        "epoch",
+        "event",
+        "exempt_until_us",
+        "last_event",
+        "needed",
+        "others",
+        "reported",
+        "since_us",
+    )
 
     def __init__(self, epoch: int, event: Event, voters: tuple[int, ...]) -> None:
         self.epoch = epoch
-        self.count_by(event.node, voters)
+        self.set_voters(event.node, voters)
         self.event = event.index
         self.last_event = event.index
         self.since_us = event.time_us
@@ -63,23 +73,22 @@ class Leadership:
         self.exempt_until_us = 0
         self.reported = False
 
-    def count_by(self, node: int | None, voters: tuple[int, ...]) -> None:
-        """These are the voters from now on."""
+    def set_voters(self, node: int | None, voters: tuple[int, ...]) -> None:
         self.others = tuple(voter for voter in voters if voter != node)
-        self.wanted = len(voters) // 2 + (0 if node in voters else 1) if self.others else 0
+        self.needed = len(voters) // 2 + (0 if node in voters else 1) if self.others else 0
 
 
 class StaleLeader(BaseChecker):
-    """Checks the rule in constant time per event."""
+    """Takes constant time for each event."""
 
     name = "raft-stale-leader"
-    rules = (RULE,)
+    rules = (STALE_LEADER,)
     views = (View.QUORUM,)
     needs = frozenset({"raft-state", "raft-fetch"})
     consumes = frozenset({
         "raft-fetch", "node-started", "node-stopped", "node-paused", "node-resumed", "heal", "quiet-end",
         *VoterSets.CONSUMES,
-        *HOLD_UPS, *CLOCK_FAULTS,
+        *DELAY_FAULTS, *CLOCK_FAULTS,
     })
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
@@ -87,10 +96,10 @@ class StaleLeader(BaseChecker):
         timing = header.get("timing") or {}
         self._fetch_timeout_us = timing.get("controller_quorum_fetch_timeout_us", DEFAULT_FETCH_TIMEOUT_US)
         self._leaders: dict[int, Leadership] = {}
-        #: Node -> until when its clock moves; processes that have run meanwhile are exempt to their end.
+        #: node -> until when its clock is moved. A process that runs during that time is exempt until it stops.
         self._clock_moved: dict[int, int] = {}
         self._stalled_until_us: dict[int, int] = {}
-        #: node -> how much longer its fsyncs take
+        #: node -> the extra time that each fsync takes
         self._delay_us: dict[int, int] = {}
         self._last: Event | None = None
 
@@ -104,10 +113,10 @@ class StaleLeader(BaseChecker):
             return
         leader = self._leaders.get(node)
         if leader is not None:
-            self._judge(event, node, leader)
+            self._check_deadline(event, node, leader)
         if event.f == VOTERS:
             if leader is not None:
-                leader.count_by(node, self.state.voters.of(node))
+                leader.set_voters(node, self.state.voters.of(node))
                 leader.since_us = event.time_us
         elif event.f == "raft-state":
             self._on_state(event, node)
@@ -117,7 +126,7 @@ class StaleLeader(BaseChecker):
                 leader.last_event = event.index
         elif event.f == "node-resumed" or event.f == "node-paused":
             if leader is not None:
-                # While it is paused it owes nothing, and afterwards its time-out counts from the resumption.
+                # A paused leader has no deadline. The time limit restarts when it resumes.
                 leader.since_us = event.time_us
                 leader.contacts.clear()
                 stalled_until_us = self._stalled_until_us.get(node, 0)
@@ -128,8 +137,8 @@ class StaleLeader(BaseChecker):
                 self._clock_moved.pop(node, None)
 
     def _on_state(self, event: Event, node: int) -> None:
-        epoch = (event.epochs or {})["leader_epoch"]
-        if event.value["state"] != "leader" or node in self._clock_moved:
+        epoch = Epochs(event).leader_epoch
+        if RaftState(event).state != "leader" or node in self._clock_moved:
             self._leaders.pop(node, None)
             return
         self._leaders[node] = leader = Leadership(epoch, event, self.state.voters.of(node))
@@ -138,14 +147,14 @@ class StaleLeader(BaseChecker):
     def _on_fault(self, event: Event) -> None:
         if event.f == "heal":
             self._end_stalls(event.time_us)
-        if event.error is not None or event.f not in HOLD_UPS | CLOCK_FAULTS:
+        if event.error is not None or event.f not in DELAY_FAULTS | CLOCK_FAULTS:
             return
         value = event.value or {}
         nodes = value.get("nodes") or ([] if event.node is None else [event.node])
         for node in nodes:
             leader = self._leaders.get(node)
             if leader is not None:
-                self._judge(event, node, leader)
+                self._check_deadline(event, node, leader)
             if event.f in CLOCK_FAULTS:
                 until_us = event.time_us + value.get("duration_us", 0)
                 self._clock_moved[node] = max(until_us, self._clock_moved.get(node, 0))
@@ -161,21 +170,21 @@ class StaleLeader(BaseChecker):
                 leader.exempt_until_us = max(leader.exempt_until_us, until_us)
 
     def _end_stalls(self, now_us: int) -> None:
-        """Disks are as they were; but an fsync that was begun before takes as long as it did then."""
+        """End the disk faults. An fsync that has already begun still takes the extra time."""
         for node, until_us in self._stalled_until_us.items():
             self._stalled_until_us[node] = min(until_us, now_us + self._delay_us.pop(node, 0))
         for node, leader in self._leaders.items():
             if leader.exempt_until_us < FOREVER_US:
                 leader.exempt_until_us = min(leader.exempt_until_us, self._stalled_until_us.get(node, now_us))
 
-    def _judge(self, event: Event, node: int, leader: Leadership) -> None:
-        """Whether the leader was still in time when this event happened."""
-        if not leader.wanted:
+    def _check_deadline(self, event: Event, node: int, leader: Leadership) -> None:
+        """Report the leader if its deadline had passed at the time of this event."""
+        if not leader.needed:
             return
         contact_us = leader.since_us
         heard_us = [heard_us for voter, heard_us in leader.contacts.items() if voter in leader.others]
-        if len(heard_us) >= leader.wanted:
-            contact_us = max(contact_us, sorted(heard_us, reverse=True)[leader.wanted - 1])
+        if len(heard_us) >= leader.needed:
+            contact_us = max(contact_us, sorted(heard_us, reverse=True)[leader.needed - 1])
         contact_us = max(contact_us, leader.exempt_until_us)
         promised_us = self._fetch_timeout_us * (3 if len(leader.others) <= 2 else 6) // 2
         limit_us = promised_us + self._fetch_timeout_us * 3 // 4
@@ -183,19 +192,18 @@ class StaleLeader(BaseChecker):
             return
         leader.reported = True
         self.report(
-            RULE,
+            STALE_LEADER,
             f"Node {node} has led epoch {leader.epoch} of the metadata quorum without a majority since "
-            f"{seconds(contact_us)}: until {seconds(event.time_us)} fewer than {leader.wanted} of the other "
-            f"voters ({len(leader.others)}) have fetched from it, while it ran and was not paused. "
-            "It must resign within "
-            f"{seconds(promised_us)}, and had {seconds(limit_us)}.",
+            f"{seconds(contact_us)}. Until {seconds(event.time_us)}, fewer than {leader.needed} of the "
+            f"{len(leader.others)} other voters fetched from it, and it was not paused. It must resign within "
+            f"{seconds(promised_us)} ({seconds(limit_us)} with the checker's margin).",
             event, (leader.event, leader.last_event), node=node)
 
     def finish(self) -> Result:
-        """Judge those that lead to the end."""
+        """Check the nodes that still lead at the end."""
         if len(self.state.voters.known) <= 1 and not self.counts:
             return self.not_applicable()
         if self._last is not None:
             for node, leader in self._leaders.items():
-                self._judge(self._last, node, leader)
+                self._check_deadline(self._last, node, leader)
         return super().finish()

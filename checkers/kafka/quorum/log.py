@@ -1,35 +1,35 @@
-"""Rules about the log of the metadata quorum: what is committed stays, at the same place, on a majority.
+"""Checks the log of the metadata quorum: committed batches stay at their offsets on a majority of the voters.
 
-*LogMatching.* A batch is known by its base offset and epoch: whoever holds it holds the same content, has the same
-batch before it, and epochs never fall along a log. Violated, for example, when a leader loses an unsynced batch that a
-follower already has, resumes the same epoch, and writes another batch at that offset (KAFKA-10527).
+Examples of violations:
 
-*MajorityReachedHighWatermark.* What a leader calls committed is held by a majority of the voters by which it counts at
-that moment, itself only if it is one of them, and as far as it has synced; and no power cut leaves fewer, for only what
-is synced may be acknowledged. Example: voter 2 fetches past its synced end, leader 1 counts it and commits offset 7,
-voter 2 loses power and offset 7: one of three holds it (KAFKA-10533).
+- LogMatching: a leader loses an unsynced batch that a follower already has. It resumes the same epoch and writes
+  another batch at that offset (KAFKA-10527). The rule also requires that epochs never decrease along a log.
+- MajorityReachedHighWatermark: voter 2 fetches past its synced offset, so leader 1 commits offset 7. Voter 2 loses
+  power, and only one of three voters has offset 7 (KAFKA-10533). The majority is that of the leader's current voter
+  set.
+- LeaderCompleteness: leader 1 commits offset 7 in epoch 3. Voter 2 lacks offset 7 and wins epoch 4.
+- ConsistentCommittedData: leader 1 commits a batch of an earlier epoch before any batch of its own (Raft 5.4.2,
+  KAFKA-12619). Leader 3 replaces that batch.
+- MonotonicHighWatermark: the leader of epoch 4 reports high watermark 5, after the leader of epoch 3 reported 7. A
+  restart resets a node's own high watermark.
+- NoTruncationBelowHighWatermark: voter 2 has high watermark 7 and truncates to offset 5.
+- NoIllegalState: a leader asks a follower to truncate committed batches, or a committed record does not fit the
+  metadata before it.
 
-*LeaderCompleteness.* Whoever becomes leader of epoch e holds everything that leaders of earlier epochs committed.
-Example: leader 1 commits offset 7 in epoch 3; voter 2, without offset 7, wins epoch 4.
-
-*ConsistentCommittedData.* Below their high watermarks all voters hold the same batches. Example: leader 1 shows a batch
-of an earlier epoch as committed before a batch of its own is (Raft 5.4.2, KAFKA-12619); leader 3 replaces it.
-
-*MonotonicHighWatermark.* A process' high watermark never falls, and a leader's lies above those of leaders of earlier
-epochs. It is forgotten at a restart, so it is followed per incarnation.
-
-*NoTruncationBelowHighWatermark.* No process cuts its log below what it knows to be committed (KAFKA-12460).
-
-*NoIllegalState.* No replica meets what cannot be, such as a leader's request to cut its log below what is committed;
-nor does a controller, such as a committed record that does not fit the metadata before it.
-
-A loss is excused only as `quorum_log.QuorumLedger` says. Not checked: observers' logs, which nobody counts; what they
-make of them is seen by `metadata.consistency`.
+`QuorumLedger` decides whether wiped disks explain a loss. The logs of observers are not checked, because they count for
+no majority; `metadata.consistency` checks what observers apply.
 """
 
 from typing import Any
 
-from fencepost.checkers.core.observations import METADATA_LOG
+from fencepost.checkers.core.observations import (
+    METADATA_LOG,
+    DiskLost,
+    Epochs,
+    RaftAppend,
+    RaftHighWatermark,
+    RaftState,
+)
 from fencepost.checkers.core.rule import (
     WITH_QUORUM,
     Rule,
@@ -67,14 +67,14 @@ NO_ILLEGAL_STATE = Rule(
     "KIP-595", modes=WITH_QUORUM)
 
 
-_WHO = {"raft-fatal": "Raft replica", "controller-fatal": "controller"}
+_COMPONENTS = {"raft-fatal": "Raft replica", "controller-fatal": "controller"}
 
 #: base offset and epoch
 Identity = tuple[int, int]
 
 
 class RaftLogRules(BaseChecker):
-    """Checks the rules above; work per event is that of the batches it names."""
+    """The work for each event is linear in the number of its batches."""
 
     name = "raft-log"
     rules = (LOG_MATCHING, MAJORITY, COMPLETENESS, CONSISTENT, MONOTONIC, NO_TRUNCATION, NO_ILLEGAL_STATE)
@@ -82,7 +82,7 @@ class RaftLogRules(BaseChecker):
     needs = frozenset({"raft-append", "raft-high-watermark"})
     consumes = frozenset({
         "raft-append", "raft-truncate", "raft-high-watermark", "raft-log-start", "raft-state", "disk-lost",
-        "node-started", "raft-snapshot-created", *_WHO,
+        "node-started", "raft-snapshot-created", *_COMPONENTS,
     })
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
@@ -90,24 +90,24 @@ class RaftLogRules(BaseChecker):
         self._ledger = QuorumLedger(state.voters)
         #: identity -> (content, batch before it or None if not known)
         self._known: dict[Identity, tuple[Batch, Identity | None]] = {}
-        #: base offset -> the committed batch there, and the voter that first called it committed
+        #: base offset -> (the committed batch there, the first voter whose high watermark passed it)
         self._committed: dict[int, tuple[Batch, int]] = {}
-        #: voter -> below this offset its log was compared with what is committed
+        #: voter -> the offset up to which its log has been compared with the committed batches
         self._compared: dict[int, int] = {}
-        #: voter -> its high watermark in this incarnation and the event that told it
+        #: voter -> (high watermark, event index), since the voter started
         self._high_watermarks: dict[int, tuple[int, int]] = {}
-        #: leader epoch -> its first and its last report of what is committed
+        #: leader epoch -> the first and the last high watermark of its leader
         self._reports: dict[int, tuple[Commit, Commit]] = {}
         self._furthest: Commit | None = None
         self._newest_report = -1
-        #: leader epoch -> (node, the end of what it held when it was elected, event)
+        #: leader epoch -> (leader, its log end offset at the election, event index)
         self._elected: dict[int, tuple[int, int, int]] = {}
         self._newest_elected = -1
         self._handlers = {
             "raft-append": self._on_append, "raft-truncate": self._on_truncate, "disk-lost": self._on_disk_lost,
             "raft-high-watermark": self._on_high_watermark, "raft-log-start": self._on_log_start,
             "raft-state": self._on_state, "node-started": self._on_started,
-            "raft-snapshot-created": self._on_snapshot, **dict.fromkeys(_WHO, self._on_fatal),
+            "raft-snapshot-created": self._on_snapshot, **dict.fromkeys(_COMPONENTS, self._on_fatal),
         }
 
     def feed(self, event: Event) -> None:
@@ -119,28 +119,28 @@ class RaftLogRules(BaseChecker):
 
     def _on_fatal(self, event: Event) -> None:
         message = (
-            f"At {seconds(event.time_us)} the {_WHO[event.f]} of node {event.node} stopped its process: "
-            f"{event.value['reason']}. A correct quorum never gets there.")
+            f"At {seconds(event.time_us)} the {_COMPONENTS[event.f]} of node {event.node} stopped its process: "
+            f"{event.value['reason']}. This must never happen in a correct quorum.")
         last = None if self._furthest is None else self._furthest.last
         if last is None:
             self.report(NO_ILLEGAL_STATE, message, event)
         else:
-            self._judge(NO_ILLEGAL_STATE, message, event, last, ())
+            self._report_loss(NO_ILLEGAL_STATE, message, event, last, ())
 
     # --- writing ----------------------------------------------------------------------------------------------------
 
     def _on_append(self, event: Event) -> None:
         assert event.node is not None
         log = self._ledger.log(event.node)
-        for base, epoch, digest, records in event.value["entries"]:
+        for base, epoch, digest, records in RaftAppend(event).entries:
             batch = Batch(base, base + records, epoch, digest, event.index)
             if base < log.end:
-                self._cut(event, base)
+                self._truncate(event, base)
             before = log.append(batch)
             self._match(event, batch, before)
 
     def _match(self, event: Event, batch: Batch, before: Batch | None) -> None:
-        """LogMatching, by induction over the batches."""
+        """Check LogMatching by induction: a batch has the same content and the same predecessor in every log."""
         identity = (batch.base, batch.epoch)
         before_identity = None if before is None else (before.base, before.epoch)
         if before is not None and before.epoch > batch.epoch:
@@ -153,27 +153,27 @@ class RaftLogRules(BaseChecker):
         if (batch.digest, batch.end) != (other.digest, other.end):
             self._log_violation(
                 event, batch, (other.event,),
-                f"has another content ({batch.digest}, to offset {batch.end}) than the batch of the same offset and "
+                f"has a different content ({batch.digest}, to offset {batch.end}) from the batch of the same offset and "
                 f"epoch that was written at event {other.event} ({other.digest}, to offset {other.end})")
         elif before_identity is not None and other_before is None:
             self._known[identity] = (other, before_identity)
         elif before_identity is not None and before_identity != other_before and other_before is not None:
             self._log_violation(
                 event, batch, (other.event,),
-                f"follows the batch at offset {before_identity[0]} of epoch {before_identity[1]}; where it was written "
-                f"before, at event {other.event}, it follows the one at offset {other_before[0]} of epoch "
+                f"follows the batch at offset {before_identity[0]} of epoch {before_identity[1]}. When it was first "
+                f"written (event {other.event}), it followed the batch at offset {other_before[0]} of epoch "
                 f"{other_before[1]}")
 
     def _log_violation(self, event: Event, batch: Batch, others: tuple[int, ...], what: str) -> None:
         self.report(
             LOG_MATCHING,
             f"At {seconds(event.time_us)} voter {event.node} wrote a metadata batch at offset {batch.base} of epoch "
-            f"{batch.epoch}, which {what}. Two logs with the same offset and epoch must agree up to there.",
+            f"{batch.epoch}, which {what}. Logs that share an offset and epoch must be equal up to that offset.",
             event, others)
 
-    # --- cutting and losing -----------------------------------------------------------------------------------------
+    # --- truncation and lost disks ----------------------------------------------------------------------------------
 
-    def _cut(self, event: Event, end: int) -> None:
+    def _truncate(self, event: Event, end: int) -> None:
         assert event.node is not None
         log = self._ledger.log(event.node)
         dropped = log.truncate(end)
@@ -181,7 +181,7 @@ class RaftLogRules(BaseChecker):
         self._note_loss(event, dropped, wiped=False)
 
     def _note_loss(self, event: Event, dropped: list[Batch], wiped: bool) -> bool:
-        """Remember which committed batches a voter no longer has in its log; whether there are any."""
+        """Record the committed batches that a voter has dropped. Return whether there are any."""
         lost = [batch for batch in dropped if self._is_committed(batch)]
         if lost and event.node is not None:
             self._ledger.note_loss(event.node, lost[0].base, lost[-1].end, wiped, event)
@@ -194,21 +194,21 @@ class RaftLogRules(BaseChecker):
     def _on_truncate(self, event: Event) -> None:
         end, high_watermark = event.value["end_offset"], event.value.get("high_watermark")
         if high_watermark is not None and end < high_watermark:
-            told = self._high_watermarks.get(event.node or 0)
+            previous = self._high_watermarks.get(event.node or 0)
             self.report(
                 NO_TRUNCATION,
-                f"At {seconds(event.time_us)} voter {event.node} cut its metadata log from offset "
-                f"{event.value['old_end_offset']} to {end}, although it knew everything below {high_watermark} to be "
-                f"committed. What is committed must never be cut.",
-                event, () if told is None else (told[1],))
-        self._cut(event, end)
+                f"At {seconds(event.time_us)} voter {event.node} truncated its metadata log from offset "
+                f"{event.value['old_end_offset']} to {end}, below its high watermark {high_watermark}. Committed "
+                "records must never be truncated.",
+                event, () if previous is None else (previous[1],))
+        self._truncate(event, end)
 
     def _on_log_start(self, event: Event) -> None:
         if event.node is not None:
             self._ledger.log(event.node).delete_before(event.value["log_start_offset"])
 
     def _on_snapshot(self, event: Event) -> None:
-        """A snapshot is durable before it is used, and stands for the log if that loses its tail."""
+        """Record a snapshot. It is synced before it is used, so it replaces batches that the log loses."""
         if event.node is not None and event.node in self._ledger.logs:
             log = self._ledger.log(event.node)
             log.snapshot_end = max(log.snapshot_end, event.value["end_offset"])
@@ -216,9 +216,8 @@ class RaftLogRules(BaseChecker):
     def _on_disk_lost(self, event: Event) -> None:
         if event.key != METADATA_LOG or event.node is None or event.node not in self._ledger.logs:
             return
-        log = self._ledger.log(event.node)
-        wiped = bool(event.value.get("wiped"))
-        from_offset = event.value["from_offset"]
+        log, lost = self._ledger.log(event.node), DiskLost(event)
+        wiped, from_offset = bool(lost.wiped), lost.from_offset
         dropped = log.truncate(from_offset)
         if wiped:
             log.snapshot_end = 0
@@ -230,7 +229,7 @@ class RaftLogRules(BaseChecker):
             self._check_still_held(event, log.end, self._furthest)
 
     def _check_still_held(self, event: Event, from_offset: int, furthest: Commit) -> None:
-        """A power cut took a committed batch from one voter: a majority must still hold it."""
+        """Check that a majority still has the last committed batch after one voter lost it in a power loss."""
         batch = furthest.last
         if batch is None:
             return
@@ -240,25 +239,26 @@ class RaftLogRules(BaseChecker):
             f"{from_offset} of its metadata log. Leader {furthest.node} of epoch {furthest.epoch} had committed "
             f"everything below {furthest.end}")
 
-    # --- what is committed ------------------------------------------------------------------------------------------
+    # --- high watermarks --------------------------------------------------------------------------------------------
 
     def _on_high_watermark(self, event: Event) -> None:
         assert event.node is not None
-        node, end = event.node, event.value["high_watermark"]
-        told = self._high_watermarks.get(node)
-        if told is not None and end < told[0]:
+        reported = RaftHighWatermark(event)
+        node, end = event.node, reported.high_watermark
+        previous = self._high_watermarks.get(node)
+        if previous is not None and end < previous[0]:
             self.report(
                 MONOTONIC,
-                f"At {seconds(event.time_us)} the high watermark of voter {node} fell from {told[0]} to {end}. What a "
-                f"process once knew to be committed cannot become uncommitted.",
-                event, (told[1],))
+                f"At {seconds(event.time_us)} the high watermark of voter {node} fell from {previous[0]} to {end}. It must "
+                "never decrease within a process.",
+                event, (previous[1],))
         self._high_watermarks[node] = (end, event.index)
-        if event.value["state"] == "leader":
+        if reported.state == "leader":
             self._on_leader_high_watermark(event, node, end)
         self._compare_committed(event, node, end)
 
     def _on_leader_high_watermark(self, event: Event, node: int, end: int) -> None:
-        epoch = _epoch(event)
+        epoch = Epochs(event).leader_epoch
         log = self._ledger.log(node)
         last = log.ending_at_or_after(end)
         commit = Commit(end, epoch, last, event.index, node, self.state.voters.of(node))
@@ -295,7 +295,7 @@ class RaftLogRules(BaseChecker):
 
     def _check_majority(self, event: Event, commit: Commit, last: Batch) -> None:
         holders = self._ledger.holders(last, commit.voters)
-        synced = event.value.get("synced_end_offset")
+        synced = RaftHighWatermark(event).synced_end_offset
         unsynced = synced is not None and synced < commit.end and commit.node in holders
         if unsynced:
             holders.remove(commit.node)
@@ -311,12 +311,12 @@ class RaftLogRules(BaseChecker):
         if len(holders) > len(voters) // 2:
             return
         message = (
-            f"{what}; the batch that ends at offset {batch.end} is then held by {_nodes(holders)}, which is no "
+            f"{what}. The batch that ends at offset {batch.end} is then held by {_nodes(holders)}, which is not a "
             f"majority of the {len(voters)} voters.")
-        self._judge(MAJORITY, message, event, batch, others)
+        self._report_loss(MAJORITY, message, event, batch, others)
 
     def _compare_committed(self, event: Event, node: int, end: int) -> None:
-        """ConsistentCommittedData for what this voter newly calls committed."""
+        """Check ConsistentCommittedData for the batches that this voter's high watermark has just passed."""
         log = self._ledger.log(node)
         committed = self._committed
         for batch in log.after(self._compared.get(node, 0)):
@@ -328,64 +328,60 @@ class RaftLogRules(BaseChecker):
             elif (known[0].epoch, known[0].digest, known[0].end) != (batch.epoch, batch.digest, batch.end):
                 other, other_node = known
                 message = (
-                    f"At {seconds(event.time_us)} voter {node} calls its metadata below offset {end} committed. At "
-                    f"offset {batch.base} it has a batch of epoch {batch.epoch} ({batch.digest}), where voter "
-                    f"{other_node} had called another one committed, of epoch {other.epoch} ({other.digest}). "
-                    f"Committed metadata must be the same everywhere.")
-                self._judge(CONSISTENT, message, event, other, (other.event, batch.event))
+                    f"At {seconds(event.time_us)} voter {node} moved its high watermark to {end}. At offset "
+                    f"{batch.base} it has a batch of epoch {batch.epoch} ({batch.digest}), but voter {other_node} had "
+                    f"committed a batch of epoch {other.epoch} ({other.digest}) there. Committed metadata must be the "
+                    "same on all voters.")
+                self._report_loss(CONSISTENT, message, event, other, (other.event, batch.event))
         self._compared[node] = max(self._compared.get(node, 0), min(end, log.end))
 
     # --- new leaders ------------------------------------------------------------------------------------------------
 
     def _on_state(self, event: Event) -> None:
-        if event.value["state"] != "leader" or event.node is None:
+        if RaftState(event).state != "leader" or event.node is None:
             return
-        epoch, log = _epoch(event), self._ledger.log(event.node)
+        epoch, log = Epochs(event).leader_epoch, self._ledger.log(event.node)
         self._elected[epoch] = (event.node, log.reach, event.index)
         self._newest_elected = max(self._newest_elected, epoch)
-        owed = max(
+        earlier = max(
             (last for other, (_, last) in self._reports.items() if other < epoch), key=lambda last: last.end,
             default=None)
-        if owed is not None and owed.last is not None and not log.holds(owed.last):
-            self._incomplete(event, event.node, epoch, log.end, owed, owed.last)
+        if earlier is not None and earlier.last is not None and not log.holds(earlier.last):
+            self._report_incomplete(event, event.node, epoch, log.end, earlier, earlier.last)
 
     def _check_later_leaders(self, event: Event, commit: Commit) -> None:
-        """A leader that was deposed without knowing it may still count what it was sent before."""
+        """Check leaders that are already elected, because a deposed leader may still commit with earlier fetches."""
         if commit.last is None or commit.epoch >= self._newest_elected:
             return
         for epoch in sorted(self._elected):
             node, end, index = self._elected[epoch]
             if epoch > commit.epoch and end < commit.end:
-                self._incomplete(event, node, epoch, end, commit, commit.last, index)
+                self._report_incomplete(event, node, epoch, end, commit, commit.last, index)
 
-    def _incomplete(
-        self, event: Event, node: int, epoch: int, end: int, owed: Commit, batch: Batch, elected: int | None = None,
+    def _report_incomplete(
+        self, event: Event, node: int, epoch: int, end: int, earlier: Commit, batch: Batch, elected: int | None = None,
     ) -> None:
         message = (
-            f"At {seconds(event.time_us)} it shows that voter {node} became leader of epoch {epoch} with a metadata "
+            f"Found at {seconds(event.time_us)}: voter {node} became leader of epoch {epoch} with a metadata "
             f"log that ends at offset {end} and lacks the batch at offset {batch.base} of epoch {batch.epoch}, which "
-            f"leader {owed.node} of epoch {owed.epoch} had committed (high watermark {owed.end}, event {owed.event}). "
+            f"leader {earlier.node} of epoch {earlier.epoch} had committed (high watermark {earlier.end}, event {earlier.event}). "
             f"A leader must hold everything that was committed before its epoch.")
-        others = [batch.event, owed.event, *([] if elected is None else [elected])]
+        others = [batch.event, earlier.event, *([] if elected is None else [elected])]
         others += [loss.event for loss in self._ledger.losses if loss.node == node]
-        self._judge(COMPLETENESS, message, event, batch, tuple(others), node)
+        self._report_loss(COMPLETENESS, message, event, batch, tuple(others), node)
 
-    # --- excuses ----------------------------------------------------------------------------------------------------
+    # --- causes -----------------------------------------------------------------------------------------------------
 
-    def _judge(
+    def _report_loss(
         self, rule: Rule, message: str, event: Event, batch: Batch, others: tuple[int, ...], node: int | None = None,
     ) -> None:
-        """Report the loss of a committed batch. Wiped disks are its cause if no majority needs to know the batch."""
+        """Report the loss of a committed batch. Its cause is the wiped disks, if they have left too few copies."""
         losses, cause = self._ledger.excusing_losses(batch, rule != MAJORITY), NO_CAUSE
         if losses:
             wiped = _nodes(sorted({loss.node for loss in losses}))
             cause = Cause(causes.QUORUM_WIPED, f"The disks of {wiped} were wiped, and too few voters still had it",
                           tuple(loss.event for loss in losses))
         self.report(rule, message, event, others, node, cause=cause)
-
-
-def _epoch(event: Event) -> int:
-    return (event.epochs or {})["leader_epoch"]
 
 
 def _nodes(nodes: list[int]) -> str:

@@ -1,19 +1,22 @@
-"""LeaderStability: nobody raises the quorum's epoch over the heads of voters that are content with their leader.
+"""Checks that pre-vote protects a working leader from needless elections (LeaderStability).
 
-With PreVote (KIP-996) a voter asks whether it could win before it becomes a candidate in a new epoch. A leader, and a
-follower that has fetched from its leader in this epoch, say no. So as long as so many voters have been content since
-before it asked that the others are no majority, it cannot become a candidate. Example: voter 3 is cut off for some
-seconds, raises its epoch from 4 to 9 meanwhile, and so deposes the healthy leader 1 when the link is back.
+Example: voter 3 is partitioned for some seconds and raises its epoch from 4 to 9. When the link is back, it deposes the
+healthy leader 1.
 
-A follower is known to have fetched when it appends, or moves its high watermark, as a follower. A voter that has to
-take over a higher epoch from somebody's question is no longer content, so that the quorum's own way of dealing with
-epochs that ran ahead is not an offence; nor is a candidate that a restart takes back to its epoch. Without PreVote
-(`fencepost.raft.prevote`=false, Kafka 3.9) nothing is promised.
+With pre-vote (KIP-996), a voter asks whether it could win before it becomes a candidate. The leader refuses, and so
+does each follower that has fetched from it in this epoch. The checker calls these voters loyal. It reports a candidate
+if, without the voters that were loyal before its pre-vote began, no majority remains.
+
+- A follower has fetched if it has appended a batch or moved its high watermark.
+- Any change of state ends a voter's loyalty, including the adoption of a higher epoch from a request.
+- A candidate that restarts in the same epoch is not reported.
+- Nothing is checked with `fencepost.raft.prevote`=false, as in Kafka 3.9.
 """
 
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import Epochs, RaftState
 from fencepost.checkers.core.rule import (
     INTACT_CLOCKS,
     WITH_QUORUM,
@@ -24,17 +27,17 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-RULE = Rule(
+LEADER_STABILITY = Rule(
     "LeaderStability", "With pre-vote, a voter does not start an election while a majority still follows the leader.",
     "KIP-996", modes=WITH_QUORUM, assumes=INTACT_CLOCKS)
 
 
 
 class LeaderStability(BaseChecker):
-    """Checks the rule; constant time per event, one look at each voter per candidacy."""
+    """Takes constant time for each event, and looks at every voter for each new candidate."""
 
     name = "raft-stability"
-    rules = (RULE,)
+    rules = (LEADER_STABILITY,)
     views = (View.QUORUM,)
     needs = frozenset({"raft-state", "raft-append", "raft-high-watermark"})
     consumes = frozenset({"raft-append", "raft-high-watermark", "node-started", "raft-state"})
@@ -42,11 +45,11 @@ class LeaderStability(BaseChecker):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         properties = header.get("properties") or {}
-        self._promised = str(properties.get("fencepost.raft.prevote", "true")).lower() != "false"
-        #: voter -> its state's name, its epoch, and the event that told it
+        self._has_pre_vote = str(properties.get("fencepost.raft.prevote", "true")).lower() != "false"
+        #: voter -> (state, epoch, event)
         self._states: dict[int, tuple[str, int, Event]] = {}
-        #: voter -> the event since which it is content with the leader of its epoch
-        self._content: dict[int, Event] = {}
+        #: voter -> the event since which it leads, or fetches from the leader of its epoch
+        self._loyal: dict[int, Event] = {}
 
     def feed(self, event: Event) -> None:
         node = event.node
@@ -55,34 +58,33 @@ class LeaderStability(BaseChecker):
         if event.f == "raft-state":
             self._on_state(event, node)
         elif event.f == "node-started":
-            self._content.pop(node, None)
-        elif node not in self._content and self._states.get(node, ("", 0))[0] == "follower":
-            self._content[node] = event
+            self._loyal.pop(node, None)
+        elif node not in self._loyal and self._states.get(node, ("", 0))[0] == "follower":
+            self._loyal[node] = event
 
     def _on_state(self, event: Event, node: int) -> None:
-        state, epoch = event.value["state"], (event.epochs or {})["leader_epoch"]
+        state, epoch = RaftState(event).state, Epochs(event).leader_epoch
         before = self._states.get(node)
         self._states[node] = (state, epoch, event)
-        self._content.pop(node, None)
+        self._loyal.pop(node, None)
         if state == "leader":
-            self._content[node] = event
-        elif state == "candidate" and self._promised and before is not None and epoch > before[1]:
+            self._loyal[node] = event
+        elif state == "candidate" and self._has_pre_vote and before is not None and epoch > before[1]:
             self._check(event, node, epoch, before[2] if before[0] == "prospective" else event)
 
-    def _check(self, event: Event, node: int, epoch: int, asked: Event) -> None:
+    def _check(self, event: Event, node: int, epoch: int, pre_vote: Event) -> None:
         voters = self.state.voters.of(node)
-        content = {voter: since for voter, since in self._content.items()
-                   if voter in voters and since.index < asked.index}
-        others = len(voters) - len(content)
+        loyal = {voter: since for voter, since in self._loyal.items()
+                   if voter in voters and since.index < pre_vote.index}
+        others = len(voters) - len(loyal)
         if others > len(voters) // 2:
             return
         self.report(
-            RULE,
+            LEADER_STABILITY,
             f"At {seconds(event.time_us)} voter {node} became a candidate in epoch {epoch}, although voters "
-            f"{', '.join(map(str, sorted(content)))} had been content with their leader since before it could ask "
-            f"(at {seconds(asked.time_us)}); without them there is no majority that could have encouraged it. This "
-            f"deposes a leader that works.", event, (asked.index, *(since.index for since in content.values())))
+            f"{', '.join(map(str, sorted(loyal)))} still supported their leader when its pre-vote began (at "
+            f"{seconds(pre_vote.time_us)}). No majority can have granted that pre-vote. The election deposes a working "
+            "leader.", event, (pre_vote.index, *(since.index for since in loyal.values())))
 
     def finish(self) -> Result:
-        """What was found; nothing is promised without PreVote."""
-        return super().finish() if self._promised else self.not_applicable()
+        return super().finish() if self._has_pre_vote else self.not_applicable()

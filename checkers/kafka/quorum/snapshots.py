@@ -1,32 +1,26 @@
-"""Rules about snapshots of the metadata.
+"""Checks the snapshots of the metadata log.
 
-*SnapshotAtLogStart.* A log that does not begin at 0 has a snapshot that reaches at least up to its start, and a
-snapshot's name (end offset, epoch) is a place in the log: not above the high watermark, and with the epoch of the
-record before it. Example: the log is deleted up to offset 90 while the earliest snapshot ends at 80: what lies between
-is nowhere (KAFKA-14238).
+Examples of violations:
 
-*SnapshotDurable.* A snapshot gets its name once it is synced, for from then on the log below it may go. Example: the
-power of controller 2 fails, and the snapshot that ends at offset 90 is empty; its log begins at 90.
+- SnapshotAtLogStart: the log is deleted up to offset 90, but the earliest snapshot ends at 80 (KAFKA-14238). A
+  snapshot's name is (end offset, epoch): the offset must not exceed the high watermark, and the epoch must be that of
+  the last record.
+- SnapshotDurable: controller 2 loses power. Its log begins at offset 90, and the snapshot that ends there is empty.
+- LeaderNeverLoadSnapshot: the active controller replaces its state with a snapshot.
+- SnapshotEquivalence: a snapshot is named by its last offset instead of the next one. A node that loads it applies a
+  record twice, or misses one (KAFKA-14618).
+- NoSnapshotWhileStarting: broker 2 starts, and writes a snapshot after each batch that it reads.
 
-*LeaderNeverLoadSnapshot.* An active controller has everything and never loads a snapshot.
-
-*SnapshotEquivalence.* The image in a snapshot that ends at offset o is the image that the records below o give.
-Example: a snapshot is named by its last offset instead of the offset after it; whoever loads it applies that record
-twice, or misses one (KAFKA-14618).
-
-*NoSnapshotWhileStarting.* A broker writes no snapshot before it has caught up with its own registration, and published
-what it knows. Example: broker 2 starts, and writes a snapshot after each batch of the log that it reads (KAFKA-13968).
-
-Images are compared by their digests. Between two writes of real records the image stands still, so a snapshot is
-compared with the nearest image at or below its offset, at the end of the history and unless records were written in
-between that nobody was seen to apply.
+Images are compared by digest, at the end of the history. Control records do not change the image, so each snapshot is
+compared with the nearest known image at or below its offset. It is skipped if metadata records were written between the
+two.
 """
 
 from bisect import bisect_left, bisect_right
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import METADATA_LOG
+from fencepost.checkers.core.observations import METADATA_LOG, DiskLost, MetadataApplied, RaftAppend, RaftHighWatermark
 from fencepost.checkers.core.rule import (
     WITH_QUORUM,
     Rule,
@@ -56,12 +50,12 @@ NOT_STARTING = Rule(
     "KAFKA-13968", modes=WITH_QUORUM)
 
 
-#: What the files of snapshots end with; one that is still being written has another name.
+#: The suffix of a finished snapshot's file. An unfinished one has a different suffix.
 SUFFIX = ".checkpoint"
 
 
 class RaftSnapshots(BaseChecker):
-    """Checks the rules above; work per event is constant but for a search in the sorted offsets."""
+    """Takes constant time for each event, and one binary search for each snapshot."""
 
     name = "raft-snapshots"
     rules = (AT_LOG_START, DURABLE, NEVER_LOAD, EQUIVALENCE, NOT_STARTING)
@@ -77,18 +71,18 @@ class RaftSnapshots(BaseChecker):
         super().__init__(header, state)
         self._voters = frozenset(header.get("voters") or header.get("controllers") or ())
         self._controllers = frozenset(header.get("controllers") or ())
-        #: brokers that have yet to catch up with their own registration -> event of their start
+        #: broker -> index of its start event, until it has caught up with its own registration
         self._starting: dict[int, int] = {}
         self._logs: dict[int, VoterLog] = {}
         self._high_watermarks: dict[int, int] = {}
-        #: node -> event of the claim of the controller that is active there
+        #: node -> index of the claim of its active controller
         self._active: dict[int, int] = {}
-        #: node -> ends of the snapshots that it loaded in this incarnation before it claimed
+        #: node -> the end offsets of the snapshots that this process loaded while it was not the active controller
         self._loaded: dict[int, dict[int, bool]] = {}
-        #: end offset -> (digest, event) of images: by applying, and by snapshots
+        #: end offset -> (digest, event), for the images that nodes applied and for those in snapshots
         self._images: dict[int, tuple[str, int]] = {}
         self._snapshots: dict[int, tuple[str, Event]] = {}
-        #: ends of the batches with real records that active controllers wrote, committed or not
+        #: The end offsets of the batches of metadata records that controllers wrote, committed or not.
         self._written: list[int] = []
         self._handlers = {
             "raft-snapshot-created": self._on_created, "raft-snapshot-loaded": self._on_loaded,
@@ -104,11 +98,10 @@ class RaftSnapshots(BaseChecker):
             self._handlers[event.f](event, event.node)
 
     def finish(self) -> Result:
-        """Compare the snapshots with the nearest images."""
         self._compare_with_images()
         return super().finish()
 
-    # --- the log and who is active ----------------------------------------------------------------------------------
+    # --- logs and active controllers --------------------------------------------------------------------------------
 
     def _log(self, node: int) -> VoterLog:
         log = self._logs.get(node)
@@ -118,23 +111,24 @@ class RaftSnapshots(BaseChecker):
 
     def _on_append(self, event: Event, node: int) -> None:
         log = self._log(node)
-        for base, epoch, digest, records in event.value["entries"]:
+        for base, epoch, digest, records in RaftAppend(event).entries:
             log.append(Batch(base, base + records, epoch, digest, event.index))
 
     def _on_truncate(self, event: Event, node: int) -> None:
         self._log(node).truncate(event.value["end_offset"])
 
     def _on_disk_lost(self, event: Event, node: int) -> None:
+        lost = DiskLost(event)
         if event.key == METADATA_LOG:
-            self._log(node).truncate(event.value["from_offset"])
-        elif (event.key or "").endswith(SUFFIX) and not event.value.get("wiped"):
+            self._log(node).truncate(lost.from_offset)
+        elif (event.key or "").endswith(SUFFIX) and not lost.wiped:
             self.report(
                 DURABLE,
                 f"At {seconds(event.time_us)} node {node} lost its snapshot {event.key}, which was not synced. A "
-                f"snapshot is synced before it gets its name, for what it holds is deleted from the log.", event)
+                "snapshot must be synced before it gets its final name, because the log below it may be deleted.", event)
 
     def _on_high_watermark(self, event: Event, node: int) -> None:
-        self._high_watermarks[node] = event.value["high_watermark"]
+        self._high_watermarks[node] = RaftHighWatermark(event).high_watermark
 
     def _on_claimed(self, event: Event, node: int) -> None:
         self._active[node] = event.index
@@ -164,7 +158,7 @@ class RaftSnapshots(BaseChecker):
             self.report(
                 AT_LOG_START,
                 f"At {seconds(event.time_us)} the metadata log of node {node} begins at offset {start}, but the node "
-                f"{has}. What lies before the log must be in a snapshot.", event)
+                f"{has}. A snapshot must cover everything before the start of the log.", event)
 
     def _on_created(self, event: Event, node: int) -> None:
         end, epoch = event.value["end_offset"], event.value["epoch"]
@@ -174,7 +168,7 @@ class RaftSnapshots(BaseChecker):
             self.report(
                 NOT_STARTING,
                 f"At {seconds(event.time_us)} broker {node} wrote a snapshot that ends at offset {end}, while it was "
-                f"starting. Until it has caught up it applies what others have in their snapshots.", event,
+                "starting. It must first catch up with its own registration.", event,
                 (self._starting[node],))
         self._note_snapshot(event, end, event.value["digest"])
 
@@ -185,13 +179,13 @@ class RaftSnapshots(BaseChecker):
             self.report(
                 AT_LOG_START,
                 f"At {seconds(event.time_us)} node {node} wrote a snapshot that ends at offset {end}, while its high "
-                f"watermark was {known}. A snapshot holds only what is committed.", event)
+                f"watermark was {known}. A snapshot must contain only committed records.", event)
         batch = self._log(node).ending_at_or_after(end)
         if batch is not None and batch.epoch != epoch:
             self.report(
                 AT_LOG_START,
                 f"At {seconds(event.time_us)} node {node} wrote a snapshot named ({end}, epoch {epoch}), but the "
-                f"record before offset {end} is of epoch {batch.epoch}. A snapshot's name must be a place in the log.",
+                f"record before offset {end} has epoch {batch.epoch}. The name must have that epoch.",
                 event, (batch.event,))
 
     # --- LeaderNeverLoadSnapshot ------------------------------------------------------------------------------------
@@ -208,7 +202,7 @@ class RaftSnapshots(BaseChecker):
                 NEVER_LOAD,
                 f"At {seconds(event.time_us)} node {node} loaded the snapshot that ends at offset {end} while its "
                 f"controller was active (claimed at event {claim}) and its replica led the quorum. The active "
-                f"controller already holds all that is committed.", event, (claim,))
+                "controller already has all committed records.", event, (claim,))
         self._note_snapshot(event, end, event.value["digest"])
 
     # --- SnapshotEquivalence ----------------------------------------------------------------------------------------
@@ -223,7 +217,8 @@ class RaftSnapshots(BaseChecker):
                 f"{first[1].index}). Equal offsets must give equal images.", event, (first[1].index,))
 
     def _on_applied(self, event: Event, node: int) -> None:
-        self._images.setdefault(event.value["end_offset"], (event.value["digest"], event.index))
+        applied = MetadataApplied(event)
+        self._images.setdefault(applied.end_offset, (applied.digest, event.index))
 
     def _on_written(self, event: Event, node: int) -> None:
         self._written.append(event.value["end_offset"])
@@ -237,7 +232,7 @@ class RaftSnapshots(BaseChecker):
                 continue
             nearest = ends[position]
             if bisect_right(written, end) > bisect_left(written, nearest + 1):
-                continue  # records in between that nobody was seen to apply
+                continue  # The image at this offset is unknown.
             image, index = self._images[nearest]
             if image != digest:
                 self.report(

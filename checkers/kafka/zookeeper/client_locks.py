@@ -1,14 +1,13 @@
-"""What ZooKeeper promises to who holds an ephemeral znode: it lasts as long as the session, and no longer.
+"""Checks ephemeral znodes, which the clients of a real ensemble use as locks.
 
-*LockExclusion.* Nobody creates a znode between its creation by another session and that session's last successful
-change of it. Example: two clients hold one lock, and both can show it.
+Examples of violations:
 
-*EphemeralLasts.* An ephemeral znode is there until its session ends or its owner deletes it. Example: a client that
-holds a lock changes its znode, and is told that there is none, though its session lives.
+- LockExclusion: a session creates a lock's znode between its creation and its last successful update by another one.
+- EphemeralLasts: the holder of a lock updates its znode and gets NoNode, although its session is alive.
+- EphemeralEnds: the lock of a crashed client is never released.
 
-*EphemeralEnds.* In the end there is no znode of a session of which a client was told that it has expired. Example: the
-lock of a client that has crashed is never given free. It need not be free at once: if the leader that ended the session
-fails before the others know, the next one gives the session its whole time-out again.
+EphemeralEnds is checked only at the end. If the leader that expired a session fails before the other servers know, the
+next leader gives the session a full timeout again.
 """
 
 from itertools import pairwise
@@ -37,14 +36,14 @@ ENDS = Rule(
 
 
 class _Hold(NamedTuple):
-    """A lock from its creation to the last time that its holder showed that it has it."""
+    """One period in which a lock was held: from its creation to the holder's last successful update."""
 
     taken: Event
-    shown: Event
+    renewed: Event
 
 
 class ClientLocks(BaseChecker):
-    """Checks the rules above; holds every time that a lock was held, and the sessions that have ended."""
+    """Keeps every period in which a lock was held, and the expired sessions."""
 
     name = "znode-locks"
     rules = (EXCLUSION, LASTS, ENDS)
@@ -55,24 +54,24 @@ class ClientLocks(BaseChecker):
         super().__init__(header, state)
         self._holds: dict[str, list[_Hold]] = {}
         self._open: dict[tuple[int | None, str], _Hold] = {}
-        #: Session -> the event by which its end was told; znode -> the last answer to whose it is.
-        self._over: dict[int, Event] = {}
+        #: session -> the event that reported its end; znode -> the last read of its owner
+        self._expired: dict[int, Event] = {}
         self._owned: dict[str, Event] = {}
 
     def feed(self, event: Event) -> None:
         epochs = event.epochs or {}
         if event.f == "close":
             if event.type == OK:
-                self._over[epochs["session"]] = event
+                self._expired[epochs["session"]] = event
         elif event.f == "owner":
             if event.type == OK:
                 self._owned[str(event.key)] = event
         elif event.f == "release":
             self._open.pop((event.process, str(event.key)), None)
         elif event.f in ("acquire", "renew"):
-            self._held(event, str(event.key), epochs)
+            self._on_lock_operation(event, str(event.key), epochs)
 
-    def _held(self, event: Event, key: str, epochs: dict[str, int]) -> None:
+    def _on_lock_operation(self, event: Event, key: str, epochs: dict[str, int]) -> None:
         hold = self._open.get((event.process, key))
         if event.f == "acquire" and event.type == OK:
             self._open[event.process, key] = _Hold(event, event)
@@ -83,27 +82,27 @@ class ClientLocks(BaseChecker):
             self._holds[key].append(self._open[event.process, key])
         elif event.f == "renew" and event.type == FAIL and hold is not None and "session" in epochs:
             self.report(
-                LASTS, f"process {event.process} held {key} and changed it under the version that it knew, but was "
-                f"told {event.error}, though its session lives", event, (hold.taken.index, hold.shown.index), key=key)
+                LASTS, f"Process {event.process} held {key} and updated it with the expected version. It got "
+                f"{event.error}, although its session is alive.", event, (hold.taken.index, hold.renewed.index), key=key)
 
     def finish(self) -> Result:
-        """Compare the holds of each lock in the order of their creation, and see who still has one."""
+        """Check the final owner of each lock, and that the periods in which it was held do not overlap."""
         for key, event in self._owned.items():
-            ended = self._over.get((event.epochs or {}).get("owner", 0))
+            ended = self._expired.get((event.epochs or {}).get("owner", 0))
             if ended is not None:
                 self.report(
-                    ENDS, f"{key} still belongs at {seconds(event.time_us)} to a session of which process "
-                    f"{ended.process} was told at {seconds(ended.time_us)} that it has expired", event,
+                    ENDS, f"At {seconds(event.time_us)} {key} still belongs to an expired session. Process "
+                    f"{ended.process} learned of the expiry at {seconds(ended.time_us)}.", event,
                     (ended.index,), key=key)
         for key, holds in self._holds.items():
             holds.sort(key=lambda hold: _zxid(hold.taken))
             for before, after in pairwise(holds):
-                if _zxid(after.taken) < _zxid(before.shown):
+                if _zxid(after.taken) < _zxid(before.renewed):
                     self.report(
-                        EXCLUSION, f"process {after.taken.process} took {key} at zxid {_zxid(after.taken):#x}, but "
+                        EXCLUSION, f"Process {after.taken.process} took {key} at zxid {_zxid(after.taken):#x}, but "
                         f"process {before.taken.process} held it from {_zxid(before.taken):#x} to "
-                        f"{_zxid(before.shown):#x}",
-                        after.taken, (before.taken.index, before.shown.index), key=key)
+                        f"{_zxid(before.renewed):#x}",
+                        after.taken, (before.taken.index, before.renewed.index), key=key)
         return super().finish()
 
 

@@ -1,9 +1,10 @@
-"""Whether an ensemble keeps what it acknowledged.
+"""Checks that a real ensemble keeps acknowledged updates (NoAckedUpdateLost).
 
-*NoAckedUpdateLost.* After the faults everybody finds each znode as the last acknowledged update left it, or changed
-since. Example: a client is told that its write made version 7; a server that never had it becomes the leader, and from
-then on all see version 6. Reads count that come after a write of the same session, for these cannot be old.
-The verdict is `unknown` if an updated znode has no such read.
+Example: a write of version 7 is acknowledged. A server that never had it becomes the leader, and all clients then read
+version 6.
+
+A read counts only if its session has written since the faults ended, because such a read cannot be stale. The verdict
+is UNKNOWN if an updated znode has no such read.
 """
 
 from typing import Any
@@ -25,7 +26,7 @@ LOST = Rule(
 
 
 class ClientLosses(BaseChecker):
-    """Checks the rule above; knows the last acknowledged update of each znode, and the newest that was found."""
+    """Keeps the newest acknowledged version and the newest version read of each znode."""
 
     name = "znode-losses"
     rules = (LOST,)
@@ -35,7 +36,7 @@ class ClientLosses(BaseChecker):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._is_healed = False
-        self._told: dict[str, Event] = {}
+        self._acknowledged: dict[str, Event] = {}
         self._found: dict[str, Event] = {}
         #: Sessions that have written since the heal.
         self._fresh: dict[int | None, None] = {}
@@ -46,26 +47,25 @@ class ClientLosses(BaseChecker):
         elif event.type == OK:
             session = (event.epochs or {}).get("session")
             if event.f != "read":
-                _keep_newest(self._told, event)
+                _keep_newest(self._acknowledged, event)
                 if self._is_healed and session is not None:
                     self._fresh[session] = None
             elif session in self._fresh:
                 _keep_newest(self._found, event)
 
     def finish(self) -> Result:
-        """Compare them."""
         for key, found in self._found.items():
-            told = self._told.get(key)
-            if told is not None and _version(found) < _version(told):
+            update = self._acknowledged.get(key)
+            if update is not None and _version(found) < _version(update):
                 self.report(
-                    LOST, f"version {_version(told)} of {key}, which process {told.process} was told at "
-                    f"{seconds(told.time_us)} to have written, is gone: after the faults everybody finds version "
-                    f"{_version(found)}", found, (told.index,), key=key)
-        unread = [key for key in self._told if key not in self._found]
+                    LOST, f"Version {_version(update)} of {key} is lost. It was acknowledged to process "
+                    f"{update.process} at {seconds(update.time_us)}, but the newest version read after the faults is "
+                    f"{_version(found)}.", found, (update.index,), key=key)
+        unread = [key for key in self._acknowledged if key not in self._found]
         if unread:
             more = f" and {len(unread) - 1} more" if len(unread) > 1 else ""
             self.gap(f"acknowledged updates were not read back after the faults: {unread[0]}{more}")
-        elif self._is_healed and not self._told:
+        elif self._is_healed and not self._acknowledged:
             self.gap("no update was acknowledged, so no loss could have been seen")
         return super().finish()
 

@@ -1,14 +1,11 @@
-"""What ZooKeeper promises to who reads: a single system image, which may be old but never goes back.
+"""Checks the reads of a real ensemble. They may be stale, but a session never goes back in time.
 
-*SessionOrder.* A session that has seen the ensemble at one zxid sees no older state afterwards, of whichever znode and
-from whichever server; its own updates count as seen. Example: a client reads version 5 of `/a`, its server dies, and
-the next one gives it version 4. So does one that reads `/b` without a change that came before version 5 of `/a`.
+Examples of violations:
 
-*OneValue.* Whoever sees a znode at one version sees the same value, made at the same zxid. Example: after an election
-two servers have different transactions in the same place.
-
-*OnlyWrittenValues.* Each version but the first has the value of an update that was not refused, and no update makes two
-versions. Example: a compare-and-set is refused with BadVersion, and a read returns its value.
+- SessionOrder: a client reads version 5 of `/a`, its server dies, and the next server returns version 4. The order also
+  holds across znodes, and a session has seen its own updates.
+- OneValue: after an election, two servers have different transactions for the same version.
+- OnlyWrittenValues: a compare-and-set fails with BadVersion, but a read returns its value. Version 0 is not checked.
 """
 
 from bisect import bisect_right
@@ -37,7 +34,7 @@ WRITTEN = Rule(
 
 
 class ClientReads(BaseChecker):
-    """Checks the rules above; holds what each session was told, and every version that anybody saw."""
+    """Keeps all successful responses, and every version that a client saw."""
 
     name = "session-order"
     rules = (SESSION_ORDER, ONE_VALUE, WRITTEN)
@@ -46,10 +43,10 @@ class ClientReads(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._told: list[Event] = []
-        #: znode -> version -> who told of it first
+        self._responses: list[Event] = []
+        #: znode -> version -> the first response that showed it
         self._versions: dict[str, dict[int, Event]] = {}
-        #: (znode, value) -> how many updates may have written it; process -> that of its open update
+        #: (znode, value) -> the number of updates that may have written it; process -> its open update
         self._updates: dict[tuple[str | None, Any], int] = {}
         self._open: dict[int | None, tuple[str | None, Any]] = {}
 
@@ -61,26 +58,26 @@ class ClientReads(BaseChecker):
             self._updates[self._open.pop(event.process)] -= 1
         if event.type != OK or event.key is None or event.epochs is None:
             return
-        self._told.append(event)
+        self._responses.append(event)
         version = event.epochs["version"]
         first = self._versions.setdefault(event.key, {}).setdefault(version, event)
         if (first.value, _zxid(first)) != (event.value, _zxid(event)):
             self.report(
-                ONE_VALUE, f"version {version} of {event.key} is {event.value} of zxid {_zxid(event):#x} to process "
-                f"{event.process}, but was {first.value} of zxid {_zxid(first):#x} to process {first.process}", event,
-                (first.index,), key=event.key)
+                ONE_VALUE, f"Process {event.process} saw version {version} of {event.key} as {event.value} (zxid "
+                f"{_zxid(event):#x}), but process {first.process} saw it as {first.value} (zxid {_zxid(first):#x}).",
+                event, (first.index,), key=event.key)
 
     def finish(self) -> Result:
-        """Now that all versions are known, look at what each session saw one after the other."""
+        """Check each session's responses in order. This needs all versions, so it happens at the end."""
         known = {key: sorted(versions) for key, versions in self._versions.items()}
         highest: dict[int, Event] = {}
-        for event in self._told:
+        for event in self._responses:
             session = (event.epochs or {}).get("session")
             if session is None:
                 continue
             seen = highest.get(session)
             if seen is not None:
-                self._compare(event, seen, known[str(event.key)])
+                self._check_session_order(event, seen, known[str(event.key)])
             if seen is None or _zxid(event) > _zxid(seen):
                 highest[session] = event
         for key, versions in known.items():
@@ -90,18 +87,18 @@ class ClientReads(BaseChecker):
         return super().finish()
 
     def _claim_update(self, event: Event, version: int) -> None:
-        """Each version uses up one update that wrote its value."""
+        """Match a version with an update that wrote its value. Each update can explain only one version."""
         update = event.key, event.value
         if self._updates.get(update):
             self._updates[update] -= 1
             return
         why = "each update that wrote it was refused or made another version" if update in self._updates else (
             "no client wrote it")
-        self.report(WRITTEN, f"process {event.process} saw the value {event.value} in version {version} of "
+        self.report(WRITTEN, f"Process {event.process} saw the value {event.value} in version {version} of "
                      f"{event.key}, but {why}", event, key=event.key)
 
-    def _compare(self, event: Event, seen: Event, versions: list[int]) -> None:
-        """The version after the one that was told now must not be older than what the session had seen."""
+    def _check_session_order(self, event: Event, seen: Event, versions: list[int]) -> None:
+        """Report a response if a newer version already existed at the highest zxid that the session had seen."""
         version = (event.epochs or {})["version"]
         place = bisect_right(versions, version)
         if place == len(versions):
@@ -109,11 +106,10 @@ class ClientReads(BaseChecker):
         later = self._versions[str(event.key)][versions[place]]
         if _zxid(later) <= _zxid(seen):
             self.report(
-                SESSION_ORDER, f"process {event.process} was told version {version} of {event.key}. Its session had "
-                f"seen the ensemble at zxid {_zxid(seen):#x} before ({seen.f} of {seen.key} at "
-                f"{seconds(seen.time_us)}), and version {versions[place]} was there since zxid {_zxid(later):#x}: "
-                f"process {later.process} was told so at {seconds(later.time_us)}", event, (seen.index, later.index),
-                key=event.key)
+                SESSION_ORDER, f"Process {event.process} got the stale version {version} of {event.key}. Its session "
+                f"had already seen zxid {_zxid(seen):#x} ({seen.f} of {seen.key} at {seconds(seen.time_us)}). Version "
+                f"{versions[place]} has existed since zxid {_zxid(later):#x}, as process {later.process} saw at "
+                f"{seconds(later.time_us)}.", event, (seen.index, later.index), key=event.key)
 
 
 def _zxid(event: Event) -> int:

@@ -1,7 +1,6 @@
-"""Whether an ensemble serves everybody again once nothing keeps it from that.
+"""Checks that a real ensemble serves every client after the faults (ServesAfterHeal).
 
-*ServesAfterHeal.* After the faults every client has an update answered before the run ends, each by servers of its own.
-Example: the servers never agree on a leader again, or one of them does not start any more.
+Each client uses its own servers. Example: the servers never agree on a leader again, or one of them no longer starts.
 """
 
 from typing import Any
@@ -23,7 +22,7 @@ SERVES = Rule(
 
 
 class ClientService(BaseChecker):
-    """Checks the rule above; knows who was served since the heal."""
+    """Keeps the clients that have had a write acknowledged since the faults ended."""
 
     name = "service-after-heal"
     rules = (SERVES,)
@@ -34,7 +33,7 @@ class ClientService(BaseChecker):
         super().__init__(header, state)
         self._heal: Event | None = None
         self._served: dict[int, None] = {}
-        #: Servers that have ended since the heal, when nothing strikes any more, and when they did.
+        #: server -> when it exited, for servers that exited after the faults and have not started again
         self._down_us: dict[int, int] = {}
 
     def feed(self, event: Event) -> None:
@@ -50,10 +49,10 @@ class ClientService(BaseChecker):
             if self._heal is not None and event.type == OK and event.process is not None:
                 self._served[event.process % clients] = None
         elif self._heal is not None and is_recovery_checked(self.header):
-            down = "".join(f"; ZooKeeper server {node} has ended by itself at {seconds(down_us)}"
+            down = "".join(f". ZooKeeper server {node} exited by itself at {seconds(down_us)}"
                            for node, down_us in self._down_us.items())
             for client in range(clients):
                 if client not in self._served:
                     self.report(
-                        SERVES, f"client {client} had no write answered from the end of the faults at "
+                        SERVES, f"No write of client {client} was acknowledged from the end of the faults at "
                         f"{seconds(self._heal.time_us)} to the end of the run{down}", event, (self._heal.index,))

@@ -1,14 +1,13 @@
-"""What ZooKeeper promises to who writes: one order of all updates, which everybody's clock agrees with.
+"""Checks that the updates of a real ensemble have one order, which agrees with real time.
 
-*LinearizableWrites.* The updates of a znode are in one order that fits their times, and each makes the next version.
-Example: a compare-and-set is answered with version 8, and a write that is called afterwards with version 8 too: one of
-them is lost. Updates of which nobody knows whether they took effect may fill a version that nobody else has made.
+Examples of violations:
 
-*ZxidOrder.* An update that is called after another one has returned has the higher zxid, whichever znodes they are of.
-Example: a server that was cut off goes on answering writes of its own.
+- LinearizableWrites: a compare-and-set returns version 8, and a later write also returns version 8, so one of them is
+  lost. An indeterminate update may explain a version that no other update created.
+- ZxidOrder: a partitioned server goes on acknowledging writes by itself. The order holds across all znodes.
 
-Plain reads may be old, and a read after a `sync` may be, too: a leader that was paused and deposed answers a `sync`
-before it notices. So reads are no part of this; [a session's own order](#client_reads) is what they owe.
+`client_reads` checks the reads, which may be stale. This is so even after a `sync`, because a leader that was paused
+and deposed can answer a `sync` before it notices.
 """
 
 from typing import Any
@@ -35,12 +34,12 @@ ZXID_ORDER = Rule(
 
 _MODEL = "versioned-register"
 _REGISTER = ("write", "cas")
-#: For what the versions alone do not decide; about a minute.
-_MOST_CONFIGURATIONS = 50_000_000
+#: The limit of the search, where the versions alone do not decide the order. It takes about a minute.
+_MAX_CONFIGURATIONS = 50_000_000
 
 
 class ClientWrites(BaseChecker):
-    """Checks the rules above against what clients were answered; holds all updates of registers."""
+    """Keeps all updates, and searches for a linearization at the end."""
 
     name = "znode-writes"
     rules = (LINEARIZABLE, ZXID_ORDER)
@@ -50,7 +49,7 @@ class ClientWrites(BaseChecker):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._events: list[Event] = []
-        #: The highest zxid that anybody was told by then: now, and as each process called its open operation.
+        #: The highest zxid acknowledged so far, and its value when each process invoked its open operation.
         self._highest: tuple[int, Event | None] = (0, None)
         self._before: dict[int | None, tuple[int, Event | None]] = {}
 
@@ -61,21 +60,20 @@ class ClientWrites(BaseChecker):
             self._before[event.process] = self._highest
         elif event.type == OK:
             zxid = (event.epochs or {})["zxid"]
-            before, by = self._before[event.process]
-            if by is not None and zxid <= before:
+            before, earlier = self._before[event.process]
+            if earlier is not None and zxid <= before:
                 self.report(
-                    ZXID_ORDER, f"process {event.process} was told zxid {zxid:#x} of its {event.f} of {event.key}, "
-                    f"though it had called it after process {by.process} was told zxid {before:#x} of its {by.f} of "
-                    f"{by.key}",
-                    event, (by.index,), key=event.key)
-            self._highest = max(self._highest, (zxid, event), key=lambda told: told[0])
+                    ZXID_ORDER, f"Process {event.process} got zxid {zxid:#x} for its {event.f} of {event.key}. It "
+                    f"must be higher, because the call began after process {earlier.process} got zxid {before:#x} for its "
+                    f"{earlier.f} of {earlier.key}.",
+                    event, (earlier.index,), key=event.key)
+            self._highest = max(self._highest, (zxid, event), key=lambda entry: entry[0])
 
     def finish(self) -> Result:
-        """Look for an order of each znode's updates."""
         calls = pair(HistoryOp(event.index, event.time_us, event.type, event.process, event.f, event.key, event.value,
                                event.error, event.epochs or {}) for event in self._events)
         analysis = linearizable(
-            MODELS[_MODEL].read(calls), make_model(_MODEL), budget=WorkBudget(_MOST_CONFIGURATIONS))
+            MODELS[_MODEL].read(calls), make_model(_MODEL), budget=WorkBudget(_MAX_CONFIGURATIONS))
         events = {event.index: event for event in self._events}
         ends = {(call.process, call.call): call.index if call.completion_index is None else call.completion_index
                 for call in calls}

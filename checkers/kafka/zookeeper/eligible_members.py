@@ -1,12 +1,12 @@
-"""Who a controller lets into an ISR in ZooKeeper mode.
+"""Checks which brokers a ZooKeeper-mode controller accepts in an ISR (IneligibleReplicaRefused).
 
-*IneligibleReplicaRefused.* A controller accepts no ISR with a broker that it knows to be gone or shutting down
-(KIP-841). Example: broker 3 has asked controller 1 for a controlled shutdown and is taken out of the ISR of orders-0.
-It still fetches, the leader asks to have it back, and the controller agrees: writes wait for a broker that goes away.
+Example: broker 3 begins a controlled shutdown, and the controller removes it from the ISR of orders-0. It still
+fetches, so the leader proposes it again, and the controller accepts. Writes then wait for a broker that is stopping.
 """
 
 from typing import Any
 
+from fencepost.checkers.core.observations import AlterPartition
 from fencepost.checkers.core.rule import (
     WITH_ZOOKEEPER,
     Rule,
@@ -24,7 +24,7 @@ REFUSED = Rule(
 
 
 class EligibleMembers(BaseChecker):
-    """Checks the rule above against what each controller itself has seen; memory is that of its list of brokers."""
+    """Compares each accepted ISR with the registrations and shutdown requests that this controller has seen."""
 
     name = "eligible-members"
     rules = (REFUSED,)
@@ -44,7 +44,7 @@ class EligibleMembers(BaseChecker):
     def feed(self, event: Event) -> None:
         node = event.node or 0
         if event.f == "alter-partition":
-            if event.error is None and not event.value.get("unchanged") and node in self._epochs:
+            if event.error is None and not AlterPartition(event).unchanged and node in self._epochs:
                 self._accepted(event, node, self._epochs[node])
             return
         epochs = event.epochs or {}
@@ -56,12 +56,13 @@ class EligibleMembers(BaseChecker):
 
     def _accepted(self, event: Event, node: int, epoch: int) -> None:
         registered = self._registered.get((node, epoch), {})
-        for member in event.value["isr"]:
+        isr = AlterPartition(event).isr
+        for member in isr:
             stopping = self._stopping.get((node, epoch, member, registered.get(member, -1)))
             if member in registered and stopping is None:
                 continue
-            why = "is not registered" if stopping is None else f"shuts down since {seconds(stopping.time_us)}"
+            why = "is not registered" if stopping is None else f"began to shut down at {seconds(stopping.time_us)}"
             self.report(
-                REFUSED, f"controller {node} accepted the ISR {event.value['isr']} of {event.key} at "
-                f"{seconds(event.time_us)}, although it knows that broker {member} {why}", event,
+                REFUSED, f"At {seconds(event.time_us)} controller {node} accepted the ISR {isr} of {event.key}, "
+                f"although it knew that broker {member} {why}.", event,
                 () if stopping is None else (stopping.index,), member, event.key)

@@ -1,34 +1,28 @@
-"""Rules about ZooKeeper's replicated log: one leader an epoch, one history, nothing committed is lost.
+"""Checks the replicated log of the simulated ZooKeeper servers.
 
-*ZkOneLeaderPerEpoch.* At most one server is established as the leader of an epoch, and all who follow in it follow that
-one. Example: servers 1 and 3 both lead epoch 5.
+Examples of violations:
 
-*ZkMonotonicEpoch.* A server's accepted and current epochs never fall, restarts included, and no power cut takes one in
-which it led or followed. Example: server 2 had accepted epoch 5, loses power and is back at 4.
+- ZkOneLeaderPerEpoch: servers 1 and 3 both lead epoch 5, or two followers name different leaders of it.
+- ZkMonotonicEpoch: server 2 has accepted epoch 5, loses power, and restarts in epoch 4.
+- ZkLogMatching: servers 1 and 3 log different transactions as zxid 0x500000003.
+- ZkTotalOrder: servers 1 and 2 have both applied zxid 0x500000003, and their trees differ.
+- ZkCommittedTxnDurable: a follower acknowledges the leader of epoch 5 before its history is on disk (ZOOKEEPER-3911,
+  ZOOKEEPER-4785). Both lose power, and the leader of epoch 6 never gets that history.
+- ZkNoIllegalState: a leader asks a server to truncate its log below its snapshot.
 
-*ZkLogMatching.* A zxid names one transaction, with the same one before it, in every log. Example: server 1 logged
-0x500000003 behind 0x500000002, and server 3 logged a different transaction under the same zxid.
-
-*ZkTotalOrder.* Each server applies transactions in the order of their zxids, and after the same zxid every tree is the
-same. Example: servers 1 and 2 have applied zxid 0x500000003 and their trees differ.
-
-*ZkCommittedTxnDurable.* What any server has applied, and what an established leader had in its log, is in the log (or
-the snapshot) of every leader established later. Example: a learner acknowledges the leader of epoch 5 before its
-history is on disk (ZOOKEEPER-3911, ZOOKEEPER-4785); both lose power, and the leader of epoch 6 has never had it.
-
-*ZkNoIllegalState.* No server meets what cannot be, such as an order to cut its log below its snapshot.
-
-Excused is only what a wiped disk (`disk-lost` with `wiped`) makes a server forget, and only where fewer others than a
-majority needs to learn of it (n - majority + 1) still had it then: the end of the lost log, or the accepted epoch.
+A wiped disk makes a finding an expected loss only if fewer than n - majority + 1 other servers still had the end of the
+lost log, or the lost accepted epoch. A majority can then form without that knowledge.
 """
 
 from typing import Any
 
+from fencepost.checkers.core.observations import DiskLost
 from fencepost.checkers.core.rule import (
     WITH_ZOOKEEPER,
     Rule,
 )
 from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.kafka.zookeeper.observations import ZkAppend, ZkApply, ZkState
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, majority_can_forget
 from fencepost.checkers.state.shared import SharedState
@@ -61,7 +55,8 @@ _EPOCH_FILES = ("zookeeper-accepted-epoch", "zookeeper-current-epoch")
 
 
 class _Log:
-    """What one server's log holds: entries of (zxid, digest), above `base_zxid`, the first at `start`."""
+    """One server's log. entries: (zxid, digest) of the transactions after `base_zxid`. start: the first one's offset.
+    """
 
     __slots__ = ("base_zxid", "entries", "start")
 
@@ -70,23 +65,23 @@ class _Log:
         self.start = 0
         self.entries: list[tuple[int, str]] = []
 
-    def cut(self, end_offset: int) -> None:
-        """Drop what is at or above an offset."""
+    def truncate(self, end_offset: int) -> None:
+        """Remove the entries at and above an offset."""
         del self.entries[max(0, end_offset - self.start):]
 
-    def begin(self, start: int, base_zxid: int) -> None:
-        """Drop what is below an offset."""
+    def delete_before(self, start: int, base_zxid: int) -> None:
+        """Remove the entries below an offset."""
         del self.entries[: max(0, start - self.start)]
         self.start = start
         self.base_zxid = base_zxid
 
     def last_zxid(self) -> int:
-        """The last entry's, or what the snapshot ends with."""
+        """Return the zxid of the last entry, or that of the snapshot if the log is empty."""
         return self.entries[-1][0] if self.entries else self.base_zxid
 
 
 class ZooKeeperLog(BaseChecker):
-    """Checks the rules above; memory grows with the transactions of the history."""
+    """Memory grows with the number of transactions."""
 
     name = "zookeeper-log"
     rules = (ONE_LEADER, MONOTONIC_EPOCH, LOG_MATCHING, TOTAL_ORDER, DURABLE, NO_ILLEGAL_STATE)
@@ -110,13 +105,12 @@ class ZooKeeperLog(BaseChecker):
         #: zxid -> (digest of the tree, node, event)
         self._applied: dict[int, tuple[str, int, int]] = {}
         self._last_applied: dict[int, tuple[int, int]] = {}
-        #: zxid -> (event that showed it, in words)
+        #: zxid -> (index of the event that showed it to be committed, a description of that event)
         self._committed: dict[int, tuple[int, str]] = {}
         self._wiped: dict[int, int] = {}
 
     @property
     def is_applicable(self) -> bool:
-        """Only where there is an ensemble."""
         return bool(self.header.get("zookeepers")) and super().is_applicable
 
     def feed(self, event: Event) -> None:
@@ -129,7 +123,7 @@ class ZooKeeperLog(BaseChecker):
         elif event.f == "zk-state":
             self._on_state(event, event.node)
         elif event.f == "zk-truncate":
-            self._log(event.node).cut(event.value["end_offset"])
+            self._log(event.node).truncate(event.value["end_offset"])
         elif event.f == "zk-snapshot":
             self._on_snapshot(event, event.node)
         elif event.f == "node-started":
@@ -138,7 +132,7 @@ class ZooKeeperLog(BaseChecker):
             self._on_disk_lost(event, event.node)
         else:
             self.report(
-                NO_ILLEGAL_STATE, f"At {seconds(event.time_us)} server {event.node} ended: {event.value['reason']}.",
+                NO_ILLEGAL_STATE, f"At {seconds(event.time_us)} server {event.node} exited: {event.value['reason']}.",
                 event)
 
     def _log(self, node: int) -> _Log:
@@ -154,29 +148,30 @@ class ZooKeeperLog(BaseChecker):
             self.report(
                 MONOTONIC_EPOCH,
                 f"At {seconds(event.time_us)} server {node} is in epoch {now[0]} and has accepted {now[1]}, after it "
-                f"was in {before[0][0]} and had accepted {before[0][1]} (event {before[1]}). Both are durable before "
-                f"they are acted on.", event, (before[1],))
+                f"was in {before[0][0]} and had accepted {before[0][1]} (event {before[1]}). Both epochs must be "
+                "synced before they are used.", event, (before[1],))
         self._epochs[node] = (now, event.index)
-        if event.value["state"] != "looking":
+        server = ZkState(event)
+        if server.state != "looking":
             self._established[node] = (now[0], event.index)
-            self._on_established(event, node, event.value["leader"], now[0])
+            self._on_established(event, node, server, now[0])
 
-    def _on_established(self, event: Event, node: int, leader: int, epoch: int) -> None:
-        first = self._leaders.setdefault(epoch, (leader, event.index))
-        if first[0] != leader:
+    def _on_established(self, event: Event, node: int, server: ZkState, epoch: int) -> None:
+        first = self._leaders.setdefault(epoch, (server.leader, event.index))
+        if first[0] != server.leader:
             message = (
-                f"At {seconds(event.time_us)} server {node} takes {leader} for the leader of epoch {epoch}, which "
-                f"{first[0]} leads (event {first[1]}). An epoch has at most one leader.")
-            self._judge(ONE_LEADER, message, event, (first[1],))
-        elif event.value["state"] == "leading":
+                f"At {seconds(event.time_us)} server {node} named {server.leader} as the leader of epoch {epoch}, "
+                f"which server {first[0]} leads (event {first[1]}). An epoch must have at most one leader.")
+            self._report_with_cause(ONE_LEADER, message, event, (first[1],))
+        elif server.state == "leading":
             self._on_leading(event, node, epoch)
 
     # --- the log ------------------------------------------------------------------------------------------------------
 
     def _on_append(self, event: Event, node: int) -> None:
-        log = self._log(node)
-        log.cut(event.value["base_offset"])
-        for zxid, digest, kind, _, _ in event.value["entries"]:
+        log, appended = self._log(node), ZkAppend(event)
+        log.truncate(appended.base_offset)
+        for zxid, digest, kind, _, _ in appended.entries:
             before = log.last_zxid() if log.entries or not log.base_zxid else None
             self._match(event, node, zxid, digest, kind, before)
             log.entries.append((zxid, digest))
@@ -188,14 +183,14 @@ class ZooKeeperLog(BaseChecker):
             return
         if known[0] != digest:
             message = (
-                f"At {seconds(event.time_us)} server {node} logged a transaction ({kind}) as zxid {zxid:#x}, which is "
-                f"another one elsewhere (event {known[2]}). A zxid names one transaction.")
-            self._judge(LOG_MATCHING, message, event, (known[2],))
+                f"At {seconds(event.time_us)} server {node} logged a transaction ({kind}) as zxid {zxid:#x}. A "
+                f"different transaction was logged with that zxid before (event {known[2]}).")
+            self._report_with_cause(LOG_MATCHING, message, event, (known[2],))
         elif before is not None and known[1] is not None and before != known[1]:
             message = (
-                f"At {seconds(event.time_us)} server {node} logged zxid {zxid:#x} behind {before:#x}, while elsewhere "
-                f"{known[1]:#x} comes before it (event {known[2]}). All logs hold one history.")
-            self._judge(LOG_MATCHING, message, event, (known[2],))
+                f"At {seconds(event.time_us)} server {node} logged zxid {zxid:#x} after {before:#x}, but in another "
+                f"log it follows {known[1]:#x} (event {known[2]}). All logs must have the same order.")
+            self._report_with_cause(LOG_MATCHING, message, event, (known[2],))
         elif known[1] is None:
             self._logged[zxid] = (digest, before, event.index)
 
@@ -203,17 +198,18 @@ class ZooKeeperLog(BaseChecker):
         log = self._log(node)
         if event.value["source"] != "taken":
             log.entries.clear()
-        log.begin(event.value["log_start_offset"], event.value["base_zxid"])
+        log.delete_before(event.value["log_start_offset"], event.value["base_zxid"])
 
     def _on_disk_lost(self, event: Event, node: int) -> None:
+        lost = DiskLost(event)
         if event.key == LOG_FILE:
-            if event.value.get("wiped"):
+            if lost.wiped:
                 self._note_forgotten(event, node, self._others_with_end_of(node))
-            if event.value.get("wiped") and not event.value["from_offset"]:
+            if lost.wiped and not lost.from_offset:
                 self._logs[node] = _Log()
             else:
-                self._log(node).cut(event.value["from_offset"])
-        elif event.key in _EPOCH_FILES and not event.value.get("wiped"):
+                self._log(node).truncate(lost.from_offset)
+        elif event.key in _EPOCH_FILES and not lost.wiped:
             self._check_kept(event, node, int(event.value["kept"]))
         elif event.key in _EPOCH_FILES:
             known = self._epochs.pop(node, None)
@@ -223,22 +219,22 @@ class ZooKeeperLog(BaseChecker):
                 self._note_forgotten(event, node, len(others))
 
     def _check_kept(self, event: Event, node: int, kept: int) -> None:
-        """The log may still prove the epoch, or not: nothing was logged in it yet."""
+        """Check an epoch file after a power loss. The log cannot restore an epoch in which nothing was logged."""
         epoch, index = self._established.get(node, (0, 0))
         if kept < epoch:
             self.report(
                 MONOTONIC_EPOCH,
-                f"At {seconds(event.time_us)} server {node} lost what it had written to {event.key}, and {kept} is "
-                f"left. It was in epoch {epoch} already (event {index}): an epoch is synced before it is acted on.",
+                f"At {seconds(event.time_us)} server {node} lost its last write to {event.key}, which now has {kept}. "
+                f"It was already in epoch {epoch} (event {index}). An epoch must be synced before it is used.",
                 event, (index,))
 
     def _note_forgotten(self, event: Event, node: int, others: int) -> None:
-        """So many others still know what this server's disk has lost."""
+        """Record a wiped disk if too few servers still have its content. others: the number that have it."""
         if majority_can_forget(others, len(self.header["zookeepers"])):
             self._wiped[node] = event.index
 
     def _others_with_end_of(self, node: int) -> int:
-        """How many others hold the last transaction of a server's log, and so the whole."""
+        """Count the other servers that have the last transaction of this server's log, and so all of it."""
         last_zxid = self._log(node).last_zxid()
         return sum(
             last_zxid <= log.base_zxid or any(zxid == last_zxid for zxid, _ in reversed(log.entries))
@@ -247,20 +243,22 @@ class ZooKeeperLog(BaseChecker):
     # --- applying -----------------------------------------------------------------------------------------------------
 
     def _on_apply(self, event: Event, node: int) -> None:
-        zxid, digest = event.value["zxid"], event.value["digest"]
+        applied = ZkApply(event)
+        zxid, digest = applied.zxid, applied.digest
         last = self._last_applied.get(node)
         if last is not None and zxid <= last[0]:
             self.report(
                 TOTAL_ORDER,
                 f"At {seconds(event.time_us)} server {node} applied zxid {zxid:#x} after {last[0]:#x} (event "
-                f"{last[1]}). Transactions are applied in the order of their zxids.", event, (last[1],))
+                f"{last[1]}). Transactions must be applied in zxid order.", event, (last[1],))
         self._last_applied[node] = (zxid, event.index)
         known = self._applied.setdefault(zxid, (digest, node, event.index))
         if known[0] != digest:
             self.report(
                 TOTAL_ORDER,
-                f"At {seconds(event.time_us)} the tree of server {node} after zxid {zxid:#x} is not that of server "
-                f"{known[1]} (event {known[2]}). Equal transactions give equal trees.", event, (known[2],))
+                f"At {seconds(event.time_us)} the tree of server {node} after zxid {zxid:#x} differs from that of "
+                f"server {known[1]} (event {known[2]}). The same transactions must give the same tree.",
+                event, (known[2],))
         if zxid not in self._committed:
             self._commit(event, node, zxid)
 
@@ -269,9 +267,9 @@ class ZooKeeperLog(BaseChecker):
             leader, index = self._leaders[self._newest_epoch]
             message = (
                 f"At {seconds(event.time_us)} server {node} applied zxid {zxid:#x}, which server {leader} did not have "
-                f"when it became leader of epoch {self._newest_epoch} (event {index}). What a quorum has acknowledged "
-                f"is in every later leader's log.")
-            self._judge(DURABLE, message, event, (index,))
+                f"when it became leader of epoch {self._newest_epoch} (event {index}). Every later leader must have "
+                "all committed transactions.")
+            self._report_with_cause(DURABLE, message, event, (index,))
         self._committed[zxid] = (event.index, f"server {node} had applied it")
 
     def _on_leading(self, event: Event, node: int, epoch: int) -> None:
@@ -281,16 +279,16 @@ class ZooKeeperLog(BaseChecker):
             if zxid > log.base_zxid and zxid not in held and zxid >> 32 < epoch:
                 message = (
                     f"At {seconds(event.time_us)} server {node} became leader of epoch {epoch} with a log that ends "
-                    f"at zxid {log.last_zxid():#x} and lacks {zxid:#x}: {words} (event {index}). What is committed is "
-                    f"in every later leader's log.")
-                self._judge(DURABLE, message, event, (index,))
+                    f"at zxid {log.last_zxid():#x} and lacks {zxid:#x}, although {words} (event {index}). Every later "
+                    "leader must have all committed transactions.")
+                self._report_with_cause(DURABLE, message, event, (index,))
                 break
         for zxid in held:
             if zxid not in self._committed:
-                self._committed[zxid] = (event.index, f"server {node} had it when a quorum made it leader of {epoch}")
+                self._committed[zxid] = (event.index, f"server {node} had it when it became leader of epoch {epoch}")
         self._newest_epoch = max(self._newest_epoch, epoch)
 
-    def _judge(self, rule: Rule, message: str, event: Event, others: tuple[int, ...]) -> None:
-        """Report a finding. Wiped disks are its cause if they have made too many servers forget."""
+    def _report_with_cause(self, rule: Rule, message: str, event: Event, others: tuple[int, ...]) -> None:
+        """Report a finding. Its cause is the wiped disks, if they have left too few copies."""
         cause = Cause(causes.WIPED_DISK, events=tuple(self._wiped.values())) if self._wiped else NO_CAUSE
         self.report(rule, message, event, others, cause=cause)

@@ -1,9 +1,7 @@
-"""RegisteredImpliesOwnedByLiveSession (ZooKeeper mode): a broker is registered by its own, present session.
+"""Checks that a broker's own session owns its znode in /brokers/ids (RegisteredImpliesOwnedByLiveSession).
 
-The znode in /brokers/ids lives as long as the session that created it. A broker that takes another session's for its
-own is registered until that one runs out, and then not at all. Example: broker 2 crashes and is back before its session
-has run out; it finds /brokers/ids/2, believes to be registered, and vanishes 10 s later (KAFKA-7165, KAFKA-1387,
-KAFKA-992).
+Example: broker 2 crashes and restarts before its old session expires. It finds /brokers/ids/2 and considers itself
+registered. The old session expires 10 s later, and the znode is deleted (KAFKA-7165, KAFKA-1387, KAFKA-992).
 """
 
 from typing import Any
@@ -14,11 +12,12 @@ from fencepost.checkers.core.rule import (
     Rule,
 )
 from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.kafka.zookeeper.observations import ZkSession
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-RULE = Rule(
+OWNED_BY_SESSION = Rule(
     "RegisteredImpliesOwnedByLiveSession",
     "A broker considers itself registered only if its current session owns its znode.",
     "KAFKA-7165", modes=WITH_ZOOKEEPER, assumes=INTACT_CLOCKS)
@@ -26,10 +25,10 @@ RULE = Rule(
 
 
 class ZkRegistration(BaseChecker):
-    """Checks the rule in constant time per event."""
+    """Takes constant time for each event."""
 
     name = "zk-registration"
-    rules = (RULE,)
+    rules = (OWNED_BY_SESSION,)
     views = (View.ZOOKEEPER,)
     needs = frozenset({"broker-registered", "zk-session"})
     consumes = frozenset({"broker-registered", "zk-session"})
@@ -40,18 +39,19 @@ class ZkRegistration(BaseChecker):
         self._closed: dict[int, int] = {}
 
     def feed(self, event: Event) -> None:
-        value = event.value
         if event.f == "zk-session":
-            if value["what"] == "closed":
-                self._closed.setdefault(value["session"], event.index)
+            change = ZkSession(event)
+            if change.what == "closed":
+                self._closed.setdefault(change.session, event.index)
             return
-        broker, own, owner = event.node, value["session"], value["owner"]
+        broker, own, owner = event.node, event.value["session"], event.value["owner"]
         if owner != own:
             ended = self._closed.get(owner)
             others = () if ended is None else (ended,)
-            when = "ended" if ended is not None else "ends"
+            fate = "has ended" if ended is not None else "will be deleted when that session ends"
+            subject = "That session" if ended is not None else "The znode"
             self.report(
-                RULE,
-                f"At {seconds(event.time_us)} broker {broker} took itself for registered under broker epoch "
-                f"{(event.epochs or {}).get('broker_epoch')}, but its znode is session {owner:#x}'s, and its own "
-                f"session is {own:#x}: when that one {when} the znode goes.", event, others)
+                OWNED_BY_SESSION,
+                f"At {seconds(event.time_us)} broker {broker} considered itself registered with broker epoch "
+                f"{(event.epochs or {}).get('broker_epoch')}. Its session is {own:#x}, but its znode belongs to "
+                f"session {owner:#x}. {subject} {fate}.", event, others)

@@ -1,19 +1,14 @@
-"""Rules about ZooKeeper's sessions: what a client sees never goes back, and what a session owned goes with it.
+"""Checks the sessions and watches of the simulated ZooKeeper servers.
 
-*ZkSingleSystemImage.* A client never sees an older state than it has seen, whichever server it moves to. Example: a
-client has read at zxid 0x500000007 and is let in by a server whose last zxid is 0x500000003.
+Examples of violations:
 
-*ZkClientOrder.* A session's requests take effect, and are answered, in the order in which they were made. Example: a
-client has moved to another server and written there, and what it had asked of the first one before is logged behind.
-
-*ZkEphemeralsGone.* Once a session has ended nothing of it is left and nothing of it takes effect. Example: a session
-was closed at zxid 0x500000007, and a read at 0x500000009 still shows an ephemeral of it.
-
-*ZkSessionKept.* A session expires only when the leader has not heard of its client for the session's time-out. Example:
-a session with a time-out of 4 s is expired 3 s after its last heartbeat.
-
-*ZkWatchBeforeData.* A client that watches a znode is told of a change before it sees it. Example: a client watches
-/controller, and a later answer shows new data of it though no event has come.
+- ZkSingleSystemImage: a client has read at zxid 0x500000007, and a server at zxid 0x500000003 accepts its connection.
+- ZkClientOrder: a client moves to another server and writes there. An earlier write through the first server is logged
+  after that.
+- ZkEphemeralsGone: a session is closed at zxid 0x500000007, and a read at 0x500000009 shows one of its ephemeral
+  znodes.
+- ZkSessionKept: a session with a timeout of 4 s expires 3 s after its last heartbeat.
+- ZkWatchBeforeData: a client watches /controller, and reads its new data before it gets the watch event.
 """
 
 from typing import Any
@@ -23,6 +18,7 @@ from fencepost.checkers.core.rule import (
     Rule,
 )
 from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.kafka.zookeeper.observations import ZkAnswered, ZkAppend, ZkSession, ZkWatch
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
@@ -48,16 +44,16 @@ _WRITES = frozenset({"Create", "Delete", "SetData", "SetAcl", "Multi"})
 
 
 class _Session:
-    """What one session's client has seen.
+    """The state that the client of one session has seen.
 
-    logged: its last write that took effect, (zxid, request, event).
-    data, child: the watches it holds: path -> (the zxid that it has seen there, None where nothing was; event).
+    logged: (zxid, request, event index) of its last write that took effect.
+    data, child: its watches, as path -> (the zxid seen there, or None if the znode did not exist; event index).
     """
 
     __slots__ = ("child", "data", "logged", "xid", "zxid")
 
     def __init__(self) -> None:
-        #: (the last, event)
+        #: The last request that was answered and the last zxid seen, each with the index of its event.
         self.xid = (0, -1)
         self.zxid = (0, -1)
         self.logged = (0, 0, -1)
@@ -66,7 +62,7 @@ class _Session:
 
 
 class ZooKeeperSessions(BaseChecker):
-    """Checks the rules above; memory grows with the sessions and the watches that they hold."""
+    """Memory grows with the number of sessions and watches."""
 
     name = "zookeeper-sessions"
     rules = (SINGLE_IMAGE, CLIENT_ORDER, EPHEMERALS_GONE, SESSION_KEPT, WATCH_BEFORE_DATA)
@@ -83,7 +79,6 @@ class ZooKeeperSessions(BaseChecker):
 
     @property
     def is_applicable(self) -> bool:
-        """Only where there is an ensemble."""
         return bool(self.header.get("zookeepers")) and super().is_applicable
 
     def feed(self, event: Event) -> None:
@@ -100,10 +95,7 @@ class ZooKeeperSessions(BaseChecker):
         else:
             self._on_expired(event)
 
-    def _session(self, event: Event) -> _Session:
-        return self._of(event.value["session"])
-
-    def _of(self, session: int) -> _Session:
+    def _session(self, session: int) -> _Session:
         found = self._sessions.get(session)
         if found is None:
             found = self._sessions[session] = _Session()
@@ -116,19 +108,20 @@ class ZooKeeperSessions(BaseChecker):
         if seen > has:
             self.report(
                 SINGLE_IMAGE,
-                f"At {seconds(event.time_us)} server {event.node}, whose last zxid is {has:#x}, let in session "
-                f"{event.value['session']}, whose client has seen {seen:#x}. A client never goes back in time.", event)
+                f"At {seconds(event.time_us)} server {event.node}, whose last zxid is {has:#x}, accepted session "
+                f"{event.value['session']}, whose client has seen {seen:#x}. A client must never see an older state.",
+                event)
 
     def _on_session(self, event: Event) -> None:
-        if event.value["what"] != "closed":
+        change = ZkSession(event)
+        if change.what != "closed":
             return
-        session = event.value["session"]
-        self._closed.setdefault(session, (event.value["zxid"], event.index))
-        if event.value["left"]:
+        self._closed.setdefault(change.session, (change.zxid, event.index))
+        if change.left:
             self.report(
                 EPHEMERALS_GONE,
-                f"At {seconds(event.time_us)} server {event.node} has closed session {session} and still has its "
-                f"ephemerals {', '.join(event.value['left'])}.", event)
+                f"At {seconds(event.time_us)} server {event.node} closed session {change.session}, but kept its "
+                f"ephemeral znodes {', '.join(change.left)}.", event)
 
     def _on_expired(self, event: Event) -> None:
         silent_us, timeout_us = event.value["silent_us"], event.value["timeout_us"]
@@ -136,106 +129,105 @@ class ZooKeeperSessions(BaseChecker):
             self.report(
                 SESSION_KEPT,
                 f"At {seconds(event.time_us)} leader {event.node} expired session {event.value['session']} "
-                f"{seconds(silent_us)} after it last heard of its client; its time-out is {seconds(timeout_us)}.",
+                f"{seconds(silent_us)} after it last heard from its client. The timeout is {seconds(timeout_us)}.",
                 event)
 
     def _on_append(self, event: Event) -> None:
-        for zxid, _, kind, session, request in event.value["entries"]:
+        for zxid, _, kind, session, request in ZkAppend(event).entries:
             if not request or kind == "Error":
                 continue
-            last_zxid, last, index = self._of(session).logged
+            last_zxid, last, index = self._session(session).logged
             if zxid <= last_zxid:
                 continue
             if request < last:
                 self.report(
                     CLIENT_ORDER,
                     f"At {seconds(event.time_us)} server {event.node} logged request {request} of session {session} as "
-                    f"zxid {zxid:#x}, behind its later request {last} (zxid {last_zxid:#x}, event {index}).", event,
+                    f"zxid {zxid:#x}, after its later request {last} (zxid {last_zxid:#x}, event {index}).", event,
                     (index,))
-            self._of(session).logged = (zxid, request, event.index)
+            self._session(session).logged = (zxid, request, event.index)
 
-    # --- answers ------------------------------------------------------------------------------------------------------
+    # --- responses ----------------------------------------------------------------------------------------------------
 
     def _on_answered(self, event: Event) -> None:
-        session, value = self._session(event), event.value
+        answer = ZkAnswered(event)
+        session = self._session(answer.session)
         last, index = session.xid
-        if value["xid"] <= last:
+        if answer.xid <= last:
             self.report(
                 CLIENT_ORDER,
-                f"At {seconds(event.time_us)} session {value['session']} got the answer to request {value['xid']} "
-                f"after that to request {last} (event {index}).", event, (index,))
-        session.xid = (value["xid"], event.index)
+                f"At {seconds(event.time_us)} session {answer.session} got the response to request {answer.xid} "
+                f"after the response to request {last} (event {index}).", event, (index,))
+        session.xid = (answer.xid, event.index)
         zxid, index = session.zxid
-        if value["zxid"] < zxid:
+        if answer.zxid < zxid:
             self.report(
                 SINGLE_IMAGE,
-                f"At {seconds(event.time_us)} session {value['session']} got an answer as of zxid {value['zxid']:#x}, "
-                f"after one as of {zxid:#x} (event {index}). A client never goes back in time.", event, (index,))
-        session.zxid = (value["zxid"], event.index)
-        self._check_owners(event)
-        self._check_watches(event, session)
-        if value.get("watch"):
-            self._arm(event, session)
+                f"At {seconds(event.time_us)} session {answer.session} got a response at zxid {answer.zxid:#x}, after "
+                f"one at {zxid:#x} (event {index}). A client must never see an older state.", event, (index,))
+        session.zxid = (answer.zxid, event.index)
+        self._check_closed_sessions(event, answer)
+        self._check_watches(event, answer, session)
+        if answer.watch:
+            self._set_watch(event, answer, session)
 
-    def _check_owners(self, event: Event) -> None:
-        value = event.value
-        closed = self._closed.get(value.get("owner", 0))
-        if closed is not None and value["zxid"] >= closed[0]:
+    def _check_closed_sessions(self, event: Event, answer: ZkAnswered) -> None:
+        closed = self._closed.get(answer.owner)
+        if closed is not None and answer.zxid >= closed[0]:
             self.report(
                 EPHEMERALS_GONE,
-                f"At {seconds(event.time_us)} an answer as of zxid {value['zxid']:#x} shows {value['path']}, an "
-                f"ephemeral of session {value['owner']}, which was closed at {closed[0]:#x} (event {closed[1]}).",
+                f"At {seconds(event.time_us)} a response at zxid {answer.zxid:#x} showed {answer.path}, an ephemeral "
+                f"znode of session {answer.owner}, which was closed at {closed[0]:#x} (event {closed[1]}).",
                 event, (closed[1],))
-        own = self._closed.get(value["session"])
-        if own is not None and event.error is None and value["operation"] in _WRITES and value["zxid"] > own[0]:
+        own = self._closed.get(answer.session)
+        if own is not None and event.error is None and answer.operation in _WRITES and answer.zxid > own[0]:
             self.report(
                 EPHEMERALS_GONE,
-                f"At {seconds(event.time_us)} session {value['session']} wrote {value['path']} at zxid "
-                f"{value['zxid']:#x}, after its end at {own[0]:#x} (event {own[1]}).", event, (own[1],))
+                f"At {seconds(event.time_us)} session {answer.session} wrote {answer.path} at zxid {answer.zxid:#x}, "
+                f"after it was closed at {own[0]:#x} (event {own[1]}).", event, (own[1],))
 
     # --- watches ------------------------------------------------------------------------------------------------------
 
-    def _arm(self, event: Event, session: _Session) -> None:
-        value, path = event.value, event.value["path"]
+    def _set_watch(self, event: Event, answer: ZkAnswered, session: _Session) -> None:
         if event.error is None:
-            if value["operation"] == "GetChildren":
-                session.child[path] = (value["pzxid"], event.index)
+            if answer.operation == "GetChildren":
+                session.child[answer.path] = (answer.pzxid, event.index)
             else:
-                session.data[path] = (value["mzxid"], event.index)
-        elif event.error == "NONODE" and value["operation"] == "Exists":
-            session.data[path] = (None, event.index)
+                session.data[answer.path] = (answer.mzxid, event.index)
+        elif event.error == "NONODE" and answer.operation == "Exists":
+            session.data[answer.path] = (None, event.index)
 
     def _on_watch(self, event: Event) -> None:
-        session, path = self._session(event), event.value["path"]
-        if event.value["type"] != "child":
-            session.data.pop(path, None)
-        if event.value["type"] in ("child", "deleted"):
-            session.child.pop(path, None)
+        fired = ZkWatch(event)
+        session = self._session(fired.session)
+        if fired.type != "child":
+            session.data.pop(fired.path, None)
+        if fired.type in ("child", "deleted"):
+            session.child.pop(fired.path, None)
 
-    def _check_watches(self, event: Event, session: _Session) -> None:
-        path = event.value["path"]
-        watched = session.data.get(path)
-        if watched is not None and self._shows_news(event, watched[0], "mzxid"):
-            self._unseen(event, watched[1], "data")
-            del session.data[path]
-        watched_list = session.child.get(path)
-        if watched_list is not None and self._shows_news(event, watched_list[0], "pzxid"):
-            self._unseen(event, watched_list[1], "list of children")
-            del session.child[path]
+    def _check_watches(self, event: Event, answer: ZkAnswered, session: _Session) -> None:
+        watched = session.data.get(answer.path)
+        if watched is not None and _shows_change(event, answer, watched[0], getattr(answer, "mzxid", None)):
+            self._report_missed_watch(event, answer, watched[1], "data")
+            del session.data[answer.path]
+        watched_list = session.child.get(answer.path)
+        if watched_list is not None and _shows_change(event, answer, watched_list[0], getattr(answer, "pzxid", None)):
+            self._report_missed_watch(event, answer, watched_list[1], "list of children")
+            del session.child[answer.path]
 
-    def _shows_news(self, event: Event, armed: int | None, field: str) -> bool:
-        """Whether an answer shows that a watched znode is no longer as it was when the watch was armed."""
-        value = event.value
-        if event.error == "NONODE":
-            return armed is not None and value["operation"] != "Create"
-        if field not in value:
-            return False
-        return bool(armed is None or value[field] > armed)
-
-    def _unseen(self, event: Event, armed: int, what: str) -> None:
-        value = event.value
+    def _report_missed_watch(self, event: Event, answer: ZkAnswered, watch_index: int, what: str) -> None:
         self.report(
             WATCH_BEFORE_DATA,
-            f"At {seconds(event.time_us)} session {value['session']} got an answer to {value['operation']} that shows "
-            f"a change of the {what} of {value['path']}, which it watches (event {armed}), and no event has told it.",
-            event, (armed,))
+            f"At {seconds(event.time_us)} session {answer.session} got a response to {answer.operation} that shows a "
+            f"change of the {what} of {answer.path}. It watches that znode (event {watch_index}), but got no watch "
+            "event.", event, (watch_index,))
+
+
+def _shows_change(event: Event, answer: ZkAnswered, watched_zxid: int | None, zxid: int | None) -> bool:
+    """Return whether a response shows that a znode has changed since the watch was set.
+
+    watched_zxid: None if the znode did not exist then. zxid: of its last change; None if the response has none.
+    """
+    if event.error == "NONODE":
+        return watched_zxid is not None and answer.operation != "Create"
+    return zxid is not None and (watched_zxid is None or zxid > watched_zxid)

@@ -1,18 +1,18 @@
-"""ZkWriteFencing (ZooKeeper mode): a controller's write succeeds only under the controller epoch that holds then.
+"""Checks that ZooKeeper rejects the writes of a deposed controller (ZkWriteFencing).
 
-Winning the race for /controller raises /controller_epoch in one transaction; every write of a controller is checked
-against the version that /controller_epoch got by its own election. So whatever a controller of epoch e has written lies
-before the transaction that began epoch e + 1, in the order of ZooKeeper's transactions.
+A controller's election raises /controller_epoch, and each of its writes is conditional on the version that this znode
+got then. All writes of epoch e must therefore come before the transaction that began epoch e + 1.
 
-Example: controller 1 claims epoch 3; somebody deletes /controller while 1 is paused; controller 2 claims epoch 4 in
-transaction 900; controller 1 goes on, and its change of orders-0 becomes transaction 905 (KAFKA-6082).
+Example: controller 1 claims epoch 3 and is paused. /controller is deleted, and controller 2 claims epoch 4 in
+transaction 900. Controller 1 resumes, and its change of orders-0 becomes transaction 905.
 
-A write whose transaction is not known (its answer was lost, or tells none) proves nothing. An election may be learnt of
-after the writes that it should have fenced, so each is compared with the other.
+A write is not checked if its transaction is unknown, for example because the response was lost. The history may show an
+election before or after the writes that it should have fenced, so both orders are checked.
 """
 
 from typing import Any
 
+from fencepost.checkers.core.observations import Epochs
 from fencepost.checkers.core.rule import (
     WITH_ZOOKEEPER,
     Rule,
@@ -22,17 +22,17 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-RULE = Rule(
+WRITE_FENCING = Rule(
     "ZkWriteFencing", "A controller's write to ZooKeeper fails once another controller has won a later epoch.",
     "KAFKA-6082", modes=WITH_ZOOKEEPER)
 
 
 
 class ZkWriteFencing(BaseChecker):
-    """Checks the rule; an event costs a look at the controller epochs so far."""
+    """The work for each event is linear in the number of controller epochs."""
 
     name = "zk-write-fencing"
-    rules = (RULE,)
+    rules = (WRITE_FENCING,)
     views = (View.ZOOKEEPER,)
     needs = frozenset({"controller-claimed", "metadata-write"})
     consumes = frozenset({"controller-claimed", "metadata-write"})
@@ -45,7 +45,7 @@ class ZkWriteFencing(BaseChecker):
         self._last_writes: dict[int, tuple[int, Event]] = {}
 
     def feed(self, event: Event) -> None:
-        epoch = (event.epochs or {})["controller_epoch"]
+        epoch = Epochs(event).controller_epoch
         if event.f == "controller-claimed":
             offset = event.value["epoch_start_offset"]
             self._elections[epoch] = (offset, event)
@@ -67,7 +67,7 @@ class ZkWriteFencing(BaseChecker):
         shown = max(write, election, key=lambda event: event.index)
         other = min(write, election, key=lambda event: event.index)
         self.report(
-            RULE,
-            f"A write of controller {write.node} under controller epoch {epoch}, known at {seconds(write.time_us)}, "
-            f"was committed after controller {election.node} had won epoch {later}. It must fail by the version of "
-            f"/controller_epoch.", shown, (other.index,), write.node)
+            WRITE_FENCING,
+            f"A write of controller {write.node} in controller epoch {epoch}, reported at {seconds(write.time_us)}, "
+            f"was committed after controller {election.node} had won epoch {later}. The version check on "
+            "/controller_epoch must make it fail.", shown, (other.index,), write.node)

@@ -58,7 +58,7 @@ def test_two_controllers_of_one_epoch():
     write(history, 2, 4)
     (violation,) = history.violations("SingleControllerPerEpoch")
     assert violation.node == 2
-    assert "wrote metadata under controller epoch 4, under which node 1 had acted" in violation.message
+    assert "wrote metadata in controller epoch 4, in which node 1 had acted" in violation.message
 
 
 def test_a_controller_that_claims_an_epoch_won_before_its_restart():
@@ -235,7 +235,7 @@ def test_an_order_without_a_broker_epoch_is_meant_for_the_incarnation_that_its_s
     ([["orders-0", [2, 7], [1, 6]]],
      "the leader of orders-0 from 2 (leader epoch 7) to 1 (leader epoch 6)."),
     ([["controller", [2], [1]], ["orders-0", None, [-1, 6]]],
-     "the active controller from 2 to 1; the leader of orders-0 to nobody (leader epoch 6)."),
+     "the active controller from 2 to 1; the leader of orders-0 to none (leader epoch 6)."),
     ([[f"orders-{index}", [2, 7], None] for index in range(5)],
      "orders-0, which is gone from its metadata; orders-1, which is gone from its metadata; "
      "orders-2, which is gone from its metadata; 2 more changes."),

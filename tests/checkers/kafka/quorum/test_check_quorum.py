@@ -158,7 +158,7 @@ def test_a_voter_that_raises_the_epoch_over_a_content_majority():
     history.state(3, "candidate", 5)
     (violation,) = history.violations("LeaderStability")
     assert violation.node == 3
-    assert "although voters 1, 2 had been content with their leader" in violation.message
+    assert "although voters 1, 2 still supported their leader" in violation.message
 
 
 def test_a_content_majority_that_encouraged_a_candidate():

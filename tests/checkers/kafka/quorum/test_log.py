@@ -62,7 +62,7 @@ def test_another_batch_of_a_later_epoch_and_a_log_that_begins_at_a_snapshot_are_
 def test_a_high_watermark_without_a_majority():
     history = committed_by_leader_1(holders=(1,))
     (violation,) = history.violations("MajorityReachedHighWatermark")
-    assert "is then held by voter 1, which is no majority of the 3 voters" in violation.message
+    assert "is then held by voter 1, which is not a majority of the 3 voters" in violation.message
 
 
 def test_a_leader_that_counts_what_it_has_not_synced():
