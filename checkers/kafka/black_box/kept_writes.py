@@ -1,15 +1,15 @@
-"""Rules about what was written last: the final reads return it.
+"""Checks that the final reads of a real cluster return the last write of each offset, topic and setting.
 
-*CommittedOffsetReadable.* The final read of a group's offsets returns the last commit that was answered ok, or one that
-nobody knows of. Example: the commit of offset 7 of orders-0 is answered ok, and no other begins after it; in the end
-the group's offset there is 5. An offset that nobody committed is a violation, too.
+Examples of violations:
 
-*AcknowledgedMetadataWrite.* A topic that was created is there in the end, one that was deleted is not, and a setting
-has the value that it was given last. Brokers tell what they have heard of, so a read counts that began `GRACE_US` after
-the answer to the write.
+- CommittedOffsetReadable: a commit of offset 7 of orders-0 is acknowledged, and no other commit follows. The final read
+  returns 5. An offset that no client committed is a violation too.
+- AcknowledgedMetadataWrite: a topic is created, and the final read does not list it.
 
-A write is the last one if no other began after it had been answered. One that ended with `info` may take effect at any
-time, or never. The verdict is `unknown` if a read leaves out an offset or a setting that was written.
+A write may be the last one unless another acknowledged write began after its acknowledgement. An indeterminate write
+may take effect at any time, or never. Brokers may have stale metadata, so a read of metadata must reflect only the
+writes that were acknowledged `GRACE_US` before it began. The verdict is UNKNOWN if a read omits a written offset or
+setting.
 """
 
 from collections.abc import Iterable, Iterator
@@ -24,21 +24,21 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 
 GRACE_US = 5_000_000
-#: What stands for a topic that is there, whatever its id.
-_THERE, _GONE = "there", "gone"
-#: What stands for a setting that was deleted. It then has the broker's default, which may be any value.
+#: The two values of a topic. Its id is not compared.
+_PRESENT, _ABSENT = "present", "absent"
+#: The value of a deleted setting. It matches any value, because the broker's default is unknown.
 _DEFAULT = "its default"
 #: What Kafka answers for a partition without a committed offset.
 _NO_OFFSET = -1
 _WRITES = ("commit-offsets", "create-topic", "delete-topic", "alter-config")
 _READS = ("final-offsets", "describe-topics", "describe-config")
 
-#: What is written and read: a group's offset of a partition, a topic, a setting of a topic.
+#: The target of a write or read: ("offset", group, partition), ("topic", name) or ("setting", topic, name).
 Place = tuple[str, ...]
 
 
 class _Write:
-    """What an operation wrote to one place. answer: None if nobody knows whether it took effect."""
+    """The value that an operation wrote to one place. answer: None if the write is indeterminate."""
 
     __slots__ = ("answer", "invocation", "value")
 
@@ -49,7 +49,7 @@ class _Write:
 
 
 class KeptWrites(BaseChecker):
-    """Checks the rules above at the end of the history."""
+    """Collects writes and reads, and compares them at the end of the history."""
 
     name = "kept-writes"
     rules = (READABLE, ACKNOWLEDGED)
@@ -60,7 +60,7 @@ class KeptWrites(BaseChecker):
         super().__init__(header, state)
         self._open: dict[int, Event] = {}
         self._writes: dict[Place, list[_Write]] = {}
-        #: place -> what was read there last: the value, and the read's two events
+        #: place -> (value, invocation, completion) of its last read
         self._read: dict[Place, tuple[Any, Event, Event]] = {}
         #: topic -> the names in the last answer about its settings
         self._described: dict[str, frozenset[str]] = {}
@@ -89,21 +89,20 @@ class KeptWrites(BaseChecker):
             self._writes.setdefault(place, []).append(_Write(value, invocation, answer))
 
     def finish(self) -> Result:
-        """Compare every last read with what was written."""
         for invocation in self._open.values():
             if invocation.f in _WRITES:
                 self._note(invocation, None)
         deleted = {place[1] for place, writes in self._writes.items()
-                   if place[0] == "topic" and any(write.value == _GONE for write in writes)}
+                   if place[0] == "topic" and any(write.value == _ABSENT for write in writes)}
         for place, (value, reading, read) in self._read.items():
             if _topic_of(place) not in deleted or place[0] == "topic":
-                self._judge(place, value, reading, read)
+                self._check_read(place, value, reading, read)
         unread = [
             place for place, writes in self._writes.items() if _topic_of(place) not in deleted
             and any(write.answer is not None for write in writes) and self._is_unread(place)]
         if unread:
             more = f" and {len(unread) - 1} more" if len(unread) > 1 else ""
-            self.gap(f"what was written was not read back in the end: {_words(unread[0])}{more}")
+            self.gap(f"a write was not read back at the end: {_describe(unread[0])}{more}")
         return super().finish()
 
     def _is_unread(self, place: Place) -> bool:
@@ -111,7 +110,7 @@ class KeptWrites(BaseChecker):
             return place[1] in self._described and place[2] not in self._described[place[1]]
         return place[0] == "offset" and place not in self._read
 
-    def _judge(self, place: Place, value: Any, reading: Event, read: Event) -> None:
+    def _check_read(self, place: Place, value: Any, reading: Event, read: Event) -> None:
         until_us = reading.time_us - (0 if place[0] == "offset" else GRACE_US)
         writes = self._writes.get(place, [])
         settled = [write for write in writes if write.answer is not None and write.answer.time_us < until_us]
@@ -119,23 +118,23 @@ class KeptWrites(BaseChecker):
             return
         if not settled:
             if place[0] == "offset" and value != _NO_OFFSET:
-                self.report(READABLE, f"{_words(place)}, read at {seconds(read.time_us)}, is {value}, which no "
-                             "client has committed", read, (reading.index,), key=read.key)
+                self.report(READABLE, f"At {seconds(read.time_us)} a read returned {value} for {_describe(place)}. No "
+                            "client has committed that offset.", read, (reading.index,), key=read.key)
             return
         last = max(settled, key=lambda write: write.invocation.index)
         assert last.answer is not None
         done, change = f"set to {last.value}", "changed"
         if place[0] == "topic":
-            done, change = ("created", "deleted") if last.value == _THERE else ("deleted", "created")
-        words = (
-            f"{_words(place)} was {done} at {seconds(last.answer.time_us)}, answered ok, and nobody is known to have "
-            f"{change} it since; read at {seconds(read.time_us)}, it is {value}")
+            done, change = ("created", "deleted") if last.value == _PRESENT else ("deleted", "created")
+        message = (
+            f"At {seconds(read.time_us)} a read showed that {_describe(place)} is {value}. But it was {done}, with an "
+            f"acknowledgement at {seconds(last.answer.time_us)}, and no client is known to have {change} it since.")
         rule = READABLE if place[0] == "offset" else ACKNOWLEDGED
-        self.report(rule, words, read, (last.invocation.index, last.answer.index, reading.index), key=read.key)
+        self.report(rule, message, read, (last.invocation.index, last.answer.index, reading.index), key=read.key)
 
 
 def _is_overwritten(write: _Write, settled: Iterable[_Write]) -> bool:
-    """Whether another write, which surely took effect, began after this one had been answered."""
+    """Return whether an acknowledged write began after this one was acknowledged."""
     answer = write.answer
     return answer is not None and any(other.invocation.index > answer.index for other in settled)
 
@@ -147,7 +146,7 @@ def _values_written(invocation: Event) -> Iterator[tuple[Place, Any]]:
     elif invocation.f == "alter-config":
         yield ("setting", key, value["name"]), _DEFAULT if value["value"] is None else str(value["value"])
     else:
-        yield ("topic", key), _THERE if invocation.f == "create-topic" else _GONE
+        yield ("topic", key), _PRESENT if invocation.f == "create-topic" else _ABSENT
 
 
 def _values_read(read: Event, written: Iterable[Place]) -> Iterator[tuple[Place, Any]]:
@@ -157,7 +156,7 @@ def _values_read(read: Event, written: Iterable[Place]) -> Iterator[tuple[Place,
     elif read.f == "describe-config":
         yield from ((("setting", key, name), str(setting)) for name, setting in value["entries"].items())
     else:
-        yield from ((place, _THERE if place[1] in value["topics"] else _GONE)
+        yield from ((place, _PRESENT if place[1] in value["topics"] else _ABSENT)
                     for place in list(written) if place[0] == "topic")
 
 
@@ -165,7 +164,7 @@ def _topic_of(place: Place) -> str:
     return place[2].rpartition("-")[0] if place[0] == "offset" else place[1]
 
 
-def _words(place: Place) -> str:
+def _describe(place: Place) -> str:
     if place[0] == "offset":
         return f"the offset of {place[2]} in group {place[1]}"
     return f"{place[2]} of topic {place[1]}" if place[0] == "setting" else f"topic {place[1]}"

@@ -1,14 +1,14 @@
-"""Rules about what brokers say of partitions' leaders. They are asked again and again; not every epoch need be seen.
+"""Checks the partition leaders that real brokers report. The brokers are polled, so some epochs may be missed.
 
-*AtMostOneLeaderPerLeaderEpoch.* Whoever names a partition's leader in an epoch names the same one. Example: broker 1
-says that 2 leads orders-0 in epoch 7, and broker 3 says that 3 does.
+Examples of violations:
 
-*MetadataGoesForward.* Until it is started anew, a broker that has named a leader names none of an earlier epoch.
-Example: broker 3 has said that 1 leads orders-0 in epoch 8; later it sends clients to 2, which led in epoch 7.
+- AtMostOneLeaderPerLeaderEpoch: broker 1 reports that broker 2 leads orders-0 in epoch 7, and broker 3 reports itself.
+- MetadataGoesForward: broker 3 reports the leader of epoch 8, and later sends clients to the leader of epoch 7.
 """
 
 from typing import Any
 
+from fencepost.checkers.core.observations import Epochs
 from fencepost.checkers.core.rule import (
     Rule,
 )
@@ -26,7 +26,7 @@ FORWARD = Rule(
 
 
 class ToldLeaders(BaseChecker):
-    """Checks the rule in constant time per event."""
+    """Checks AtMostOneLeaderPerLeaderEpoch in constant time for each event."""
 
     name = "told-leaders"
     rules = (ONE_LEADER,)
@@ -36,21 +36,21 @@ class ToldLeaders(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        #: (partition, topic id, epoch) -> who was named first
+        #: (partition, topic id, epoch) -> the first report of its leader
         self._named: dict[tuple[str | None, str, int], Event] = {}
 
     def feed(self, event: Event) -> None:
-        epoch = (event.epochs or {})["leader_epoch"]
+        epoch = Epochs(event).leader_epoch
         first = self._named.setdefault((event.key, event.value.get("topic_id") or "", epoch), event)
         if first.node != event.node:
             self.report(
-                ONE_LEADER, f"At {seconds(event.time_us)} broker {event.value['told_by']} said that {event.node} leads "
-                f"{event.key} in epoch {epoch}; at {seconds(first.time_us)} broker {first.value['told_by']} said that "
-                f"{first.node} does. An epoch has one leader.", event, (first.index,))
+                ONE_LEADER, f"At {seconds(event.time_us)} broker {event.value['told_by']} reported {event.node} as the "
+                f"leader of {event.key} in epoch {epoch}. At {seconds(first.time_us)} broker {first.value['told_by']} "
+                f"had reported {first.node}. An epoch must have only one leader.", event, (first.index,))
 
 
 class ToldEpochs(BaseChecker):
-    """Checks the second rule, where it is known when brokers were started."""
+    """Checks MetadataGoesForward. It needs to know when brokers restart."""
 
     name = "told-epochs"
     rules = (FORWARD,)
@@ -60,22 +60,22 @@ class ToldEpochs(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        #: broker -> (partition, topic id) -> the newest epoch that it told of
-        self._told: dict[int, dict[tuple[str | None, str], Event]] = {}
+        #: broker -> (partition, topic id) -> its report with the highest epoch
+        self._newest: dict[int, dict[tuple[str | None, str], Event]] = {}
 
     def feed(self, event: Event) -> None:
         if event.f == "node-started":
-            self._told.pop(event.node or 0, None)
+            self._newest.pop(event.node or 0, None)
             return
-        told = self._told.setdefault(event.value["told_by"], {})
+        reports = self._newest.setdefault(event.value["told_by"], {})
         about = event.key, event.value.get("topic_id") or ""
-        newest = told.setdefault(about, event)
-        epoch, before = (event.epochs or {})["leader_epoch"], (newest.epochs or {})["leader_epoch"]
+        newest = reports.setdefault(about, event)
+        epoch, before = Epochs(event).leader_epoch, Epochs(newest).leader_epoch
         if epoch >= before:
-            told[about] = event
+            reports[about] = event
             return
         self.report(
-            FORWARD, f"At {seconds(event.time_us)} broker {event.value['told_by']} said that {event.node} leads "
-            f"{event.key} in epoch {epoch}, though at {seconds(newest.time_us)} it had said that {newest.node} does in "
-            f"epoch {before}. It has gone back to old metadata, and sends clients to where the leader was.", event,
+            FORWARD, f"At {seconds(event.time_us)} broker {event.value['told_by']} reported {event.node} as the leader "
+            f"of {event.key} in epoch {epoch}. At {seconds(newest.time_us)} it had reported {newest.node} in epoch "
+            f"{before}. It has gone back to stale metadata, and sends clients to a former leader.", event,
             (newest.index,), event.value["told_by"])

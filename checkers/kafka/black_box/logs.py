@@ -1,30 +1,23 @@
-"""Rules about partitions' logs, judged by what clients wrote and read.
+"""Checks the partitions of a real cluster, using only what clients wrote and read.
 
-*NoAckedRecordLost.* A record that was acknowledged is in the final read of its partition. One that the read does not
-show is gone if the read goes on beyond its offset, or shows a record whose produce began after the acknowledgement:
-that one lies behind it in every log that has both. Example: "p1-7" is acknowledged at offset 57 of orders-0; the
-final read shows "p2-9" there. The verdict is `unknown` if the read ends before such a record, because a new leader's
-high watermark may trail, and if it begins behind one, because retention or DeleteRecords may have removed it.
+Examples of violations:
 
-Records sent with acks=1 count only where the user configured the producers so. The setting that permits a loss (acks=1,
-unclean.leader.election.enable=true, min.insync.replicas=1) is named with it.
+- NoAckedRecordLost: "p1-7" is acknowledged at offset 57 of orders-0, and the final read shows "p2-9" there.
+- PartitionLogLinearizable: "p1-7" is acknowledged at offset 9. The write of "p2-4" begins later, and the final read has
+  it at offset 8.
+- int-poll-skip, int-nonmonotonic-poll: one poll skips a known record, or returns offsets out of order.
+- duplicate: a record is at two offsets. Producers that are not idempotent send each record only once.
+- RefusedRecordAbsent: "p1-7" fails with NOT_ENOUGH_REPLICAS, but the final read has it.
 
-*PartitionLogLinearizable.* What clients were told and shown of a partition can be explained by one append-only log,
-whose content the final read tells. Example: "p1-7" is acknowledged at offset 9; a produce of "p2-4" begins afterwards,
-and the final read has it at offset 8.
+A missing record is lost if the final read goes past its offset, or shows a record that was sent after its
+acknowledgement. Otherwise the verdict is UNKNOWN: a new leader's high watermark may lag, and retention or DeleteRecords
+may have removed the start of the log. It is also UNKNOWN if a partition has gaps, or records that this run did not
+send.
 
-*int-poll-skip*, *int-nonmonotonic-poll*. One poll returns a partition's records in the order of their offsets, and all
-that are known to lie between them.
+Records sent with acks=1 count only if the user configured the producers that way. A finding names the setting that
+permits the loss, if there is one. Losses after an unclean election that an administrator requested are expected.
 
-*duplicate.* A record lies at one offset only. Producers that are not idempotent send each record once.
-
-*RefusedRecordAbsent.* Nobody reads a record whose produce failed for certain (an aborted read). Example: "p1-7" is
-refused with NOT_ENOUGH_REPLICAS, and the final read has it.
-
-The verdict is also `unknown` if a partition has records that no client of the run sent, or offsets without a record.
-
-A partition of a topic that somebody asked to delete is not judged; one that has lost records is judged by that alone.
-An administrator who asked for an unclean election has asked for its losses, which are listed as excused.
+Topics that a client asked to delete are not checked. The order of a partition that has lost records is not checked.
 """
 
 from itertools import pairwise
@@ -32,6 +25,7 @@ from typing import Any
 
 from fencepost.checkers.anomalies.logs import analyse
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import Epochs
 from fencepost.checkers.core.rule import (
     Rule,
 )
@@ -65,7 +59,7 @@ _LOG = Log()
 
 
 class _Partition:
-    """What clients did with one partition. final: the last final read that was answered."""
+    """The operations on one partition. final: the last successful final read."""
 
     __slots__ = ("final", "produces", "reads")
 
@@ -77,7 +71,7 @@ class _Partition:
 
 
 class ReadLogs(BaseChecker):
-    """Checks the rules above at the end of the history."""
+    """Collects writes and reads, and compares them at the end of the history."""
 
     name = "read-logs"
     rules = (ACKED, LINEARIZABLE, *ANOMALIES.values(), REFUSED)
@@ -86,18 +80,18 @@ class ReadLogs(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._owed = _ACKS[(header.get("producer_properties") or {}).get("acks", "all")]
+        self._durable_acks = _ACKS[(header.get("producer_properties") or {}).get("acks", "all")]
         self._open: dict[int, Event] = {}
         self._partitions: dict[str, _Partition] = {}
-        #: topic -> somebody may have deleted it; partition -> who asked for an unclean election
+        #: The topics that may have been deleted; partition -> the request for an unclean election
         self._deleted: dict[str, None] = {}
         self._unclean: dict[str, Event] = {}
-        #: partition -> what brokers said of who leads it, one an epoch
+        #: partition -> the brokers' reports of its leader, one for each epoch
         self._leaders: dict[str, list[Event]] = {}
         self._last: Event | None = None
         #: How many acknowledged records were looked for in a final read.
-        self._sought = 0
-        #: Why something could not be checked -> partition -> how many records that concerns.
+        self._checked_records = 0
+        #: reason why records could not be checked -> partition -> the number of these records
         self._unchecked: dict[str, dict[str, int]] = {}
 
     def feed(self, event: Event) -> None:
@@ -109,18 +103,18 @@ class ReadLogs(BaseChecker):
         elif event.type == INVOKE:
             self._open[event.process] = event
             if event.f == "produce":
-                self._of(event.key).produces[event.value["records"][0]] = Produce(event)
+                self._partition(event.key).produces[event.value["records"][0]] = Produce(event)
         else:
             invocation = self._open.pop(event.process, None)
             if invocation is not None:
                 self._complete(invocation, event)
 
-    def _of(self, key: str | None) -> _Partition:
+    def _partition(self, key: str | None) -> _Partition:
         return self._partitions.setdefault(key or "", _Partition())
 
     def _complete(self, invocation: Event, event: Event) -> None:
         if event.f == "produce":
-            self._of(event.key).produces[invocation.value["records"][0]].completion = event
+            self._partition(event.key).produces[invocation.value["records"][0]].completion = event
         elif event.f == "delete-topic" and event.type != FAIL:
             self._deleted[event.key or ""] = None
         elif event.f == "elect-leader" and event.type != FAIL and invocation.value.get("election_type") == "unclean":
@@ -128,26 +122,26 @@ class ReadLogs(BaseChecker):
         elif event.type == OK and event.f in ("poll", "final-read"):
             for key, records in records_of(event).items():
                 if event.f == "final-read":
-                    self._of(key).final = (invocation, event)
-                self._of(key).reads.append((invocation, event, list(records)))
+                    self._partition(key).final = (invocation, event)
+                self._partition(key).reads.append((invocation, event, list(records)))
 
     def finish(self) -> Result:
-        """Judge every partition; `unknown` where records are owed that nobody could look for."""
+        """Check every partition. Acknowledged records that cannot be checked make the verdict UNKNOWN."""
         for invocation in self._open.values():
             if invocation.f == "delete-topic":
                 self._deleted[invocation.key or ""] = None
         for key, partition in sorted(self._partitions.items()):
             if key.rpartition("-")[0] in self._deleted:
                 continue
-            owed = {record: produce for record, produce in partition.produces.items() if self._is_owed(produce)}
+            required = {record: produce for record, produce in partition.produces.items() if self._must_survive(produce)}
             self._check_origins(key, partition)
             if partition.final is None:
-                self._cannot_check("acknowledged records were not read back in the end", key, len(owed))
-            elif not self._lost(key, owed, *partition.final):
-                self._judge(key, partition, *partition.final)
+                self._cannot_check("acknowledged records were not read back in the end", key, len(required))
+            elif not self._check_losses(key, required, *partition.final):
+                self._check_log(key, partition, *partition.final)
         for why, counts in self._unchecked.items():
             self.gap(f"{why}: {', '.join(f'{number:,} of {key}' for key, number in counts.items())}")
-        if not (self._sought or self.gaps) and any(partition.produces for partition in self._partitions.values()):
+        if not (self._checked_records or self.gaps) and any(partition.produces for partition in self._partitions.values()):
             self.gap("no record was acknowledged before a final read, so no loss could have been seen")
         return super().finish()
 
@@ -156,7 +150,7 @@ class ReadLogs(BaseChecker):
             self._unchecked.setdefault(why, {})[key] = records
 
     def _check_origins(self, key: str, partition: _Partition) -> None:
-        """Each record that was read was sent by a client of the run, and was not refused."""
+        """Check that each record that was read was sent by this run, and was not refused."""
         first_read: dict[str, tuple[int, Event]] = {}
         for _, completion, records in partition.reads:
             for offset, record in records:
@@ -168,32 +162,32 @@ class ReadLogs(BaseChecker):
                 foreign += 1
             elif (answer := produce.completion) is not None and answer.type == FAIL:
                 self.report(
-                    REFUSED, f"{record} was refused with {answer.error} at {seconds(answer.time_us)}, so it must not "
-                    f"be in the log. At {seconds(read.time_us)} it was read at offset {offset} of {key}", read,
-                    (produce.invocation.index, answer.index), key=key)
+                    REFUSED, f"Record {record} was refused with {answer.error} at {seconds(answer.time_us)}, but at "
+                    f"{seconds(read.time_us)} it was read at offset {offset} of {key}. It must not be in the log.",
+                    read, (produce.invocation.index, answer.index), key=key)
         self._cannot_check("records were read that no client of this run sent there", key, foreign)
 
     # --- losses -----------------------------------------------------------------------------------------------------
 
-    def _is_owed(self, produce: Produce) -> bool:
+    def _must_survive(self, produce: Produce) -> bool:
         answer = produce.completion
-        return answer is not None and answer.type == OK and produce.invocation.value["acks"] in self._owed
+        return answer is not None and answer.type == OK and produce.invocation.value["acks"] in self._durable_acks
 
-    def _lost(self, key: str, owed: dict[str, Produce], reading: Event, final: Event) -> bool:
-        """Report the acknowledged records that a final read proves to be gone; whether there are any."""
+    def _check_losses(self, key: str, required: dict[str, Produce], reading: Event, final: Event) -> bool:
+        """Report the acknowledged records that the final read proves to be lost. Return whether there are any."""
         shown = dict(final.value["records"])
         present, end = set(shown.values()), max(shown, default=-1)
         begun = [produce.invocation.index for record, produce in self._partitions[key].produces.items()
                  if record in present]
         newest = max(begun, default=-1)
         gone, before, behind = [], 0, 0
-        for record, produce in owed.items():
+        for record, produce in required.items():
             answer = produce.completion
             assert answer is not None
             offset = _offset(produce, record)
             if record not in present and answer.index > reading.index:
                 continue
-            self._sought += 1
+            self._checked_records += 1
             if record in present:
                 continue
             if (offset or 0) < final.value["log_start_offset"]:
@@ -206,7 +200,7 @@ class ReadLogs(BaseChecker):
             "acknowledged records are missing below the log start offset (lost, or removed by retention or "
             "DeleteRecords)", key, before)
         if not gone:
-            self._cannot_check("acknowledged records are missing behind the end of the final read", key, behind)
+            self._cannot_check("acknowledged records are missing beyond the end of the final read", key, behind)
         if gone:
             self._report(key, gone, shown, final)
         return bool(gone)
@@ -216,15 +210,15 @@ class ReadLogs(BaseChecker):
     ) -> None:
         record, offset, answer = gone[0]
         acks = answer.value["acks"]
-        more = f" and {len(gone) - 1} more of {key}" if len(gone) > 1 else ""
-        there = f"{shown[offset]} is there" if offset in shown else "the log ends before it"
+        more = f". {len(gone)} records of {key} are lost in all" if len(gone) > 1 else ""
+        there = f"has {shown[offset]} at that offset" if offset in shown else "has no record at that offset"
         before, after = self._leaders_around(key, answer)
         since = "" if after is None else (
-            f"; broker {after.node} leads in epoch {(after.epochs or {})['leader_epoch']}, first seen at "
+            f". Broker {after.node} became the leader in epoch {Epochs(after).leader_epoch}, first seen at "
             f"{seconds(after.time_us)}")
         words = (
-            f"{record}, acknowledged with acks={'all' if acks < 0 else acks} at offset {offset} of {key} at "
-            f"{seconds(answer.time_us)}{more}, is gone: in the final read {there}{since}")
+            f"Record {record}, acknowledged with acks={'all' if acks < 0 else acks} at offset {offset} of {key} at "
+            f"{seconds(answer.time_us)}, is lost. The final read {there}{more}{since}.")
         others = [event.index for event in (answer, before, after) if event is not None]
         asked = self._unclean.get(key)
         cause = Cause(setting=permitting(self.header, acks))
@@ -233,17 +227,17 @@ class ReadLogs(BaseChecker):
         self.report(ACKED, words, final, others, None if after is None else after.node, key, cause=cause)
 
     def _leaders_around(self, key: str, answer: Event) -> tuple[Event | None, Event | None]:
-        """Who was known to lead when a record was acknowledged, and who led next."""
+        """Return the reports of the leader at the time of an acknowledgement, and of the next leader."""
         known = self._leaders.get(key, [])
         before = [event for event in known if event.index < answer.index]
-        epoch = max(((event.epochs or {})["leader_epoch"] for event in before), default=-1)
-        after = [event for event in known if (event.epochs or {})["leader_epoch"] > epoch]
+        epoch = max((Epochs(event).leader_epoch for event in before), default=-1)
+        after = [event for event in known if Epochs(event).leader_epoch > epoch]
         return (before[-1] if before else None), (after[0] if after else None)
 
-    # --- one log ----------------------------------------------------------------------------------------------------
+    # --- order ------------------------------------------------------------------------------------------------------
 
-    def _judge(self, key: str, partition: _Partition, reading: Event, final: Event) -> None:
-        """Whether one log explains everything, from its start offset on."""
+    def _check_log(self, key: str, partition: _Partition, reading: Event, final: Event) -> None:
+        """Check that one append-only log explains all operations from the log start offset on."""
         assert self._last is not None
         records, start = final.value["records"], final.value["log_start_offset"]
         offsets = [start - 1, *(offset for offset, _ in records)]
@@ -251,34 +245,34 @@ class ReadLogs(BaseChecker):
         self._cannot_check("records of a final read do not follow the offset before them", key, jumps)
         polled = {offset for _, completion, read in partition.reads if completion.index < reading.index
                   for offset, _ in read if offset > max(offsets)}
-        self._cannot_check("records that were read before are missing behind the end of the final read", key,
+        self._cannot_check("records that were read before are missing beyond the end of the final read", key,
                            len(polled))
         if not jumps and all(record in partition.produces for _, record in records):
-            self._judge_order(key, partition, records, start, self._last)
-        self._judge_polls(key, partition)
+            self._check_order(key, partition, records, start, self._last)
+        self._check_polls(key, partition)
 
-    def _judge_order(self, key: str, partition: _Partition, records: list[Any], start: int, end: Event) -> None:
-        # The model's log begins at offset 0, so records that were there from the beginning stand for the removed ones.
+    def _check_order(self, key: str, partition: _Partition, records: list[Any], start: int, end: Event) -> None:
+        # The model's log begins at offset 0, so placeholders stand for the records below the log start offset.
         shown: dict[Operation, list[int]] = {
             Operation(-2, -1, "append", f"(removed record {offset})", offset, None): []
             for offset in range(min(start, len(partition.produces)))}
         if len(shown) < start:
             self._cannot_check("more records lie below the log start offset than were sent", key, start)
             return
-        lying = {(offset, record) for offset, record in records}
+        stored = {(offset, record) for offset, record in records}
         for offset, record in records:
             produce = partition.produces[record]
             answer = produce.completion
             if answer is not None and (answer.type != OK or _offset(produce, record) is None):
                 answer = None
-            told = offset if answer is None else told_offset(answer, record)
+            acked = offset if answer is None else told_offset(answer, record)
             events = [event.index for event in (produce.invocation, answer) if event is not None]
-            until = produce.acknowledged if told == offset else None
+            until = produce.acknowledged if acked == offset else None
             shown[append_of(produce, record, offset, until or end)] = events
-            if answer is not None and told != offset and (told, record) not in lying:
+            if answer is not None and acked != offset and (acked, record) not in stored:
                 self.report(
-                    LINEARIZABLE, f"{record} was acknowledged at offset {told} of {key} at {seconds(answer.time_us)}, "
-                    f"but the final read has it at offset {offset}", end, events, key=key)
+                    LINEARIZABLE, f"Record {record} was acknowledged at offset {acked} of {key} at "
+                    f"{seconds(answer.time_us)}, but the final read has it at offset {offset}.", end, events, key=key)
         for invocation, completion, read in partition.reads:
             for offset, record in read if completion.f == "poll" else ():
                 if start <= offset < start + len(records):
@@ -292,7 +286,7 @@ class ReadLogs(BaseChecker):
             self.report(LINEARIZABLE, words, end, [
                 index for member in members for index in shown.get(member, ())], key=key)
 
-    def _judge_polls(self, key: str, partition: _Partition) -> None:
+    def _check_polls(self, key: str, partition: _Partition) -> None:
         completions = {invocation.index: completion for invocation, completion, _ in partition.reads}
         calls = [poll_call(invocation, completion, {key: records}) for invocation, completion, records
                  in partition.reads if records]
@@ -306,7 +300,7 @@ class ReadLogs(BaseChecker):
 
 
 def _offset(produce: Produce, record: str) -> int | None:
-    """Where the answer said that the record is; None with acks=0."""
+    """Return the offset at which the record was acknowledged, or None with acks=0."""
     answer = produce.completion
     assert answer is not None
     return None if answer.value.get("base_offset") is None else told_offset(answer, record)

@@ -1,7 +1,7 @@
-"""Requests that a cluster refuses because of the user's rights or its own settings. That is no failure of the cluster.
+"""Finds requests that a real cluster refuses because of ACLs or settings. Such a refusal is not a violation.
 
-A run needs topics, writes, reads and commits. If one of these was only ever refused in this way, the verdict is
-`unknown`, and the reason names the missing right. Example: every commit of group billing ends with
+A run needs to create topics, write, read and commit offsets. If one of these operations is refused every time, the
+verdict is UNKNOWN, and the reason names the missing right. Example: every commit of group billing fails with
 GROUP_AUTHORIZATION_FAILED. Other operations, such as those on ACLs, are optional.
 """
 
@@ -13,7 +13,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
 
 LOGIN_REFUSED = "SASL_AUTHENTICATION_FAILED"
-#: Errors that follow from settings of the cluster or the client, however healthy the cluster is.
+#: Errors that follow from the settings of the cluster or client, even if the cluster is healthy.
 _BY_SETTINGS = frozenset({
     "POLICY_VIOLATION", "UNSUPPORTED_VERSION", "UNSUPPORTED_COMPRESSION_TYPE", "MESSAGE_TOO_LARGE", "INVALID_RECORD",
     "RECORD_LIST_TOO_LARGE", "INVALID_SESSION_TIMEOUT", "SECURITY_DISABLED", "TOPIC_DELETION_DISABLED"})
@@ -26,12 +26,12 @@ _RIGHTS = {
 
 
 def is_denied(error: str | None) -> bool:
-    """Whether the error says that the user lacks a right, or cannot log in."""
+    """Return whether the error means that the user lacks a right or cannot log in."""
     return error is not None and (error.endswith("AUTHORIZATION_FAILED") or error == LOGIN_REFUSED)
 
 
 def is_refusal(error: str | None) -> bool:
-    """Whether the error follows from rights or settings, so that it is of no use to ask again."""
+    """Return whether the error follows from rights or settings, so that a retry cannot succeed."""
     return is_denied(error) or error in _BY_SETTINGS
 
 
@@ -44,7 +44,7 @@ class Refusals(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        #: (operation, what it is about) -> the error of its last refusal; None once one has succeeded.
+        #: (operation, key) -> the error of its last refusal, or None once it has succeeded
         self._refused: dict[tuple[str, str], str | None] = {}
 
     def feed(self, event: Event) -> None:
@@ -57,7 +57,7 @@ class Refusals(BaseChecker):
             self._refused[about] = event.error
 
     def finish(self) -> Result:
-        """One gap for each kind of operation and error."""
+        """Record one gap for each kind of operation and error."""
         first: dict[tuple[str, str], str] = {}
         for (f, key), error in self._refused.items():
             if error is not None:

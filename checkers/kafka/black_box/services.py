@@ -1,12 +1,10 @@
-"""Whether clients are served again once the faults have ended.
+"""Checks that a real cluster serves clients again after the faults. The rules are in `recovery.services`.
 
-*EventuallyWriteAcked*, *EventuallyReadable*, *GroupEventuallyJoined*, *CommitEventuallyAccepted*,
-*CommitEventuallyReadable*, *EventuallyAdministered*: after the heal a client that asks again and again is answered ok
-at last: each partition is written and read, each group joined, topics are created. The heal says how long to ask
-(`quiet_us`). Example: all faults ended at 120 s, and until 242 s no write to orders-0 was acknowledged.
+Clients retry each operation for the recovery period (`quiet_us` of the heal). Example of a violation: all faults ended
+at 120 s, and no write to orders-0 was acknowledged until 242 s.
 
-A service that nobody asked for in vain for so long is not checked. Neither is one that was refused because of rights
-or settings.
+A service is checked only if requests to it kept failing for the whole recovery period, and not because of rights or
+settings.
 """
 
 from typing import Any
@@ -22,7 +20,7 @@ from fencepost.histories.event import INVOKE, OK, Event
 
 
 class Services(BaseChecker):
-    """Checks the rules above at the end of the history."""
+    """Keeps the last failure of each operation after the heal, and reports at the end of the history."""
 
     name = "services"
     rules = SERVICE_RULES
@@ -32,9 +30,9 @@ class Services(BaseChecker):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._heal: Event | None = None
-        #: Topic -> whether its creation was only ever refused. Clients then ask in vain for what does not exist.
+        #: topic -> whether every attempt to create it was refused. Requests for such a topic cannot succeed.
         self._lacking: dict[str | None, bool] = {}
-        #: (operation, key) -> the last late failure; None once one succeeded
+        #: (operation, key) -> its last failure after the heal, or None once it has succeeded
         self._refused: dict[tuple[str, str], Event | None] = {}
 
     def feed(self, event: Event) -> None:
@@ -50,15 +48,14 @@ class Services(BaseChecker):
                 self._refused[about] = event
 
     def finish(self) -> Result:
-        """Judge what was asked for until the time was over."""
         for (f, key), last in sorted(self._refused.items()):
             assert self._heal is not None
             if last is None or is_refusal(last.error) or (
                     last.time_us < self._heal.time_us + self._heal.value["quiet_us"]):
                 continue
             service = SERVICES[f]
-            words = (f"no {service.words} {key or last.key} succeeded from {seconds(self._heal.time_us)}, when all "
-                     f"faults had ended, to {seconds(last.time_us)}; the last one ended with {last.error}")
+            words = (f"No {service.words} {key or last.key} succeeded from {seconds(self._heal.time_us)}, when all "
+                     f"faults had ended, to {seconds(last.time_us)}. The last attempt ended with {last.error}")
             if any(self._lacking.values()) or not is_recovery_checked(self.header):
                 self.gap(words)
             else:

@@ -1,10 +1,10 @@
-"""Which setting permits the loss of an acknowledged record, as a history's header tells the settings."""
+"""Finds the setting in a history's header that permits the loss of an acknowledged record."""
 
 from typing import Any
 
 
 def permitting(header: dict[str, Any], acks: int) -> str | None:
-    """The setting, as `name=value`; None where none does. acks: of the produce that was acknowledged."""
+    """Return the setting as `name=value`, or None if there is none. acks: that of the lost record's write."""
     if acks >= 0:
         return f"acks={acks}"
     settings = {**(header.get("properties") or {}), **(header.get("topic_config") or {})}

@@ -1,8 +1,8 @@
-"""*EpochFencing.* A request whose epochs are over is refused, whoever sends it.
+"""Checks that a real cluster refuses requests with stale epochs (EpochFencing).
 
-Once clients are done, Fencepost sends a cluster of its own what a server would send that had slept through a fail-over.
-Example: a heartbeat of broker 2 under the broker epoch that it had before it was restarted; the controller answers
-STALE_BROKER_EPOCH.
+After the workload, Fencepost sends the requests that a server would send if it had missed a failover. It does so only
+to clusters that it started itself. Example: a heartbeat of broker 2 has the broker epoch from before its restart. The
+controller must answer STALE_BROKER_EPOCH.
 """
 
 from fencepost.checkers.kafka.checker import BaseChecker, Target
@@ -12,7 +12,7 @@ from fencepost.histories.event import Event
 
 
 class StaleRequests(BaseChecker):
-    """Checks the rule in constant time per event."""
+    """Reports every `stale-request` that was accepted."""
 
     name = "stale-requests"
     rules = (EPOCH_FENCING,)
@@ -24,5 +24,5 @@ class StaleRequests(BaseChecker):
         if event.error is None:
             epochs = ", ".join(f"{name.replace('_', ' ')} {epoch}" for name, epoch in (event.epochs or {}).items())
             self.report(
-                EPOCH_FENCING, f"At {seconds(event.time_us)} node {event.node} accepted {event.value['request']} with {epochs}, "
-                "though that is over.", event)
+                EPOCH_FENCING, f"At {seconds(event.time_us)} node {event.node} accepted {event.value['request']} with "
+                f"{epochs}. It must refuse this stale request.", event)

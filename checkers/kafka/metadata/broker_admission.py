@@ -53,8 +53,9 @@ class BrokerAdmission(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
+        properties = header.get("properties") or {}
         #: An operation with more records than this is written in several batches.
-        self._max_batch_records = int((header.get("properties") or {}).get("fencepost.controller.max.records.per.batch", 10_000))
+        self._max_batch_records = int(properties.get("fencepost.controller.max.records.per.batch", 10_000))
         self._session_us = int((header.get("timing") or {}).get("broker_session_timeout_us", 0))
         #: (controller, broker in controlled shutdown) -> (last offset of its removal from the ISRs, event index)
         self._shutdowns: dict[tuple[int | None, int], tuple[int, int]] = {}

@@ -120,8 +120,8 @@ class EpochFencing(BaseChecker):
             answer = "accepted it" if event.error is None else f"answered {event.error}"
             self.report(
                 EPOCH_FENCING,
-                f"At {seconds(event.time_us)} member {member} of group {event.key} sent {_a_or_an(value['request'])}, and "
-                f"node {node} {answer}. But member {holder} has taken over instance {value['instance']}. The old "
+                f"At {seconds(event.time_us)} member {member} of group {event.key} sent {_a_or_an(value['request'])}, "
+                f"and node {node} {answer}. But member {holder} has taken over instance {value['instance']}. The old "
                 f"member must get {FENCED_INSTANCE_ID}, or it rejoins and evicts the new one.", event)
 
     def _check_unset(self, event: Event, node: int, name: str, own: int, others: tuple[int, ...]) -> None:
@@ -130,8 +130,8 @@ class EpochFencing(BaseChecker):
         if name == "broker_epoch" and listed is not None and listed[0] < own:
             self.report(
                 EPOCH_FENCING,
-                f"At {seconds(event.time_us)} node {node} accepted {_a_or_an(event.value.get('request', 'request'))} from "
-                f"node {event.value.get('from')} without a broker epoch. Its broker epoch is {own}, but the sender "
+                f"At {seconds(event.time_us)} node {node} accepted {_a_or_an(event.value.get('request', 'request'))} "
+                f"from node {event.value.get('from')} without a broker epoch. Its epoch is {own}, but the sender "
                 f"last read {listed[0]} (event {listed[1]}), so the request was for an earlier incarnation. A "
                 "controller must send the broker epoch, so that the broker can refuse such a request.",
                 event, (*others, listed[1]))

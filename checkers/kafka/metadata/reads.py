@@ -93,7 +93,7 @@ class MetadataReads(BaseChecker):
         self._topics = Versions()
         self._configs: dict[str, Versions] = {}
         #: (operation, its arguments...) -> event index, for every write that was ever committed
-        self._committed_writes: dict[tuple[str, ...], int] = {}
+        self._committed: dict[tuple[str, ...], int] = {}
         self._reads: list[Event] = []
         self._reads_without_offset = 0
         #: process -> the value of its open invocation
@@ -131,25 +131,25 @@ class MetadataReads(BaseChecker):
         if kind == "TopicRecord":
             self._names[fields["topic_id"]] = fields["name"]
             self._topics.set(offset, fields["name"], fields["topic_id"])
-            self._committed_writes[("create-topic", fields["name"], fields["topic_id"])] = index
+            self._committed[("create-topic", fields["name"], fields["topic_id"])] = index
         elif kind == "RemoveTopicRecord":
             name = self._names.get(fields["topic_id"], "")
             self._topics.set(offset, name, None)
             self._configs.setdefault(name, Versions()).replace(offset, {})
-            self._committed_writes[("delete-topic", name, fields["topic_id"])] = index
+            self._committed[("delete-topic", name, fields["topic_id"])] = index
         elif kind == "ConfigRecord" and fields["resource_type"] == "topic":
             topic, name, value = fields["resource_name"], fields["name"], fields["value"]
             self._configs.setdefault(topic, Versions()).set(offset, name, value)
-            self._committed_writes[("alter-config", topic, name, str(value))] = index
+            self._committed[("alter-config", topic, name, str(value))] = index
         elif kind == "ClientQuotaRecord":
             entity = f"{fields['entity_type']}:{fields['entity_name']}"
-            self._committed_writes[("alter-client", entity, fields["key"], str(fields["value"]))] = index
+            self._committed[("alter-client", entity, fields["key"], str(fields["value"]))] = index
         elif kind == "UserScramCredentialRecord":
-            self._committed_writes[("alter-client", f"user:{fields['name']}", fields["mechanism"], fields["salt"])] = index
+            self._committed[("alter-client", f"user:{fields['name']}", fields["mechanism"], fields["salt"])] = index
         elif kind == "AccessControlEntryRecord":
             resource = f"{fields['resource_type']}:{fields['resource_name']}"
             acl = (fields["principal"], fields["operation"], fields["permission"])
-            self._committed_writes[("create-acl", resource, *acl)] = index
+            self._committed[("create-acl", resource, *acl)] = index
 
     # --- reads ------------------------------------------------------------------------------------------------------
 
@@ -190,7 +190,7 @@ class MetadataReads(BaseChecker):
             "alter-client": ("name", "value"), "create-acl": ("principal", "operation", "permission"),
         }[event.f]
         what = (event.f, key, *(str(value.get(name)) for name in names))
-        if what not in self._committed_writes and not self._was_unset(event.f, key, value):
+        if what not in self._committed and not self._was_unset(event.f, key, value):
             described = ", ".join(f"{name} {value.get(name)}" for name in names)
             self.report(
                 ACKNOWLEDGED,

@@ -1,22 +1,24 @@
-"""Rules about the moment in which the quorum takes the metadata over from ZooKeeper.
+"""Checks the handover: the moment at which the quorum takes over the metadata from ZooKeeper.
 
-*MetadataArrivesWhole.* What ZooKeeper held when the quorum claimed /controller is what the quorum begins with: topics
-with their ids, partitions with leaders, ISRs and epochs, settings, ACLs, quotas, SCRAM credentials, and producer ids
-that nobody was given. Example: the last block handed out begins at 3000; the quorum goes on with 3000 instead of 4000,
-and two producers get the same id (KAFKA-15552). Topics that somebody wanted deleted need not come over.
+Examples of violations:
 
-*OneSideDecides.* Before it has taken over, the quorum decides nothing but who is registered with it. Example: a topic
-is created in the quorum's log while ZooKeeper's controller still creates others.
+- MetadataArrivesWhole: the last block of producer ids begins at 3000. The quorum continues with 3000 instead of 4000,
+  so two producers get the same id (KAFKA-15552).
+- OneSideDecides: the quorum creates a topic while the ZooKeeper-mode controller is still active.
+
+The comparison covers topics and their ids, partitions (leader, leader epoch, ISR, replicas), settings, ACLs, quotas,
+SCRAM credentials and the next producer id. Topics that a client has asked to delete are exempt.
 """
 
 from typing import Any
 
+from fencepost.checkers.core.observations import MetadataApplied
 from fencepost.checkers.core.rule import (
     MIGRATION,
     Rule,
 )
 from fencepost.checkers.kafka.checker import View
-from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, said_by, takes_over, words
+from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, entries_of, takes_over
 from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
@@ -47,16 +49,16 @@ class HandOver(MigrationChecker):
         self._zookeeper = MetadataTables()
         #: entry -> the offset of the last record about it
         self._offsets: dict[Entry, int] = {}
-        #: what there was at the last claim, and its event
+        #: ZooKeeper's entries at the quorum's last claim of /controller, and the event of that claim.
         self._claimed: dict[Entry, Any] = {}
         self._claim: Event | None = None
         self._known_end = 0
         self._has_taken_over = False
-        self._unwanted: dict[str, None] = {}
+        self._deletions: dict[str, None] = {}
 
     def feed(self, event: Event) -> None:
         if event.f == "delete-topic" and event.type == INVOKE:
-            self._unwanted[event.key or ""] = None
+            self._deletions[event.key or ""] = None
         if event.type != OBSERVE or self._has_taken_over:
             return
         if event.f == "migration-claimed":
@@ -67,32 +69,32 @@ class HandOver(MigrationChecker):
         elif event.node in self._ensemble:
             for offset, kind, fields in event.value["records"]:
                 self._offsets.update(dict.fromkeys(self._zookeeper.apply(kind, fields), offset))
-        elif event.value["role"] == "controller":
+        elif MetadataApplied(event).role == "controller":
             self._on_quorum(event)
 
     def _on_quorum(self, event: Event) -> None:
         records = [record for record in event.value["records"] if record[0] >= self._known_end]
         self._known_end = max(self._known_end, event.value["end_offset"])
-        taken = {entry: value for _, kind, fields in records for entry, value in said_by(kind, fields)}
+        taken = {entry: value for _, kind, fields in records for entry, value in entries_of(kind, fields)}
         if any(takes_over(kind, fields) for _, kind, fields in records):
             self._has_taken_over = True
             self._compare(taken, event)
         elif taken:
             self.report(
-                ONE_SIDE, f"the quorum has decided {words(next(iter(taken)))} at {seconds(event.time_us)}, although it "
-                "has yet to take the metadata over from ZooKeeper", event)
+                ONE_SIDE, f"At {seconds(event.time_us)} the quorum committed {describe_entry(next(iter(taken)))}, although it "
+                "had not yet taken over the metadata from ZooKeeper.", event)
 
     def _compare(self, taken: dict[Entry, Any], event: Event) -> None:
         claim = () if self._claim is None else (self._claim.index,)
         for entry, value in self._claimed.items():
-            if taken.get(entry) != value and not self._is_unwanted(entry):
+            if taken.get(entry) != value and not self._may_be_deleted(entry):
                 self.report(
-                    WHOLE, f"the quorum took the metadata over at {seconds(event.time_us)}, with {taken.get(entry)} "
-                    f"for {words(entry)}. ZooKeeper held {value} when it claimed /controller", event, claim)
+                    WHOLE, f"The quorum took over the metadata at {seconds(event.time_us)}, with {taken.get(entry)} "
+                    f"for {describe_entry(entry)}. ZooKeeper had {value} when the quorum claimed /controller.", event, claim)
 
-    def _is_unwanted(self, entry: Entry) -> bool:
-        """Whether the entry belongs to a topic that somebody wants to be rid of."""
+    def _may_be_deleted(self, entry: Entry) -> bool:
+        """Return whether the entry belongs to a topic that a client has asked to delete."""
         name = {"topic": entry[1:2], "config": entry[2:3]}.get(entry[0], ())
         if entry[0] in ("replicas", "state"):
             name = (self._zookeeper.topics.get(entry[1], ""),)
-        return any(each in self._unwanted for each in name)
+        return any(each in self._deletions for each in name)

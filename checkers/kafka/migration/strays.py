@@ -1,15 +1,15 @@
-"""A rule about brokers that are still on ZooKeeper once the quorum decides: it tells them what to delete.
+"""Checks that the quorum's controller makes ZooKeeper-mode brokers delete their old replicas (NoStrayReplica).
 
-*NoStrayReplica.* A broker soon deletes what it is no replica of any more. Example: orders-0 was reassigned from broker
-3 to broker 4, and broker 3 was told to stop, but not to delete its replica (KAFKA-16120). When a new topic of that name
-comes to broker 3, the old log is in its way.
+Example: orders-0 is reassigned from broker 3 to broker 4. The controller asks broker 3 to stop its replica, but not to
+delete it. The old log then blocks a new topic of the same name on broker 3.
 
-It counts from when the broker was last changed in the quorum's metadata, and the driver that writes to ZooKeeper was at
-work and connected to a majority of either side, and to the broker.
+The time limit restarts when the broker's registration changes, and when its log directory is repaired. It runs only
+while a controller does dual writes and reaches the broker and majorities of the quorum and the ensemble.
 """
 
 from typing import Any
 
+from fencepost.checkers.core.observations import DiskLost, ReplicaEvent
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.kafka.recovery.liveness import STRAY
@@ -23,13 +23,13 @@ Replica = tuple[int, str]
 
 
 class Strays(MigrationChecker):
-    """Keeps which replicas brokers on ZooKeeper have, and since when the quorum has not placed them there."""
+    """Keeps the replicas of ZooKeeper-mode brokers, and since when each one is no longer assigned to its broker."""
 
     name = "migration-strays"
     rules = (STRAY,)
     views = (View.QUORUM,)
     needs = frozenset({"log-opened", "replica-stopped", "metadata-applied", "migration-state"})
-    #: All: faults are known by their type, not by their names.
+    #: All events, because any fault can move a deadline.
     consumes = None
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
@@ -38,23 +38,23 @@ class Strays(MigrationChecker):
         self._controllers, self._ensemble = tuple(header["controllers"]), tuple(header["zookeepers"])
         self._held: dict[Replica, None] = {}
         self._strays: dict[Replica, int] = {}
-        #: Broker -> when its registration changed last.
+        #: broker -> time of the last change of its registration
         self._changed_us: dict[int, int] = {}
-        #: Broker -> what the operator has restarted it for last.
+        #: broker -> the last step for which the operator restarted it
         self._steps: dict[int, str] = {}
-        #: Who writes to ZooKeeper, and since when.
+        #: The controller that does dual writes, and since when.
         self._driver: tuple[int, int] | None = None
 
     def before(self, event: Event) -> None:
         if self._strays and self._driver is not None and self._within_us:
-            self._judge(event, *self._driver)
+            self._check_deadlines(event, *self._driver)
 
     def feed(self, event: Event) -> None:
         if event.f in ("migration-state", "node-stopped"):
             self._take_state(event)
         elif event.f in ("log-opened", "replica-stopped", "disk-lost", "migration-step", "metadata-applied"):
             self._take(event)
-            self._look(event.time_us)
+            self._find_strays(event.time_us)
 
     def _take_state(self, event: Event) -> None:
         assert event.node is not None
@@ -70,22 +70,22 @@ class Strays(MigrationChecker):
             for change in () if changes is None else changes.brokers:
                 self._changed_us[change.broker] = event.time_us
         elif event.f == "log-opened" and self._is_on_zookeeper(node):
-            self._held[node, identity(event.key or "", value["topic_id"])] = None
+            self._held[node, identity(event.key or "", ReplicaEvent(event).topic_id)] = None
         elif event.f == "replica-stopped":
-            self._held.pop((node, identity(event.key or "", value["topic_id"])), None)
-        elif event.f == "disk-lost" and value.get("wiped"):
+            self._held.pop((node, identity(event.key or "", ReplicaEvent(event).topic_id)), None)
+        elif event.f == "disk-lost" and DiskLost(event).wiped:
             self._held.pop((node, event.key or ""), None)
         elif event.f == "migration-step":
             self._steps[value["node"]] = value["step"]
             self._held = {replica: None for replica in self._held if self._is_on_zookeeper(replica[0])}
 
     def _is_on_zookeeper(self, broker: int) -> bool:
-        """A broker that starts in KRaft mode deletes them itself; one that has left the migration is told nothing."""
+        """A KRaft broker deletes stray replicas itself. A broker that has left the migration gets no requests."""
         return self._steps.get(broker, "hybrid") == "hybrid" and (
             not self.state.metadata.is_migrated or self.state.metadata.on_zookeeper.get(broker, False))
 
-    def _look(self, time_us: int) -> None:
-        """Find the replicas that are none, as far as the quorum decides; it tells only unfenced brokers."""
+    def _find_strays(self, time_us: int) -> None:
+        """Find the replicas that the quorum no longer assigns to their brokers. Fenced brokers get no requests."""
         partitions = self.state.metadata.partitions if self.state.metadata.is_migrated else None
         self._strays = {} if partitions is None else {
             (node, name): self._strays.get((node, name), time_us) for node, name in self._held
@@ -94,17 +94,17 @@ class Strays(MigrationChecker):
     def _is_unfenced(self, broker: int) -> bool:
         return broker in self.state.metadata.brokers and not self.state.metadata.brokers[broker].fenced
 
-    def _judge(self, event: Event, driver: int, since_us: int) -> None:
+    def _check_deadlines(self, event: Event, driver: int, since_us: int) -> None:
         for (node, name), stray_us in list(self._strays.items()):
-            calm_us = max(
+            healthy_us = max(
                 since_us, stray_us, self._changed_us.get(node, 0),
                 self.state.faults.directory_repaired_us.get(node, 0),
                 *(self.state.faults.earliest_majority(members, driver, node)[0]
                   for members in (self._controllers, self._ensemble)))
-            if event.time_us > calm_us + self._within_us:
+            if event.time_us > healthy_us + self._within_us:
                 del self._held[node, name], self._strays[node, name]
                 self.report(
-                    STRAY, f"broker {node} still has its replica of {name.partition('/')[0]} at "
-                    f"{seconds(event.time_us)}, although it is no replica of it since {seconds(stray_us)}, and nothing "
-                    f"has hindered controller {driver} from telling it since {seconds(calm_us)}", event, (), node,
+                    STRAY, f"Broker {node} still has its replica of {name.partition('/')[0]} at "
+                    f"{seconds(event.time_us)}, although that has been a stray since {seconds(stray_us)}. Controller "
+                    f"{driver} has been able to request the deletion since {seconds(healthy_us)}.", event, (), node,
                     name.partition("/")[0])

@@ -1,8 +1,9 @@
-"""Metadata records as a table of what they come to, so that what two sides hold can be compared entry by entry.
+"""Turns metadata records into a table, so that ZooKeeper and the quorum can be compared entry by entry.
 
 An entry is ("topic", name), ("replicas", topic id, partition), ("state", topic id, partition), ("config", type, name,
 key), ("quota", type, name, key), ("credential", user, mechanism), ("acl", *fields) or ("producer-ids",). A partition
-has two, for ZooKeeper keeps them in two places. Partition epochs are left out: each side counts its own writes.
+has two entries, because ZooKeeper keeps it in two znodes. Partition epochs are left out, because each side counts its
+own writes.
 """
 
 from typing import Any
@@ -11,28 +12,28 @@ from fencepost.checkers.state.metadata_view import PRE_MIGRATION
 
 Entry = tuple[Any, ...]
 
-#: PartitionChangeRecord.leader: the leader stays, and its epoch.
+#: The value of PartitionChangeRecord.leader that keeps the leader and its epoch.
 _NO_LEADER_CHANGE = -2
 _REPLICAS = ("replicas", "adding_replicas", "removing_replicas")
 _STATE = ("leader", "leader_epoch", "isr", "leader_recovery_state")
 
 
 class MetadataTables:
-    """entries: what there is. topics: topic id -> name, of all that there ever were."""
+    """entries: the current value of each entry. topics: topic id -> name, including deleted topics."""
 
     def __init__(self) -> None:
         self.entries: dict[Entry, Any] = {}
         self.topics: dict[str, str] = {}
 
     def apply(self, kind: str, fields: dict[str, Any]) -> list[Entry]:
-        """Take a record; the entries that it sets or removes."""
+        """Apply a record, and return the entries that it changed or removed."""
         if kind == "TopicRecord":
             self.topics[fields["topic_id"]] = fields["name"]
         if kind == "RemoveTopicRecord":
             return self._remove_topic(fields["topic_id"])
-        said = self._changed(fields) if kind == "PartitionChangeRecord" else said_by(kind, fields)
-        changed = [entry for entry, value in said if self.entries.get(entry) != value]
-        for entry, value in said:
+        pairs = self._changed(fields) if kind == "PartitionChangeRecord" else entries_of(kind, fields)
+        changed = [entry for entry, value in pairs if self.entries.get(entry) != value]
+        for entry, value in pairs:
             if value is None:
                 self.entries.pop(entry, None)
             else:
@@ -40,9 +41,9 @@ class MetadataTables:
         return changed
 
     def holds(self, kind: str, fields: dict[str, Any]) -> bool:
-        """Whether the record says nothing but what there is."""
-        said = said_by(kind, fields)
-        return bool(said) and all(self.entries.get(entry) == value for entry, value in said)
+        """Return whether the record sets entries, all to the values that they already have."""
+        pairs = entries_of(kind, fields)
+        return bool(pairs) and all(self.entries.get(entry) == value for entry, value in pairs)
 
     def _changed(self, fields: dict[str, Any]) -> list[tuple[Entry, Any]]:
         partition = (fields["topic_id"], fields["partition"])
@@ -67,8 +68,11 @@ class MetadataTables:
         return gone
 
 
-def said_by(kind: str, fields: dict[str, Any]) -> list[tuple[Entry, Any]]:
-    """What a record says as a whole of entries: (entry, value, None for none); nothing for other records."""
+def entries_of(kind: str, fields: dict[str, Any]) -> list[tuple[Entry, Any]]:
+    """Return the (entry, value) pairs that a record sets. A value of None removes the entry.
+
+    The list is empty for records whose effect depends on the table, such as PartitionChangeRecord.
+    """
     if kind == "TopicRecord":
         return [(("topic", fields["name"]), fields["topic_id"])]
     if kind == "PartitionRecord":
@@ -85,7 +89,7 @@ def said_by(kind: str, fields: dict[str, Any]) -> list[tuple[Entry, Any]]:
 
 
 def takes_over(kind: str, fields: dict[str, Any]) -> bool:
-    """Whether it is the record by which the quorum takes the metadata over."""
+    """Return whether this is the record with which the quorum takes over the metadata."""
     return kind == "ZkMigrationStateRecord" and bool(fields["zk_migration_state"] != PRE_MIGRATION)
 
 
@@ -99,8 +103,8 @@ def _plain(value: Any) -> Any:
     return tuple(value) if isinstance(value, list) else value
 
 
-def words(entry: Entry) -> str:
-    """What an entry is about."""
+def describe_entry(entry: Entry) -> str:
+    """Describe an entry for a message, such as "the state of orders-0"."""
     if entry[0] in ("replicas", "state"):
         return f"the {entry[0]} of {entry[1].rpartition('@')[0]}-{entry[2]}"
     return f"the {entry[0]} {' '.join(str(part) or '<default>' for part in entry[1:])}".strip()

@@ -1,11 +1,8 @@
-"""The history of a migration as the rules of either mode know theirs.
+"""Views that make the history of a migration look like that of a single mode.
 
-Two sides keep the metadata, each with offsets and epochs of its own: ZooKeeper with its controllers, and the quorum.
-
-- `on_quorum` and `on_ensemble` let the rules of one side see that side only. On ZooKeeper's, the quorum's controller
-  that has claimed /controller is one of its controllers.
-- `MergedMetadataLog` (in `line`) is for the rules about what one side hands on to the other: partitions, and
-what clients saw.
+ZooKeeper and the quorum each keep metadata, with their own offsets and epochs. `quorum_view` and `zookeeper_view` show
+one side only. In the ZooKeeper view, a KRaft controller that has claimed /controller appears as a ZooKeeper-mode
+controller. `merged_log` is the view for the rules that span the handover, such as those about partitions and clients.
 """
 
 from collections.abc import Callable
@@ -18,19 +15,19 @@ from fencepost.histories.event import OBSERVE, Event
 #: Every zxid is at least this.
 _FIRST_ZXID = 2**32
 
-#: An event as a side sees it; None: not at all.
+#: Returns an event as it appears in a view, or None if the view hides it.
 Sight = Callable[[Event], Event | None]
 
-#: What a controller, or who stands in for one, says of itself.
+#: The observations that controllers of both modes make.
 _BY_CONTROLLERS = ("controller-claimed", "controller-renounced", "metadata-write", "alter-partition")
-#: Only controllers of ZooKeeper mode do these.
+#: The observations that exist only in ZooKeeper mode.
 _BY_ZOOKEEPER = ("control-request", "broker-list", "controlled-shutdown", "controller-ready", "broker-registered")
-#: What the quorum's controller does in ZooKeeper -> what a controller there would have done.
+#: An action of the KRaft controller in ZooKeeper -> the equivalent observation of a ZooKeeper-mode controller.
 IN_ZOOKEEPER = {"migration-claimed": "controller-claimed", "migration-written": "metadata-write"}
 
 
 class MigrationChecker(BaseChecker):
-    """The base of the checkers that only a migration has, whichever view of it they get."""
+    """The base class of the checkers that run only in a migration, in any view."""
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -38,22 +35,22 @@ class MigrationChecker(BaseChecker):
 
 
 def of_mode(header: dict[str, Any], mode: str, absent: str) -> dict[str, Any]:
-    """The header as of a run in that mode, which has no observations that begin so."""
+    """Return the header of a run in `mode`, without the observations whose names begin with `absent`."""
     offered = header.get("observations")
     kept = None if offered is None else [name for name in offered if not name.startswith(absent)]
     return {**header, "mode": mode, "is_migration": True, "observations": kept}
 
 
 def _is_by_zookeeper(decision: Event) -> bool:
-    """Whether a broker decided by ACLs that it had read there: a zxid begins with its epoch."""
+    """Return whether a broker used ACLs from ZooKeeper. Their offset is a zxid, which has an epoch in its high bits."""
     return bool(decision.value["metadata_offset"] >= _FIRST_ZXID)
 
 
 def on_quorum(header: dict[str, Any]) -> Sight:
-    """What the quorum, its controllers and the brokers in KRaft mode do."""
+    """Return the view of the quorum, its controllers and the KRaft brokers."""
     controllers, ensemble = frozenset(header["controllers"]), frozenset(header["zookeepers"])
 
-    def sight(event: Event) -> Event | None:
+    def view(event: Event) -> Event | None:
         if event.f == "authorised":
             return None if _is_by_zookeeper(event) else event
         if event.type != OBSERVE or event.f not in (*_BY_CONTROLLERS, *_BY_ZOOKEEPER, "metadata-applied"):
@@ -62,14 +59,14 @@ def on_quorum(header: dict[str, Any]) -> Sight:
             return None if event.node in ensemble else event
         return event if event.node in controllers and event.f in _BY_CONTROLLERS else None
 
-    return sight
+    return view
 
 
 def on_ensemble(header: dict[str, Any]) -> Sight:
-    """What ZooKeeper and whoever controls its brokers do."""
+    """Return the view of ZooKeeper and the controllers that use it."""
     controllers, ensemble = frozenset(header["controllers"]), frozenset(header["zookeepers"])
 
-    def sight(event: Event) -> Event | None:
+    def view(event: Event) -> Event | None:
         if event.f == "authorised":
             return event if _is_by_zookeeper(event) else None
         if event.f in IN_ZOOKEEPER:
@@ -79,4 +76,4 @@ def on_ensemble(header: dict[str, Any]) -> Sight:
         by_quorum = event.f in _BY_CONTROLLERS and event.node in controllers
         return None if event.type == OBSERVE and by_quorum else event
 
-    return sight
+    return view

@@ -153,7 +153,7 @@ class RaftLogRules(BaseChecker):
         if (batch.digest, batch.end) != (other.digest, other.end):
             self._log_violation(
                 event, batch, (other.event,),
-                f"has a different content ({batch.digest}, to offset {batch.end}) from the batch of the same offset and "
+                f"has different content ({batch.digest}, to offset {batch.end}) from the batch of the same offset and "
                 f"epoch that was written at event {other.event} ({other.digest}, to offset {other.end})")
         elif before_identity is not None and other_before is None:
             self._known[identity] = (other, before_identity)
@@ -249,8 +249,8 @@ class RaftLogRules(BaseChecker):
         if previous is not None and end < previous[0]:
             self.report(
                 MONOTONIC,
-                f"At {seconds(event.time_us)} the high watermark of voter {node} fell from {previous[0]} to {end}. It must "
-                "never decrease within a process.",
+                f"At {seconds(event.time_us)} the high watermark of voter {node} fell from {previous[0]} to {end}. "
+                "It must never decrease within a process.",
                 event, (previous[1],))
         self._high_watermarks[node] = (end, event.index)
         if reported.state == "leader":
@@ -364,8 +364,8 @@ class RaftLogRules(BaseChecker):
         message = (
             f"Found at {seconds(event.time_us)}: voter {node} became leader of epoch {epoch} with a metadata "
             f"log that ends at offset {end} and lacks the batch at offset {batch.base} of epoch {batch.epoch}, which "
-            f"leader {earlier.node} of epoch {earlier.epoch} had committed (high watermark {earlier.end}, event {earlier.event}). "
-            f"A leader must hold everything that was committed before its epoch.")
+            f"leader {earlier.node} of epoch {earlier.epoch} had committed (high watermark {earlier.end}, "
+            f"event {earlier.event}). A leader must have everything that was committed before its epoch.")
         others = [batch.event, earlier.event, *([] if elected is None else [elected])]
         others += [loss.event for loss in self._ledger.losses if loss.node == node]
         self._report_loss(COMPLETENESS, message, event, batch, tuple(others), node)

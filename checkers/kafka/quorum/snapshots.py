@@ -125,7 +125,8 @@ class RaftSnapshots(BaseChecker):
             self.report(
                 DURABLE,
                 f"At {seconds(event.time_us)} node {node} lost its snapshot {event.key}, which was not synced. A "
-                "snapshot must be synced before it gets its final name, because the log below it may be deleted.", event)
+                "snapshot must be synced before it gets its final name, because the log below it may be deleted.",
+                event)
 
     def _on_high_watermark(self, event: Event, node: int) -> None:
         self._high_watermarks[node] = RaftHighWatermark(event).high_watermark

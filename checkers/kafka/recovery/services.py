@@ -1,12 +1,20 @@
-"""Which services clients had late in the quiet phase, and after it: what each kind of operation came to.
+"""Tracks whether the operations of clients succeed after the faults. `liveness` reports the result.
 
-An operation counts by its kind and by what it is about (a partition, a group, a topic): one success is enough. What a
-refusal proves, and what it does not, is told in `liveness`.
+An operation is late if it begins in the second half of the recovery period or after it, or after all servers have
+recovered. For each kind of operation and each key (a partition, group or topic), one late success is enough. Example of
+a violation: a coordinator never completes a join, while its existing members continue normally.
+
+A permanent refusal, such as a denial, counts as a success. These do not count as failures:
+
+- a client's first error of each kind in `STALE`;
+- an operation that is still open at the end, within the client's timeout;
+- an operation that began before its topic was created.
 """
 
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from fencepost.checkers.core.observations import Authorised
 from fencepost.checkers.core.rule import (
     INTACT_CLOCKS,
     Rule,
@@ -35,24 +43,24 @@ CONSUMED = Rule(
     "EventuallyConsumed", "After the faults, consumers get records from every partition that was written.",
     "manual", assumes=INTACT_CLOCKS)
 
-#: Refusals that have nothing to do with recovery.
+#: Permanent refusals, which say nothing about recovery.
 FINAL_ERRORS = (
     "AUTHORIZATION_FAILED", "UNKNOWN_TOPIC_OR_PARTITION", "UNKNOWN_TOPIC_ID", "INVALID_TOPIC_EXCEPTION",
     "INVALID_REQUEST", "INVALID_PRODUCER_EPOCH", "OUT_OF_ORDER_SEQUENCE_NUMBER", "INVALID_GROUP_ID",
     "TOPIC_ALREADY_EXISTS", "SECURITY_DISABLED", "INVALID_PARTITIONS", "INVALID_CONFIG",
 )
-#: What a client hears that knows an old leader or an old generation of its group, or whose connection died with a host
-#: that lost its power: it then asks who leads, joins again, and connects anew.
+#: Errors for a stale leader, a stale group generation, or a connection to a host that lost power. The client then
+#: refreshes its metadata, rejoins or reconnects.
 STALE = (
     "NOT_LEADER_OR_FOLLOWER", "FENCED_LEADER_EPOCH", "NOT_COORDINATOR", "DISCONNECTED", "ILLEGAL_GENERATION",
     "UNKNOWN_MEMBER_ID", "REBALANCE_IN_PROGRESS", "FENCED_INSTANCE_ID",
 )
-#: Coordinators move in a healthy cluster, too, by preferred elections. This is excused only if a load ends afterwards.
+#: Preferred elections move coordinators even in a healthy cluster. So this error is ignored if a load ends later.
 LOADING = "COORDINATOR_LOAD_IN_PROGRESS"
 
 
 class Service(NamedTuple):
-    """What a kind of operation shows. about: what its key is, `partition`, `group` or `cluster`."""
+    """The rule that an operation tests. about: its key is a `partition`, `group` or `cluster`. words: for messages."""
 
     rule: Rule
     about: str
@@ -61,8 +69,8 @@ class Service(NamedTuple):
 
 SERVICES = {
     "produce": Service(WRITTEN, "partition", "acks=all produce to"),
-    "subscribe": Service(JOINED, "group", "joining of"),
-    "commit-offsets": Service(COMMITTED, "group", "commit of offsets of"),
+    "subscribe": Service(JOINED, "group", "join of group"),
+    "commit-offsets": Service(COMMITTED, "group", "offset commit of group"),
     "final-offsets": Service(FETCHED, "group", "final read of the offsets of"),
     "final-read": Service(READABLE, "partition", "final read of"),
     "create-topic": Service(ADMINISTERED, "cluster", "creation of the topic"),
@@ -73,55 +81,54 @@ SERVICE_RULES = tuple(dict.fromkeys(service.rule for service in SERVICES.values(
 
 
 class Attempts:
-    """The late operations of one name on one key.
+    """The late operations of one kind on one key.
 
-    answered: one succeeded. open: process -> when its one began that has no answer. failed: when those began that have
-    an answer that proves something. told: which client has learnt which of the `STALE`. error, event: the last failure.
-    replicas: how many a topic that was to be created would have. loading: when those of the failed began that were
-    told `LOADING`.
+    answered: one of them succeeded. open: process -> start time of its open operation.
+    failed: the start times of the failures that count. loading: those of them that failed with `LOADING`.
+    stale_errors: the (client, error) pairs of `STALE` that were ignored once. error, event: the last failure.
+    replicas: the replication factor, for `create-topic`.
     """
 
-    __slots__ = ("answered", "error", "event", "failed", "loading", "open", "replicas", "told")
+    __slots__ = ("answered", "error", "event", "failed", "loading", "open", "replicas", "stale_errors")
 
     def __init__(self) -> None:
         self.answered = False
         self.open: dict[int, int] = {}
         self.failed: list[int] = []
         self.loading: list[int] = []
-        self.told: dict[tuple[int, str], bool] = {}
+        self.stale_errors: dict[tuple[int, str], bool] = {}
         self.error: str | None = None
         self.event = 0
         self.replicas = 0
 
     def complete(self, event: Event, client: int) -> None:
-        """Take a completion."""
         assert event.process is not None
         began_us = self.open.pop(event.process)
         error = event.error or ""
         if event.type == OK or error.endswith(FINAL_ERRORS):
             self.answered = True
-        elif error in STALE and (client, error) not in self.told:
-            self.told[client, error] = True
+        elif error in STALE and (client, error) not in self.stale_errors:
+            self.stale_errors[client, error] = True
         else:
             self.failed.append(began_us)
             self.error, self.event = error, event.index
             if error == LOADING:
                 self.loading.append(began_us)
 
-    def excuse_loading(self, loaded_us: int) -> None:
-        """Forget the refusals for loading of operations that began before a load was over."""
+    def ignore_loading(self, loaded_us: int) -> None:
+        """Drop the `LOADING` failures of operations that began before a load ended at `loaded_us`."""
         self.failed = [began_us for began_us in self.failed if began_us > loaded_us or began_us not in self.loading]
 
-    def proving(self, created_us: int, until_us: int) -> tuple[int, int]:
-        """How many failed, and how many hang since `until_us` or earlier, of those that began since the creation."""
+    def count_failures(self, created_us: int, until_us: int) -> tuple[int, int]:
+        """Count the failed operations, and those open since `until_us` or earlier. Skip any before `created_us`."""
         failed = sum(began_us >= created_us for began_us in self.failed)
         return failed, sum(created_us <= began_us <= until_us for began_us in self.open.values())
 
 
 class LateOperations:
-    """Takes the clients' operations; those before `late_us` (None: the heal has not come) say nothing.
+    """Collects the operations that begin at `late_us` or later. `late_us` is None before the heal.
 
-    clients: a client's process ids differ by this many.
+    clients: a process id modulo this number is its client.
     """
 
     def __init__(self, clients: int) -> None:
@@ -133,9 +140,9 @@ class LateOperations:
         #: process -> the event that began its late poll; partition -> the first late write that was acknowledged
         self._polls: dict[int, Event] = {}
         self._written: dict[str, Event] = {}
-        #: partition -> client -> its polls that began after that write and were answered
+        #: partition -> client -> the number of its successful polls that began after that write
         self._polled: dict[str, dict[int, int]] = {}
-        #: every client that polls late, and the partitions of which records were shown
+        #: The clients that poll late, and the partitions from which these polls returned records.
         self._consumers: dict[int, None] = {}
         self._consumed: dict[str, None] = {}
         #: Topics that some client may not read.
@@ -144,7 +151,7 @@ class LateOperations:
         self._subscribed: dict[str, None] = {}
 
     def take(self, event: Event) -> None:
-        """An invocation or a completion."""
+        """Record an invocation or a completion."""
         process = event.process
         assert process is not None
         if event.type == INVOKE:
@@ -153,7 +160,7 @@ class LateOperations:
             if event.f == "poll":
                 self._polls[process] = event
                 self._consumers[process % self._clients] = None
-            elif event.f in SERVICES and event.key is not None and _promises(event):
+            elif event.f in SERVICES and event.key is not None and _shows_recovery(event):
                 self._begin(event, process)
         elif event.type in COMPLETIONS:
             attempts = self._open.pop(process, None)
@@ -166,13 +173,13 @@ class LateOperations:
                 self._take_poll(poll, event)
 
     def note_generation(self, event: Event) -> None:
-        """Take a `group-generation`: the group was joined, though a client may have waited too long for the others."""
+        """Count a new generation as a successful join, even if a client timed out while it waited for the others."""
         if self.late_us is not None and event.time_us >= self.late_us:
             self._attempts.setdefault(("subscribe", event.key or ""), Attempts()).answered = True
 
     def note_decision(self, event: Event) -> None:
-        """Take an `authorised`: who may not read a topic proves nothing by reading nothing."""
-        if self.late_us is not None and event.time_us >= self.late_us and not event.value["allowed"]:
+        """Record a denial. Empty polls prove nothing if a client may not read the topic."""
+        if self.late_us is not None and event.time_us >= self.late_us and not Authorised(event).allowed:
             self._denied[(event.key or "").removeprefix("topic:")] = None
 
     def _begin(self, event: Event, process: int) -> None:
@@ -193,15 +200,17 @@ class LateOperations:
                 polled[client] = polled.get(client, 0) + 1
 
     def unanswered(self) -> Iterator[tuple[str, str, Attempts]]:
-        """The kinds of operation, with what they were about, of which none succeeded."""
+        """Yield (operation, key, attempts) where no attempt succeeded."""
         for (operation, key), attempts in sorted(self._attempts.items()):
             if not attempts.answered:
                 yield operation, key, attempts
 
     def unconsumed(self) -> Iterator[tuple[str, Event, int]]:
-        """Partitions that a group reads and that were written late, that write, and how many polls came after it, none
-        of which showed any record of the partition. Every consumer must have polled twice since, for a poll is empty,
-        too, that does not find the leader."""
+        """Yield (partition, late write, number of later polls) for subscribed partitions that no poll returned.
+
+        Every consumer must have polled twice since the write, because a poll that does not find the leader is empty
+        too.
+        """
         for key, written in sorted(self._written.items()):
             topic = key.rpartition("-")[0]
             if topic not in self._subscribed or topic in self._denied:
@@ -211,6 +220,6 @@ class LateOperations:
                 yield key, written, sum(polled.values())
 
 
-def _promises(invocation: Event) -> bool:
-    """Whether an answer says that the cluster does its work; that to a produce with other acks may not."""
+def _shows_recovery(invocation: Event) -> bool:
+    """Return whether a success shows that the cluster works. A produce shows that only with acks=all."""
     return invocation.f != "produce" or bool(invocation.value.get("acks") == -1)

@@ -83,7 +83,8 @@ class ClientLocks(BaseChecker):
         elif event.f == "renew" and event.type == FAIL and hold is not None and "session" in epochs:
             self.report(
                 LASTS, f"Process {event.process} held {key} and updated it with the expected version. It got "
-                f"{event.error}, although its session is alive.", event, (hold.taken.index, hold.renewed.index), key=key)
+                f"{event.error}, although its session is alive.",
+                event, (hold.taken.index, hold.renewed.index), key=key)
 
     def finish(self) -> Result:
         """Check the final owner of each lock, and that the periods in which it was held do not overlap."""

@@ -64,8 +64,8 @@ class ClientWrites(BaseChecker):
             if earlier is not None and zxid <= before:
                 self.report(
                     ZXID_ORDER, f"Process {event.process} got zxid {zxid:#x} for its {event.f} of {event.key}. It "
-                    f"must be higher, because the call began after process {earlier.process} got zxid {before:#x} for its "
-                    f"{earlier.f} of {earlier.key}.",
+                    f"must be higher, because the call began after process {earlier.process} got zxid {before:#x} "
+                    f"for its {earlier.f} of {earlier.key}.",
                     event, (earlier.index,), key=event.key)
             self._highest = max(self._highest, (zxid, event), key=lambda entry: entry[0])
 

@@ -76,7 +76,7 @@ def test_a_calm_majority_has_a_controller_in_time(until_us: int, broken: bool) -
     assert found(history, until_us) == (["ControllerBoundedTime"] if broken else [])
     if broken:
         (violation,) = judged(history).violations
-        assert "Since 10.000 s there has been no active controller" in violation.message
+        assert "There has been no active controller since 10.000 s" in violation.message
         assert "1 is down; kill at [1]" in violation.message
 
 
@@ -99,7 +99,7 @@ def test_a_fault_that_touches_the_majority_stops_the_clock(links: list[list[int]
 
     history = struck()
     assert found(history, 16_900_000) == []
-    assert any("no controller was demanded" in note for note in judged(history).notes)
+    assert any("no active controller was required" in note for note in judged(history).notes)
     assert found(struck(), 17_100_000) == ["ControllerBoundedTime"]
 
 

@@ -99,7 +99,7 @@ def test_nothing_is_demanded_without_a_heal_or_before_the_quiet_phase_ends():
     assert history.rules() == []
     (liveness,) = [result for result in history.results() if result.checker == "liveness"]
     assert liveness.verdict == "not-applicable"
-    assert liveness.notes == ["liveness was not judged: the history ends before the quiet phase does"]
+    assert liveness.notes == ["liveness was not checked: the history ends before the recovery period does"]
 
 
 @pytest.mark.parametrize(

@@ -169,7 +169,7 @@ def test_a_server_that_does_not_come_back_is_named():
     messages = [violation.message for result in run_checkers(HEADER, told.recorder.events)
                 for violation in result.violations]
     assert messages
-    assert all(message.endswith("ZooKeeper server 203 has ended by itself at 0.002 s.") for message in messages)
+    assert all(message.endswith("ZooKeeper server 203 exited by itself at 0.002 s.") for message in messages)
 
 
 def test_a_run_in_which_nothing_was_answered_proves_nothing():
