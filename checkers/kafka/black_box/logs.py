@@ -90,7 +90,7 @@ class ReadLogs(BaseChecker):
         self._leaders: dict[str, list[Event]] = {}
         self._last: Event | None = None
         #: How many acknowledged records were looked for in a final read.
-        self._checked_records = 0
+        self._checked = 0
         #: reason why records could not be checked -> partition -> the number of these records
         self._unchecked: dict[str, dict[str, int]] = {}
 
@@ -133,7 +133,7 @@ class ReadLogs(BaseChecker):
         for key, partition in sorted(self._partitions.items()):
             if key.rpartition("-")[0] in self._deleted:
                 continue
-            required = {record: produce for record, produce in partition.produces.items() if self._must_survive(produce)}
+            required = {record: produce for record, produce in partition.produces.items() if self._is_required(produce)}
             self._check_origins(key, partition)
             if partition.final is None:
                 self._cannot_check("acknowledged records were not read back in the end", key, len(required))
@@ -141,7 +141,7 @@ class ReadLogs(BaseChecker):
                 self._check_log(key, partition, *partition.final)
         for why, counts in self._unchecked.items():
             self.gap(f"{why}: {', '.join(f'{number:,} of {key}' for key, number in counts.items())}")
-        if not (self._checked_records or self.gaps) and any(partition.produces for partition in self._partitions.values()):
+        if not (self._checked or self.gaps) and any(partition.produces for partition in self._partitions.values()):
             self.gap("no record was acknowledged before a final read, so no loss could have been seen")
         return super().finish()
 
@@ -169,7 +169,7 @@ class ReadLogs(BaseChecker):
 
     # --- losses -----------------------------------------------------------------------------------------------------
 
-    def _must_survive(self, produce: Produce) -> bool:
+    def _is_required(self, produce: Produce) -> bool:
         answer = produce.completion
         return answer is not None and answer.type == OK and produce.invocation.value["acks"] in self._durable_acks
 
@@ -187,7 +187,7 @@ class ReadLogs(BaseChecker):
             offset = _offset(produce, record)
             if record not in present and answer.index > reading.index:
                 continue
-            self._checked_records += 1
+            self._checked += 1
             if record in present:
                 continue
             if (offset or 0) < final.value["log_start_offset"]:

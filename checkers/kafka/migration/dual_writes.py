@@ -94,8 +94,9 @@ class DualWrites(MigrationChecker):
             is_now, was = self._zookeeper.entries.get(entry), self._quorum.entries.get(entry)
             if is_now != was:
                 self.report(
-                    WHOLE, f"The operator rolled back at {seconds(event.time_us)}. In ZooKeeper, {describe_entry(entry)} is "
-                    f"{is_now}, but the quorum had committed {was} at offset {self._versions[entry][-1][0]}.", event)
+                    WHOLE, f"The operator rolled back at {seconds(event.time_us)}. In ZooKeeper, "
+                    f"{describe_entry(entry)} is {is_now}, but the quorum had committed {was} at offset "
+                    f"{self._versions[entry][-1][0]}.", event)
         self._has_taken_over = False
         self._unwritten.clear()
 
@@ -133,5 +134,6 @@ class DualWrites(MigrationChecker):
                 del self._unwritten[entry]
                 self.report(
                     UP_TO, f"At {seconds(event.time_us)} controller {event.node} recorded that ZooKeeper has the "
-                    f"metadata up to offset {written}. But {describe_entry(entry)} is {self._zookeeper.entries.get(entry)} "
-                    f"there, and the quorum set it to {versions[place + len(due)][1]} at offset {due[-1]}.", event)
+                    f"metadata up to offset {written}. But {describe_entry(entry)} is "
+                    f"{self._zookeeper.entries.get(entry)} there, and the quorum set it to "
+                    f"{versions[place + len(due)][1]} at offset {due[-1]}.", event)

@@ -81,8 +81,8 @@ class HandOver(MigrationChecker):
             self._compare(taken, event)
         elif taken:
             self.report(
-                ONE_SIDE, f"At {seconds(event.time_us)} the quorum committed {describe_entry(next(iter(taken)))}, although it "
-                "had not yet taken over the metadata from ZooKeeper.", event)
+                ONE_SIDE, f"At {seconds(event.time_us)} the quorum committed {describe_entry(next(iter(taken)))}, "
+                "although it had not yet taken over the metadata from ZooKeeper.", event)
 
     def _compare(self, taken: dict[Entry, Any], event: Event) -> None:
         claim = () if self._claim is None else (self._claim.index,)
@@ -90,7 +90,8 @@ class HandOver(MigrationChecker):
             if taken.get(entry) != value and not self._may_be_deleted(entry):
                 self.report(
                     WHOLE, f"The quorum took over the metadata at {seconds(event.time_us)}, with {taken.get(entry)} "
-                    f"for {describe_entry(entry)}. ZooKeeper had {value} when the quorum claimed /controller.", event, claim)
+                    f"for {describe_entry(entry)}. ZooKeeper had {value} when the quorum claimed /controller.",
+                    event, claim)
 
     def _may_be_deleted(self, entry: Entry) -> bool:
         """Return whether the entry belongs to a topic that a client has asked to delete."""

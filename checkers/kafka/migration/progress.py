@@ -177,8 +177,8 @@ class MigrationProgress(MigrationChecker):
             self._taken_over_us = event.time_us
             if self._rollback is not None:
                 self.report(
-                    STAYS_ROLLED_BACK, f"The quorum took over the metadata at {seconds(event.time_us)}, although the operator "
-                    f"had begun a rollback at {seconds(self._rollback.time_us)}.", event,
+                    STAYS_ROLLED_BACK, f"The quorum took over the metadata at {seconds(event.time_us)}, "
+                    f"although the operator had begun a rollback at {seconds(self._rollback.time_us)}.", event,
                     (self._rollback.index,))
 
     def finish(self) -> Result:
@@ -218,6 +218,7 @@ class MigrationProgress(MigrationChecker):
         needed = (*(() if rolls_back else self._controllers), *self._ensemble, *self.header["brokers"])
         unavailable = sorted(node for node in needed if node in self._failed_nodes or not self.state.faults.is_up(node))
         if unavailable:
-            self.report(rule, f"{what}: the nodes {unavailable} were down or had a permanent fault", event, cause=NODE_MISSING)
+            self.report(rule, f"{what}: the nodes {unavailable} were down or had a permanent fault", event,
+                        cause=NODE_MISSING)
         else:
             self.report(rule, f"{what}, although all faults had ended.", event)

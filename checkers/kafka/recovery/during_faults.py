@@ -83,7 +83,7 @@ class DuringFaults(BaseChecker):
         quorum = header.get("zookeepers") if self._is_zookeeper_mode else self.state.voters.known
         self._quorum: tuple[int, ...] = tuple(quorum or ())
         #: Other voter sets that some voters still use. Empty where voters cannot change.
-        self._other_voter_sets: tuple[tuple[int, ...], ...] = ()
+        self._other_voters: tuple[tuple[int, ...], ...] = ()
         self._brokers: dict[int, None] = dict.fromkeys(header.get("brokers") or ())
         #: node -> controller epoch, for the nodes that have claimed an epoch and not renounced it
         self._claims: dict[int, int] = {}
@@ -183,7 +183,7 @@ class DuringFaults(BaseChecker):
             self._quorum, *others = (
                 tuple(-voter if voter in lost else voter for voter in voters)
                 for voters in self.state.voters.counted)
-            self._other_voter_sets = tuple(others)
+            self._other_voters = tuple(others)
             self._contested_us = event.time_us
             self._due_us = 0
 
@@ -191,7 +191,7 @@ class DuringFaults(BaseChecker):
         """Restart the limit if an unhealthy voter is a candidate, because it may win and be unable to work."""
         self._on_voters(event)
         node, state = event.node, RaftState(event).state
-        if state in ("candidate", "leader") and any(node in voters for voters in (self._quorum, *self._other_voter_sets)):
+        if state in ("candidate", "leader") and any(node in voters for voters in (self._quorum, *self._other_voters)):
             assert node is not None
             if state == "leader":
                 self._elected_voter = node
@@ -362,7 +362,7 @@ class DuringFaults(BaseChecker):
         if self._is_zookeeper_mode and not others:
             return min((self._healthy_since_us(broker) for broker in self._brokers), default=FOREVER_US)
         return max(self.state.faults.earliest_majority(voters, *others)[0]
-                   for voters in (self._quorum, *self._other_voter_sets))
+                   for voters in (self._quorum, *self._other_voters))
 
     def _deadline_us(self, recovery: Recovery, since_us: int) -> int:
         """Return the deadline of a recovery that has been pending since `since_us`."""

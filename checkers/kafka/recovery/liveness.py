@@ -140,7 +140,7 @@ class Liveness(BaseChecker):
             return
         elif event.f == "controller-claimed":
             claim = (Epochs(event).controller_epoch, event.index)
-            claim = (Epochs(event).controller_epoch, event.index)
+            self._claims[event.node] = self._active[event.node] = claim
         else:
             self._active.pop(event.node, None)
             if event.f == "node-started":
@@ -243,7 +243,7 @@ class Liveness(BaseChecker):
         # replicas as writes.
         return why or self._failed.why_too_few(state, topic_of(identity), self.state.metadata)
 
-    def _why_without_leader(self, identity: str, state: PartitionState) -> str | None:
+    def _why_without_leader(self, identity: str, state: PartitionMetadata) -> str | None:
         """Return why no surviving node can lead a partition, or None."""
         return self._failed.why_without_leader(state)
 
@@ -318,14 +318,17 @@ class Liveness(BaseChecker):
             if leader is None or raft.get("epoch") != epoch or raft.get("leader") != leader]
         if not_following:
             known = "no voter leads" if leader is None else f"voter {leader} leads"
-            self._report_final(LEADER_ELECTED, f"{known} in epoch {epoch}, the highest of the metadata quorum, and these "
-                       f"voters do not follow: {', '.join(not_following)}", event)
+            self._report_final(
+                LEADER_ELECTED, f"{known} in epoch {epoch}, the highest of the metadata quorum, and these "
+                f"voters do not follow: {', '.join(not_following)}", event)
         elif leader not in rafts:
-            self._report_final(LEADER_ELECTED, f"node {leader} leads the metadata quorum in epoch {epoch}, but is not among "
-                       f"the voters {list(rafts)}. It was removed, and should have resigned", event, leader)
+            self._report_final(
+                LEADER_ELECTED, f"node {leader} leads the metadata quorum in epoch {epoch}, but is not among "
+                f"the voters {list(rafts)}. It was removed, and should have resigned", event, leader)
         if leader is not None and self._active.get(leader, (-1, 0))[0] != epoch:
-            self._report_final(CONTROLLER, f"voter {leader} leads the metadata quorum in epoch {epoch}, but its controller is "
-                       "not active in that epoch, so the cluster has no controller", event, leader)
+            self._report_final(
+                CONTROLLER, f"voter {leader} leads the metadata quorum in epoch {epoch}, but its controller is "
+                "not active in that epoch, so the cluster has no controller", event, leader)
 
     def _check_metadata(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
         required = self._images.end_at(event.time_us - GRACE_US)
@@ -337,12 +340,14 @@ class Liveness(BaseChecker):
                 offset, digest = metadata["offset"], metadata["digest"]
                 expected = self._images.at(offset)
                 if offset < required:
-                    self._report_final(METADATA, f"the {role} of node {node} has applied the metadata only up to offset "
-                               f"{offset}. Another node applied offset {required} long before", event, node)
+                    self._report_final(
+                        METADATA, f"the {role} of node {node} has applied the metadata only up to offset "
+                        f"{offset}. Another node applied offset {required} long before", event, node)
                 elif expected is not None and expected[0] != digest:
-                    self._report_final(METADATA, f"the {role} of node {node} has the metadata image {digest} at offset "
-                               f"{offset}, where the committed records give {expected[0]} (event {expected[1]})",
-                               event, node, (expected[1],))
+                    self._report_final(
+                        METADATA, f"the {role} of node {node} has the metadata image {digest} at offset "
+                        f"{offset}, where the committed records give {expected[0]} (event {expected[1]})",
+                        event, node, (expected[1],))
 
     def _check_brokers(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
         for broker in self._brokers:
@@ -352,12 +357,15 @@ class Liveness(BaseChecker):
             if state is None:
                 self._report_final(UNFENCED, f"broker {broker} is not running", event, broker)
             elif state["state"] != "RUNNING":
-                self._report_final(UNFENCED, f"broker {broker} is still in state {state['state']}", event, broker, (index,))
+                self._report_final(
+                    UNFENCED, f"broker {broker} is still in state {state['state']}", event, broker, (index,))
             elif registered is None or registered.fenced:
-                self._report_final(UNFENCED, f"broker {broker} is fenced in the committed metadata", event, broker, (index,))
+                self._report_final(
+                    UNFENCED, f"broker {broker} is fenced in the committed metadata", event, broker, (index,))
             elif state["broker_epoch"] != registered.broker_epoch:
-                self._report_final(UNFENCED, f"broker {broker} uses broker epoch {state['broker_epoch']}, but "
-                           f"{registered.broker_epoch} is registered", event, broker, (index,))
+                self._report_final(
+                    UNFENCED, f"broker {broker} uses broker epoch {state['broker_epoch']}, but "
+                    f"{registered.broker_epoch} is registered", event, broker, (index,))
 
     def _check_isrs(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
         running = [broker for broker in self._brokers if states.get(broker, {}).get("broker") is not None]
@@ -372,16 +380,19 @@ class Liveness(BaseChecker):
             elif partition.leader < 0:
                 self._report_final(ISR, f"partition {name} has no leader (ISR {isr})", event, None, others, name)
             elif lost:
-                self._report_final(ISR, f"partition {name} (leader {partition.leader}, ISR {isr}) still depends on the failed "
-                           f"nodes {lost}", event, None, others, name)
+                self._report_final(
+                    ISR, f"partition {name} (leader {partition.leader}, ISR {isr}) still depends on the failed "
+                    f"nodes {lost}", event, None, others, name)
             elif self.state.voters.known and (partition.adding or partition.removing) and not (
                     set(partition.replicas).difference(partition.removing, isr)):
-                self._report_final(REASSIGNED, f"the reassignment of partition {name} has not completed (adding "
-                           f"{list(partition.adding)}, removing {list(partition.removing)}), although all target "
-                           f"replicas are in the ISR {isr}", event, None, others, name)
+                self._report_final(
+                    REASSIGNED, f"the reassignment of partition {name} has not completed (adding "
+                    f"{list(partition.adding)}, removing {list(partition.removing)}), although all target "
+                    f"replicas are in the ISR {isr}", event, None, others, name)
             elif missing:
-                self._report_final(ISR, f"the ISR of partition {name} is {isr}, without the running replicas {missing}", event,
-                           None, others, name)
+                self._report_final(
+                    ISR, f"the ISR of partition {name} is {isr}, without the running replicas {missing}", event,
+                    None, others, name)
 
     def _check_strays(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
         for node, state in sorted(states.items()):
@@ -392,8 +403,9 @@ class Liveness(BaseChecker):
             for name in broker.get("logs", ()):
                 partition = self.state.metadata.partitions.get(name)
                 if partition is None or node not in partition.replicas:
-                    self._report_final(STRAY, f"broker {node} still has a log of {name.partition('/')[0]}, although it is no "
-                               "longer a replica", event, node, (), name.partition("/")[0])
+                    self._report_final(
+                        STRAY, f"broker {node} still has a log of {name.partition('/')[0]}, although it is no "
+                        "longer a replica", event, node, (), name.partition("/")[0])
 
     def _report_final(
         self, rule: Rule, what: str, event: Event, node: int | None = None, others: tuple[int, ...] = (),

@@ -71,7 +71,9 @@ class ZkLiveness(Liveness):
             if peer.get("state") not in ("leading", "following") or peer.get("current_epoch") != epoch]
         if peers and not_following:
             known = f"server {leaders[0]} leads" if len(leaders) == 1 else f"the servers {leaders} lead"
-            self._report_final(LEADER_ELECTED, f"{known} the ensemble, and these do not follow: {', '.join(not_following)}", event)
+            self._report_final(
+                LEADER_ELECTED, f"{known} the ensemble, and these do not follow: {', '.join(not_following)}",
+                event)
         self._check_controller(event, states)
 
     def _check_controller(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
@@ -80,8 +82,9 @@ class ZkLiveness(Liveness):
             broker: states[broker]["controller"]["controller_epoch"] for broker in self._brokers
             if (states.get(broker, {}).get("controller") or {}).get("active")}
         if list(active.values()) != [newest]:
-            self._report_final(CONTROLLER, f"the active controllers are the brokers {sorted(active)}, in the epochs "
-                       f"{sorted(active.values())}. There must be exactly one, in epoch {newest}", event)
+            self._report_final(
+                CONTROLLER, f"the active controllers are the brokers {sorted(active)}, in the epochs "
+                f"{sorted(active.values())}. There must be exactly one, in epoch {newest}", event)
 
     def _check_metadata(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
         for broker in self._brokers:
@@ -93,7 +96,7 @@ class ZkLiveness(Liveness):
                     continue
                 wanted = (partition.leader, partition.leader_epoch, partition.partition_epoch, list(partition.isr))
                 cached = cache["partitions"].get(identity) or {}
-                known = (cached.get("leader"), cached.get("leader_epoch"), cached.get("partition_epoch"), cached.get("isr"))
+                known = tuple(cached.get(field) for field in ("leader", "leader_epoch", "partition_epoch", "isr"))
                 if known == wanted:
                     continue
                 name = identity.partition("/")[0]
@@ -104,8 +107,9 @@ class ZkLiveness(Liveness):
                 if why is not None:
                     self.report(METADATA, f"Broker {broker} {what}: {why}", event, cause=NODE_MISSING)
                 else:
-                    self._report_final(METADATA, f"broker {broker} {what}", event, broker,
-                               (self._changed.get(identity, event.index),), name)
+                    self._report_final(
+                        METADATA, f"broker {broker} {what}", event, broker,
+                        (self._changed.get(identity, event.index),), name)
 
     def _why_not_deleted(self, identity: str) -> str | None:
         """Return why the deletion of the partition's topic cannot complete, or None."""
@@ -114,7 +118,7 @@ class ZkLiveness(Liveness):
                     if other.partition("/")[2] == topic_id for replica in state.replicas]
         return self._failed.why_not_deleted(replicas, topic_of(identity), self._created_us.get(identity, 0))
 
-    def _why_without_leader(self, identity: str, state: PartitionState) -> str | None:
+    def _why_without_leader(self, identity: str, state: PartitionMetadata) -> str | None:
         """Also allow for a topic that is being deleted, because it has no leaders."""
         return super()._why_without_leader(identity, state) or self._why_not_deleted(identity)
 
@@ -126,9 +130,12 @@ class ZkLiveness(Liveness):
             if state is None:
                 self._report_final(REGISTERED, f"broker {broker} is not running", event, broker)
             elif state["state"] != "RUNNING":
-                self._report_final(REGISTERED, f"broker {broker} is still in state {state['state']}", event, broker, (index,))
+                self._report_final(
+                    REGISTERED, f"broker {broker} is still in state {state['state']}", event, broker, (index,))
             elif registered is None:
-                self._report_final(REGISTERED, f"broker {broker} runs but is not in /brokers/ids", event, broker, (index,))
+                self._report_final(
+                    REGISTERED, f"broker {broker} runs but is not in /brokers/ids", event, broker, (index,))
             elif state["broker_epoch"] != registered.broker_epoch:
-                self._report_final(REGISTERED, f"broker {broker} uses broker epoch {state['broker_epoch']}, but "
-                           f"{registered.broker_epoch} is registered", event, broker, (index,))
+                self._report_final(
+                    REGISTERED, f"broker {broker} uses broker epoch {state['broker_epoch']}, but "
+                    f"{registered.broker_epoch} is registered", event, broker, (index,))

@@ -76,13 +76,13 @@ class RemainingFaults:
         """Return the surviving nodes among `nodes`."""
         return [node for node in nodes if node not in self.nodes]
 
-    def why_without_leader(self, partition: PartitionState) -> str | None:
+    def why_without_leader(self, partition: PartitionMetadata) -> str | None:
         """Explain why no surviving node can lead a partition."""
         if any(map(partition.may_elect, self.surviving(partition.replicas))) or not self.nodes:
             return None
         return f"no surviving replica may be elected (ISR {list(partition.isr)})"
 
-    def why_too_few(self, partition: PartitionState, topic: str, view: MetadataView) -> str | None:
+    def why_too_few(self, partition: PartitionMetadata, topic: str, view: MetadataView) -> str | None:
         """Explain why the ISR is too small for the high watermark to move."""
         wanted = int(view.setting(topic, "min.insync.replicas", "1"))
         if len(partition.isr) >= wanted or not self.nodes.intersection(partition.replicas):

@@ -8,11 +8,13 @@ from locations import FORMAT_1
 from fencepost import read_history
 from fencepost.checkers.core import observations
 from fencepost.checkers.core.observations import DiskLost, Epochs, OptionalEpochs, Reader
+from fencepost.checkers.kafka.zookeeper import observations as zookeeper_observations
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.store import history_file
 from fencepost.histories.vocabulary import OBSERVATIONS
 
-READERS = [each for each in vars(observations).values() if isinstance(each, type) and issubclass(each, Reader)]
+READERS = [each for module in (observations, zookeeper_observations) for each in vars(module).values()
+           if isinstance(each, type) and issubclass(each, Reader)]
 
 
 @pytest.fixture(scope="module")

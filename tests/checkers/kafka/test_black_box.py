@@ -86,8 +86,8 @@ def test_an_acknowledged_record_with_another_in_its_place_is_lost() -> None:
     story.final("a", "c")
     message = story.broken()["NoAckedRecordLost"]
     assert "b, acknowledged with acks=all at offset 1 of orders-0" in message
-    assert "c is there" in message
-    assert "broker 2 leads in epoch 4" in message
+    assert "has c at that offset" in message
+    assert "Broker 2 became the leader in epoch 4" in message
     assert list(story.broken()) == ["NoAckedRecordLost"]
 
 
@@ -100,7 +100,7 @@ def test_a_log_that_ends_early_proves_a_loss_only_with_a_later_record() -> None:
     assert story.broken() == {}
     story.produce("c", 0)
     story.final("c")
-    assert "and 1 more of orders-0" in story.broken()["NoAckedRecordLost"]
+    assert "2 records of orders-0 are lost in all" in story.broken()["NoAckedRecordLost"]
 
 
 def test_acks_1_counts_where_the_user_configured_it_and_is_named() -> None:
@@ -200,10 +200,10 @@ def test_acknowledged_settings_and_topics_are_there_in_the_end() -> None:
     story.ask("describe-config", "orders", {}, {"entries": {"retention.ms": "5"}})
     assert story.broken() == {}
     story.ask("describe-config", "orders", {}, {"entries": {"retention.ms": "4"}})
-    assert "retention.ms of topic orders was set to 5" in story.broken()["AcknowledgedMetadataWrite"]
+    assert "retention.ms of topic orders is 4. But it was set to 5" in story.broken()["AcknowledgedMetadataWrite"]
     story.ask("describe-topics", None, {}, {"topics": {}})
     assert story.results()["kept-writes"].counts == {"AcknowledgedMetadataWrite": 2}
-    assert "topic orders was created at 1.000 s, answered ok, and nobody is known to have deleted it since" in (
+    assert "it was created, with an acknowledgement at 1.000 s, and no client is known to have deleted it since" in (
         str(story.results()["kept-writes"].violations))
 
 
@@ -218,7 +218,7 @@ def test_what_a_broker_tells_of_leaders_does_not_go_back_until_it_is_started_ane
     assert story.broken() == {}
     story.leads(1, 3, told_by=3)
     message = story.broken()["MetadataGoesForward"]
-    assert "broker 3 said that 1 leads orders-0 in epoch 3, though at 5.000 s it had said that 2 does" in message
+    assert "broker 3 reported 1 as the leader of orders-0 in epoch 3. At 5.000 s it had reported 2" in message
 
 
 def test_an_epoch_has_one_leader_whoever_is_asked() -> None:
@@ -228,7 +228,7 @@ def test_an_epoch_has_one_leader_whoever_is_asked() -> None:
     story.leads(2, 4, told_by=2)
     assert story.broken() == {}
     story.leads(3, 4, told_by=3)
-    assert "broker 3 said that 3 leads orders-0 in epoch 4" in story.broken()["AtMostOneLeaderPerLeaderEpoch"]
+    assert "broker 3 reported 3 as the leader of orders-0 in epoch 4" in story.broken()["AtMostOneLeaderPerLeaderEpoch"]
 
 
 def test_a_service_that_stays_away_after_the_heal_is_a_finding_once_it_was_asked_for_long_enough() -> None:
@@ -238,7 +238,7 @@ def test_a_service_that_stays_away_after_the_heal_is_a_finding_once_it_was_asked
     assert story.broken() == {}
     for number in range(6):
         story.produce(f"b{number}", None, type_=INFO)
-    assert "no acks=all produce to orders-0 succeeded" in story.broken()["EventuallyWriteAcked"]
+    assert "No acks=all produce to orders-0 succeeded" in story.broken()["EventuallyWriteAcked"]
     story.produce("c", 0)
     story.final("c")
     assert story.broken() == {}

@@ -107,10 +107,10 @@ def test_a_sound_cluster_is_valid_under_kills_partitions_and_pauses(tmp_path: Pa
 
 @pytest.mark.conformance
 @pytest.mark.parametrize(("schedule", "arguments", "rule", "message"), [
-    ("changed-minimum", (), "EventuallyWriteAcked", "no acks=all produce to orders-0 succeeded"),
-    ("changed-reassignment", ("--brokers", "4"), "EventuallyWriteAcked", "no acks=all produce to orders-0 succeeded"),
-    ("late-deletion", (), "AcknowledgedMetadataWrite", "nobody is known to have deleted it since"),
-    ("late-metadata", ("--brokers", "4"), "MetadataGoesForward", "It has gone back to old metadata"),
+    ("changed-minimum", (), "EventuallyWriteAcked", "No acks=all produce to orders-0 succeeded"),
+    ("changed-reassignment", ("--brokers", "4"), "EventuallyWriteAcked", "No acks=all produce to orders-0 succeeded"),
+    ("late-deletion", (), "AcknowledgedMetadataWrite", "no client is known to have deleted it since"),
+    ("late-metadata", ("--brokers", "4"), "MetadataGoesForward", "It has gone back to stale metadata"),
 ])
 def test_an_example_shows_a_flaw_of_a_release(
     tmp_path: Path, schedule: str, arguments: tuple[str, ...], rule: str, message: str
