@@ -7,7 +7,7 @@ from fencepost.checkers.core.findings import VALID, Result
 from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, KRAFT, MIGRATION, ZK
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.kafka.migration.merged_log import MergedMetadataLog
-from fencepost.checkers.kafka.migration.views import Sight, of_mode, on_ensemble, on_quorum
+from fencepost.checkers.kafka.migration.views import EventView, header_for_mode, quorum_view, zookeeper_view
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.suite.registry import CHECKERS, ZOOKEEPER_SIDE
@@ -33,10 +33,10 @@ class CheckerSet:
             self._groups = [_Group(header, mode, kinds, self._policy)]
             return
         self._groups = [
-            _Group(seen_header, mode, [kind for kind in kinds if view in kind.views], self._policy, sight, suffix)
-            for view, seen_header, sight, suffix in (
-                (View.QUORUM, of_mode(header, KRAFT, "zk-"), on_quorum(header), ""),
-                (View.ZOOKEEPER, of_mode(header, ZK, "raft-"), on_ensemble(header), ZOOKEEPER_SIDE),
+            _Group(seen_header, mode, [kind for kind in kinds if view in kind.views], self._policy, event_view, suffix)
+            for view, seen_header, event_view, suffix in (
+                (View.QUORUM, header_for_mode(header, KRAFT, "zk-"), quorum_view(header), ""),
+                (View.ZOOKEEPER, header_for_mode(header, ZK, "raft-"), zookeeper_view(header), ZOOKEEPER_SIDE),
                 (View.MERGED, header, MergedMetadataLog(header), ""), (View.WHOLE, header, None, ""))]
 
     @property
@@ -71,9 +71,9 @@ class _Group:
 
     def __init__(
         self, header: dict[str, Any], mode: str | None, kinds: Iterable[type[BaseChecker]], policy: Policy,
-        sight: Sight | None = None, suffix: str = "",
+        event_view: EventView | None = None, suffix: str = "",
     ) -> None:
-        self._sight = sight
+        self._sight = event_view
         self._suffix = suffix
         self._state = SharedState(header, policy)
         self._kinds = [kind for kind in kinds if kind.is_wanted(header)]

@@ -2,7 +2,7 @@
 
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.black_box.kept_writes import KeptWrites
-from fencepost.checkers.kafka.black_box.leaders import ToldEpochs, ToldLeaders
+from fencepost.checkers.kafka.black_box.leaders import ReportedEpochs, ReportedLeaders
 from fencepost.checkers.kafka.black_box.logs import ReadLogs
 from fencepost.checkers.kafka.black_box.refusals import Refusals
 from fencepost.checkers.kafka.black_box.services import Services
@@ -23,9 +23,9 @@ from fencepost.checkers.kafka.metadata.epoch_fencing import EpochFencing
 from fencepost.checkers.kafka.metadata.reads import MetadataReads
 from fencepost.checkers.kafka.metadata.single_controller import SingleController
 from fencepost.checkers.kafka.migration.dual_writes import DualWrites
-from fencepost.checkers.kafka.migration.handover import HandOver
+from fencepost.checkers.kafka.migration.handover import Handover
 from fencepost.checkers.kafka.migration.progress import DuringMigration, MigrationProgress
-from fencepost.checkers.kafka.migration.strays import Strays
+from fencepost.checkers.kafka.migration.strays import StrayReplicas
 from fencepost.checkers.kafka.offsets.committed_offsets import CommittedOffsets
 from fencepost.checkers.kafka.offsets.owners import OffsetOwners
 from fencepost.checkers.kafka.quorum.check_quorum import StaleLeader
@@ -63,10 +63,10 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     SingleController, ZkWriteFencing, EpochFencing, BrokerAdmission, MetadataConsistency, MetadataReads, AclEnforced,
     DenialEnforced, CommittedRecords, MinIsr, ConsistentRead, Replication, IsrMembership, CommittedOffsets, ClientLogs,
     ProducerOrder, ConfiguredAcks, Duplicates, Commitment, ClientOffsets, OffsetOwners,
-    Refusals, ReadLogs, KeptWrites, ToldLeaders, ToldEpochs, Services, StaleRequests,
+    Refusals, ReadLogs, KeptWrites, ReportedLeaders, ReportedEpochs, Services, StaleRequests,
     ClientMetadata, InvalidRequestRefused, DuringFaults, DuringMigration, Liveness, ZkLiveness,
     ZkRegistration, EligibleMembers, ZooKeeperLog, ZooKeeperSessions,
-    HandOver, DualWrites, MigrationProgress, Strays,
+    Handover, DualWrites, MigrationProgress, StrayReplicas,
     ClientLosses, ClientWrites, ClientReads, ClientLocks, ClientService,
     ServedClients, RequestedFaults, BeyondPromises, RunGaps,
 )

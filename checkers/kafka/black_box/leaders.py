@@ -25,7 +25,7 @@ FORWARD = Rule(
 
 
 
-class ToldLeaders(BaseChecker):
+class ReportedLeaders(BaseChecker):
     """Checks AtMostOneLeaderPerLeaderEpoch in constant time for each event."""
 
     name = "told-leaders"
@@ -49,7 +49,7 @@ class ToldLeaders(BaseChecker):
                 f"had reported {first.node}. An epoch must have only one leader.", event, (first.index,))
 
 
-class ToldEpochs(BaseChecker):
+class ReportedEpochs(BaseChecker):
     """Checks MetadataGoesForward. It needs to know when brokers restart."""
 
     name = "told-epochs"

@@ -29,7 +29,7 @@ from fencepost.checkers.core.observations import Epochs
 from fencepost.checkers.core.rule import (
     Rule,
 )
-from fencepost.checkers.kafka.black_box.settings import permitting
+from fencepost.checkers.kafka.black_box.settings import setting_that_permits_loss
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.clients.log_operations import (
     Produce,
@@ -221,7 +221,7 @@ class ReadLogs(BaseChecker):
             f"{seconds(answer.time_us)}, is lost. The final read {there}{more}{since}.")
         others = [event.index for event in (answer, before, after) if event is not None]
         asked = self._unclean.get(key)
-        cause = Cause(setting=permitting(self.header, acks))
+        cause = Cause(setting=setting_that_permits_loss(self.header, acks))
         if asked is not None:
             cause = Cause(causes.UNCLEAN_ELECTION, events=(asked.index,))
         self.report(ACKED, words, final, others, None if after is None else after.node, key, cause=cause)

@@ -3,7 +3,7 @@
 from typing import Any
 
 
-def permitting(header: dict[str, Any], acks: int) -> str | None:
+def setting_that_permits_loss(header: dict[str, Any], acks: int) -> str | None:
     """Return the setting as `name=value`, or None if there is none. acks: that of the lost record's write."""
     if acks >= 0:
         return f"acks={acks}"

@@ -34,7 +34,7 @@ ONE_SIDE = Rule(
 
 
 
-class HandOver(MigrationChecker):
+class Handover(MigrationChecker):
     """Compares the two sides once, when the quorum has taken over."""
 
     name = "migration-hand-over"

@@ -22,7 +22,7 @@ from fencepost.histories.event import Event
 Replica = tuple[int, str]
 
 
-class Strays(MigrationChecker):
+class StrayReplicas(MigrationChecker):
     """Keeps the replicas of ZooKeeper-mode brokers, and since when each one is no longer assigned to its broker."""
 
     name = "migration-strays"

@@ -16,7 +16,7 @@ from fencepost.histories.event import OBSERVE, Event
 _FIRST_ZXID = 2**32
 
 #: Returns an event as it appears in a view, or None if the view hides it.
-Sight = Callable[[Event], Event | None]
+EventView = Callable[[Event], Event | None]
 
 #: The observations that controllers of both modes make.
 _BY_CONTROLLERS = ("controller-claimed", "controller-renounced", "metadata-write", "alter-partition")
@@ -34,7 +34,7 @@ class MigrationChecker(BaseChecker):
         return header.get("mode") == MIGRATION or "is_migration" in header
 
 
-def of_mode(header: dict[str, Any], mode: str, absent: str) -> dict[str, Any]:
+def header_for_mode(header: dict[str, Any], mode: str, absent: str) -> dict[str, Any]:
     """Return the header of a run in `mode`, without the observations whose names begin with `absent`."""
     offered = header.get("observations")
     kept = None if offered is None else [name for name in offered if not name.startswith(absent)]
@@ -46,7 +46,7 @@ def _is_by_zookeeper(decision: Event) -> bool:
     return bool(decision.value["metadata_offset"] >= _FIRST_ZXID)
 
 
-def on_quorum(header: dict[str, Any]) -> Sight:
+def quorum_view(header: dict[str, Any]) -> EventView:
     """Return the view of the quorum, its controllers and the KRaft brokers."""
     controllers, ensemble = frozenset(header["controllers"]), frozenset(header["zookeepers"])
 
@@ -62,7 +62,7 @@ def on_quorum(header: dict[str, Any]) -> Sight:
     return view
 
 
-def on_ensemble(header: dict[str, Any]) -> Sight:
+def zookeeper_view(header: dict[str, Any]) -> EventView:
     """Return the view of ZooKeeper and the controllers that use it."""
     controllers, ensemble = frozenset(header["controllers"]), frozenset(header["zookeepers"])
 

@@ -6,10 +6,10 @@ import pytest
 from checked_history import broken_rules
 
 from fencepost.checkers.kafka.migration.dual_writes import DualWrites
-from fencepost.checkers.kafka.migration.handover import HandOver
+from fencepost.checkers.kafka.migration.handover import Handover
 from fencepost.checkers.kafka.migration.merged_log import MergedMetadataLog
 from fencepost.checkers.kafka.migration.progress import MigrationProgress
-from fencepost.checkers.kafka.migration.strays import Strays
+from fencepost.checkers.kafka.migration.strays import StrayReplicas
 from fencepost.histories.recorder import Recorder
 
 TOPIC = ("TopicRecord", {"name": "orders", "topic_id": "orders@1"})
@@ -77,7 +77,7 @@ class MigrationHistory:
         return self
 
     def rules(self) -> list[str]:
-        return broken_rules(self.header, self.recorder.events, HandOver, DualWrites, MigrationProgress, Strays)
+        return broken_rules(self.header, self.recorder.events, Handover, DualWrites, MigrationProgress, StrayReplicas)
 
 
 @pytest.fixture
