@@ -1,34 +1,34 @@
-"""How much work a judgement may cost. Checkers read no clock: a limit of time is a budget that looks at one itself."""
+"""Limits on the work of a check. Checkers never read a clock: a budget with a time limit reads the clock itself."""
 
 from typing import Protocol
 
 
 class Exhausted(Exception):
-    """The budget ran out before a decision; says which limit, such as "the time limit of 60 s"."""
+    """The budget ran out before the check finished. The message names the limit: "the time limit of 60 s"."""
 
 
 class Budget(Protocol):
-    """What the searches ask before they go on."""
+    """A limit that a search consults regularly."""
 
     @property
     def memory_bytes(self) -> int | None:
-        """How much memory the searches may hold at a time; None for no limit."""
+        """The memory that the searches may use at one time; None for no limit."""
 
     def spend(self, configurations: int) -> None:
-        """Told of so much work, every few milliseconds; raises `Exhausted` to end the search."""
+        """Record the work done since the last call, a few milliseconds ago. Raises `Exhausted` to stop."""
 
 
 class Unlimited:
-    """No limit."""
+    """A budget that never runs out."""
 
     memory_bytes: int | None = None
 
     def spend(self, configurations: int) -> None:
-        """Go on."""
+        ...
 
 
 class WorkBudget:
-    """A limit in configurations, and so the same on every machine."""
+    """A limit on the number of search configurations. It gives the same result on every machine."""
 
     def __init__(self, configurations: int, memory_bytes: int | None = None) -> None:
         self.memory_bytes = memory_bytes
@@ -36,7 +36,7 @@ class WorkBudget:
         self._left = configurations
 
     def spend(self, configurations: int) -> None:
-        """Raises Exhausted once more than the limit is spent."""
+        """Raises Exhausted when the total exceeds the limit."""
         self._left -= configurations
         if self._left < 0:
             raise Exhausted(f"the limit of {self._limit:,} configurations")

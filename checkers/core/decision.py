@@ -1,13 +1,13 @@
 """The one place that turns findings and evidence into a verdict.
 
-`check`, simulated runs, pytest and real clusters all end here. VALID is a claim that needs evidence:
+`check`, simulated runs, pytest and real clusters all use it. VALID needs evidence:
 
 1. all input was read, or is known to be irrelevant;
 2. the requested faults happened;
 3. something was observed that could have contradicted a rule.
 
-Whoever finds that 1 or 2 is not so, or cannot finish its check, records a *gap*. Example: a checker raises at event
-812. It has found no violation before, but the verdict is UNKNOWN, and the gap says why.
+Code that finds that 1 or 2 is false, or that cannot finish its check, records a *gap*. Example: a checker raises at
+event 812. It has found no violation before, but the verdict is UNKNOWN, and the gap says why.
 """
 
 from collections.abc import Iterable
@@ -16,7 +16,7 @@ from typing import Any
 
 VALID, INVALID, UNKNOWN = "valid", "invalid", "unknown"
 
-#: The gap of evidence that has no other, and in which nothing was checked.
+#: The reason for UNKNOWN if there is no gap, but nothing was checked.
 NOTHING_CHECKED = "nothing was tested: no observation could have contradicted a rule"
 
 
@@ -49,7 +49,7 @@ class Evidence:
 
     @classmethod
     def combined(cls, parts: Iterable["Evidence"]) -> "Evidence":
-        """The evidence of several parts of one check: counts are added, and every gap stays."""
+        """Combine the evidence of several parts of one check: add the counts, and keep every gap."""
         total = cls()
         for part in parts:
             for what, count in part.checked.items():
@@ -70,7 +70,7 @@ class Evidence:
 
 
 def decide(violated: bool, evidence: Evidence) -> str:
-    """The verdict: INVALID if a rule was violated, VALID if the evidence supports it, otherwise UNKNOWN."""
+    """Return INVALID if a rule was violated, VALID if the evidence supports it, and otherwise UNKNOWN."""
     if violated:
         return INVALID
     return UNKNOWN if evidence.reasons else VALID

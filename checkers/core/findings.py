@@ -12,7 +12,7 @@ from fencepost.checkers.core.decision import VALID as VALID
 
 NOT_APPLICABLE = "not-applicable"
 
-#: Findings of one rule that are kept with their explanation; the rest is only counted.
+#: The number of findings of one rule that are kept with their message. Further ones are only counted.
 KEPT_PER_RULE = 20
 
 
@@ -20,12 +20,12 @@ KEPT_PER_RULE = 20
 class Violation:
     """One violation of one rule.
 
-    rule: the invariant's name, such as "ElectionSafety".
-    message: in words, which node did what at which time under which epoch, and why that breaks the rule.
+    rule: the rule's name, such as "ElectionSafety".
+    message: which node did what, when and in which epoch, and why that breaks the rule.
     events: the indexes of the events that show it, the decisive one last.
     time_us: when it became visible, in virtual microseconds.
-    node: the node that broke the rule, where there is one.
-    key: the topic-partition, group, topic or resource it is about.
+    node: the node that broke the rule, if there is one.
+    key: the affected topic-partition, group, topic or resource.
     """
 
     rule: str
@@ -38,9 +38,9 @@ class Violation:
 
 @dataclass(frozen=True, slots=True)
 class Excuse:
-    """A loss that the contracts excuse: nothing of it is owed, but it is listed.
+    """An expected loss: a finding that Kafka's guarantees allow. It is listed, but it is not a violation.
 
-    reason: short, such as "last-replica-standing" or "quorum-lost-its-disks". The others are as in `Violation`.
+    reason: a short name, such as "last-replica-standing". The other fields are those of `Violation`.
     """
 
     rule: str
@@ -54,10 +54,11 @@ class Excuse:
 
 @dataclass(slots=True)
 class Result:
-    """What one checker says about one history.
+    """The result of one checker for one history.
 
-    counts: every violation of a rule, also those not kept. gaps: why it could not check everything.
-    is_applicable: the history has what it checks. crashed: it raised, so its violations are listed but do not count.
+    counts: the number of violations of each rule, including those not kept. gaps: why it could not check everything.
+    is_applicable: the history has the observations that it needs.
+    crashed: it raised an exception, so its violations are listed but do not count.
     events_checked: how many events it read that could have contradicted one of its rules.
     """
 

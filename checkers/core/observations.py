@@ -4,7 +4,7 @@
 a required field that the event lacks raises AttributeError, so the verdict is UNKNOWN and not a guess.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
 from fencepost.histories.event import Event
@@ -12,6 +12,10 @@ from fencepost.histories.event import Event
 METADATA_LOG = "__cluster_metadata-0"
 #: The `acks` of a produce request that waits for every in-sync replica.
 ACKS_ALL = -1
+#: The stores of consumer offsets.
+KAFKA, ZOOKEEPER = "kafka", "zookeeper"
+#: The operations that read a group's committed offsets.
+OFFSET_FETCHES = ("fetch-offsets", "final-offsets")
 
 
 class Reader:
@@ -43,6 +47,8 @@ class OptionalEpochs(Epochs):
     """The epochs of an event. One that it lacks reads as -1, as in Kafka's protocol."""
 
     leader_epoch = partition_epoch = broker_epoch = controller_epoch = coordinator_epoch = generation = -1
+    #: For an offset commit: the group's generation, where `generation` is the member's.
+    current_generation: int | None = None
 
 
 class Injected(Reader):
@@ -83,6 +89,14 @@ class LogAppend(ReplicaEvent):
     role: str | None = None
 
 
+class LogPosition(ReplicaEvent):
+    """The end offset and the high watermark of a replica's log. A `high-watermark` event has only the latter."""
+
+    reads = ("log-opened", "log-truncate", "leader-start", "follower-start")
+    end_offset: int
+    high_watermark: int
+
+
 class LeaderStarted(ReplicaEvent):
     """A replica became the leader. min_isr: the effective min.insync.replicas."""
 
@@ -120,6 +134,79 @@ class ProduceAnswered(ReplicaEvent):
     end_offset: int
     records: Sequence[str]
     acks: int = ACKS_ALL
+
+
+# --- clients and consumer offsets -------------------------------------------------------------------------------------
+
+
+class ProduceRequest(Reader):
+    """The invocation of a `produce`. retries: set if the producer retries without idempotence."""
+
+    records: Sequence[str]
+    acks: int
+    idempotent: bool = False
+    retries: int | None = None
+
+
+class ProduceResponse(Reader):
+    """The `ok` of a `produce`. If it took several batches, `offsets` and `leader_epochs` have one item per record."""
+
+    records: Sequence[str]
+    leader_epochs: Sequence[int]
+    base_offset: int | None = None
+    offsets: Sequence[int] | None = None
+
+
+def records_read(event: Event) -> Mapping[str, Sequence[tuple[int, str]]]:
+    """Return partition -> (offset, record) pairs for the `ok` of a `poll` or a `final-read`."""
+    records = event.value["records"]
+    return records if isinstance(records, dict) else {event.key or "": records}
+
+
+class OffsetCommit(Reader):
+    """A `commit-offsets` operation. Its `ok` locates the last record in __consumer_offsets, or has ZooKeeper zxids."""
+
+    offsets: Mapping[str, int] | None = None
+    member: str | None = None
+    partition: str | None = None
+    record_offset: int = -1
+    zxids: Mapping[str, int] | None = None
+
+
+class OffsetFetch(Reader):
+    """An operation of `OFFSET_FETCHES`. zxids: set if ZooKeeper responded. stores: set with dual commit."""
+
+    offsets: Mapping[str, int]
+    require_stable: bool = True
+    zxids: Mapping[str, int] | None = None
+    stores: Mapping[str, Mapping[str, int]] | None = None
+
+    @property
+    def is_from_coordinator(self) -> bool:
+        """Whether a group coordinator responded, alone or together with ZooKeeper."""
+        return self.zxids is None or bool(self.stores)
+
+    def offsets_in(self, store: str) -> Mapping[str, int]:
+        """Return the offsets that came from that store. Without dual commit there is only one."""
+        return (self.stores or {}).get(store, self.offsets)
+
+
+class OffsetCommitAccepted(Reader):
+    """A store appended an offset commit. Only Kafka's has `partition`; only ZooKeeper's has `session` and `zxid`.
+
+    record_offsets: committed partition -> the offset of its record in `partition` of __consumer_offsets.
+    """
+
+    reads = ("offset-commit-accepted",)
+    offsets: Mapping[str, int]
+    store: str = KAFKA
+    partition: str = ""
+    record_offsets: Mapping[str, int] | None = None
+    member: str | None = None
+    instance: str | None = None
+    current_member_of_instance: str | None = None
+    session: int = -1
+    zxid: int = -1
 
 
 # --- metadata ---------------------------------------------------------------------------------------------------------

@@ -1,25 +1,25 @@
-"""Looking at the budget in the middle of a long loop."""
+"""Check the budget regularly during a long loop."""
 
 from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from typing import TypeVar
 
-#: Of so many items, which take a few milliseconds at most; of few at first, for many loops end after a few.
+#: The items between two checks; they take a few milliseconds at most. Chunks start small, because many loops end early.
 _FIRST_CHUNK = 32
 _CHUNK = 1_024
 
-#: What the budget is asked by: see `Budget.spend`.
+#: The type of `Budget.spend`.
 Spend = Callable[[int], None]
 
 T = TypeVar("T")
 
 
 def no_limit(_: int) -> None:
-    """The `Spend` of who has no limit."""
+    """A `Spend` that never raises."""
 
 
 def paced(items: Iterable[T], spend: Spend) -> Iterator[T]:
-    """The items; every so many of them the budget is asked, which raises `Exhausted` when it is over."""
+    """Yield the items, and call `spend` before each chunk. It raises `Exhausted` when the budget is used up."""
     iterator = iter(items)
     size = _FIRST_CHUNK
     while chunk := list(islice(iterator, size)):

@@ -1,1 +1,1 @@
-"""What a history has shown so far, kept once for all rules: logs, leaders, committed records, losses, metadata."""
+"""The cluster's state, rebuilt from a history once for all rules: logs, leaders, committed records, metadata."""

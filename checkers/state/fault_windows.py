@@ -1,12 +1,11 @@
-"""Which nodes the faults let alone, and since when: what may be demanded of them while others are struck.
+"""Tracks since when no fault affects a node or a link. Recovery deadlines are counted from that time.
 
-A node is calm while its process runs, is not paused, and no fault strikes it; two nodes are connected while none
-touches the links between them. Example: broker 2 was cut off from voter 101 from 5 s to 8 s; so the two are calm
-together since 8 s, and broker 2 and voter 102 since the start.
+A node is *healthy* while its process runs, is not paused, and no fault affects it. A group of nodes is healthy if, in
+addition, no fault affects a link between them. Example: broker 2 was disconnected from voter 101 from 5 s to 8 s. The
+group {2, 101} is healthy since 8 s, and {2, 102} since the start.
 
-A fault lasts for its `duration_us` or to the heal. What it held up goes on for a while after it: a message for as long
-as its link was slow, an fsync for as long as it was delayed; a wall clock that was put back stands still, as it were,
-for as long as it was off.
+A fault lasts for its `duration_us`, or until the heal. Its effect can last longer, so the window is extended: by the
+latency of a slow link, by the delay of an fsync, and by the error of a wall clock.
 """
 
 from collections.abc import Iterable, Sequence
@@ -26,8 +25,9 @@ Place = int | tuple[int, int]
 class FaultWindows:
     """Takes every fault, and the events of `CONSUMES`.
 
-    A voter that has lost its disk or has moved counts as down for ever, under its negated id, because another voter may
-    run on the same node. A failed log directory is not counted: see `directory_repaired_us`.
+    A voter that has lost its disk or changed its address counts as permanently down. It is stored under its negated id,
+    because another voter may run on the same node. A failed log directory does not make a node unhealthy: see
+    `directory_repaired_us`.
     """
 
     PROCESS_EVENTS = frozenset({"node-started", "node-stopped", "node-paused", "node-resumed"})
@@ -37,16 +37,15 @@ class FaultWindows:
         self._voters = voters
         #: broker -> when its last failed log directory is repaired
         self.directory_repaired_us: dict[int, int] = {}
-        #: node or directed link -> (until when, what strikes it)
-        self._struck: dict[Place, tuple[int, str]] = {}
+        #: node or directed link -> (the end of its fault window, the kind of fault)
+        self._windows: dict[Place, tuple[int, str]] = {}
         self._down: dict[int, str] = {}
-        #: node -> when its process was last started, or went on
-        self._back_us: dict[int, int] = {}
-        #: What `earliest_majority` said since something changed last: it is asked for every gap, again and again.
+        #: node -> when its process last started or resumed
+        self._started_us: dict[int, int] = {}
+        #: Cache of `earliest_majority`, which rules call very often. Every change clears it.
         self._earliest: dict[tuple[int, ...], tuple[int, tuple[int, ...]]] = {}
 
     def take(self, event: Event) -> None:
-        """Learn from an event."""
         if event.type == FAULT:
             if event.f == "heal":
                 self._heal(event)
@@ -55,13 +54,13 @@ class FaultWindows:
         elif event.f in VoterSets.CONSUMES:
             if not self._voters.changed:
                 return
-            self._down.update((-voter, "is lost to the quorum") for voter in self._voters.lost)
+            self._down.update((-voter, "can no longer vote") for voter in self._voters.lost)
         elif event.node is not None:
             if event.f in ("node-stopped", "node-paused"):
                 self._down[event.node] = "is down" if event.f == "node-stopped" else "is paused"
             else:
                 self._down.pop(event.node, None)
-                self._back_us[event.node] = event.time_us
+                self._started_us[event.node] = event.time_us
         self._earliest.clear()
 
     def _fault(self, event: Event, value: dict[str, Any]) -> None:
@@ -76,52 +75,52 @@ class FaultWindows:
         links = value.get("links")
         places: Iterable[Place] = value.get("nodes", ()) if links is None else [(one, two) for one, two in links]
         for place in places:
-            self._struck[place] = max(self._struck.get(place, (0, "")), (until_us, event.f))
+            self._windows[place] = max(self._windows.get(place, (0, "")), (until_us, event.f))
 
     def _heal(self, event: Event) -> None:
         outside = (event.value or {}).get("outside", ())
-        for place, (until_us, kind) in self._struck.items():
+        for place, (until_us, kind) in self._windows.items():
             ends = place if isinstance(place, tuple) else (place,)
             if not any(node in outside for node in ends):
-                self._struck[place] = (min(until_us, event.time_us), kind)
+                self._windows[place] = (min(until_us, event.time_us), kind)
         for node, until_us in self.directory_repaired_us.items():
             self.directory_repaired_us[node] = min(until_us, event.time_us)
         for node in outside:
-            self._struck[node] = (FOREVER_US, "a fault that remains")
+            self._windows[node] = (FOREVER_US, "a permanent fault")
 
     def is_up(self, node: int) -> bool:
         """Whether the process runs and is not paused."""
         return node not in self._down
 
     def healthy_since(self, nodes: Iterable[int]) -> int:
-        """Since when (or, if that lies ahead, from when on) these nodes are calm and connected with each other."""
+        """Return the time (microseconds) from which the group is healthy. It may be in the future."""
         members = sorted(set(nodes))
         if any(node in self._down for node in members):
             return FOREVER_US
         since_us = 0
         for node in members:
-            since_us = max(since_us, self._back_us.get(node, 0), self._struck.get(node, (0, ""))[0])
+            since_us = max(since_us, self._started_us.get(node, 0), self._windows.get(node, (0, ""))[0])
         for pair in combinations(members, 2):
             for link in (pair, pair[::-1]):
-                since_us = max(since_us, self._struck.get(link, (0, ""))[0])
+                since_us = max(since_us, self._windows.get(link, (0, ""))[0])
         return since_us
 
     def earliest_majority(self, members: Sequence[int], *others: int) -> tuple[int, tuple[int, ...]]:
-        """The majority of the members that is calm since the earliest, together with others: (since when, who)."""
-        asked = (len(members), *members, *others)
-        found = self._earliest.get(asked)
+        """Find the majority of `members` that, together with `others`, is healthy first. Return (time, majority)."""
+        key = (len(members), *members, *others)
+        found = self._earliest.get(key)
         if found is None:
             least = len(members) // 2 + 1
-            found = self._earliest[asked] = min(
+            found = self._earliest[key] = min(
                 ((self.healthy_since((*ids, *others)), ids) for ids in combinations(members, least)), default=(0, ()))
         return found
 
     def describe(self, time_us: int) -> str:
-        """What strikes now, and whom."""
-        found = [f"{abs(node)} {state}" for node, state in sorted(self._down.items())]
-        struck: dict[str, dict[int, None]] = {}
-        for place, (until_us, kind) in self._struck.items():
+        """List the faults that are active at that time, for a message."""
+        found = [f"node {abs(node)} {state}" for node, state in sorted(self._down.items())]
+        affected: dict[str, dict[int, None]] = {}
+        for place, (until_us, kind) in self._windows.items():
             if until_us > time_us:
-                struck.setdefault(kind, {}).update(dict.fromkeys(place if isinstance(place, tuple) else (place,)))
-        found += [f"{kind} at {sorted(nodes)}" for kind, nodes in sorted(struck.items())]
+                affected.setdefault(kind, {}).update(dict.fromkeys(place if isinstance(place, tuple) else (place,)))
+        found += [f"{kind} on nodes {sorted(nodes)}" for kind, nodes in sorted(affected.items())]
         return "; ".join(found) or "nothing"

@@ -1,56 +1,61 @@
-"""The ledger: who holds what, what is committed, and which losses there were. One for all rules about partitions.
+"""The ledger tracks the committed and the lost records of every partition. All partition rules share it.
 
-*Who holds what* follows from what replicas said of their own logs: opened, appended, cut, lost with the disk, given up.
+A record is *committed* if an acks=all write of it was acknowledged. It is also committed if it is below the high
+watermark of the newest elected leader while that leader's ISR has min.insync.replicas members. Example: broker 1 leads
+in epoch 3 with the ISR {1, 2} and reports the high watermark 10. Every later leader must have offsets 0 to 9.
 
-*Committed* is a record of a produce with acks=all that was answered ok, and everything below the high watermark of the
-newest elected leader of its partition while that leader's ISR had min.insync.replicas members. Example: leader 1 of
-epoch 3, ISR {1, 2}, says its high watermark is 10: offsets 0 to 9 of its log are owed from now on, by every later
-leader.
-
-*A loss* is established when a leader begins a new epoch without a committed record of an earlier one, or when an older
-leader still acknowledges a record that a newer leader began without. Each is judged once, by `excuses`, and written
-off. A judgement waits until the quorum's own report of the election has been seen.
+A record is *lost* when a leader starts a new epoch without a committed record of an earlier epoch, or when an old
+leader acknowledges a record that a newer leader started without. The ledger waits until the controller has reported the
+election. Then it finds the cause (`loss_causes`), records the loss once, and no longer requires the record.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.observations import ACKS_ALL
+from fencepost.checkers.core.observations import (
+    ACKS_ALL,
+    HighWatermark,
+    LeaderStarted,
+    OptionalEpochs,
+    ProduceAnswered,
+    ProduceRequest,
+    ProduceResponse,
+)
 from fencepost.checkers.policy.causes import LAST_REPLICA, REPLACED_LEADER, Cause
 from fencepost.checkers.policy.policy import Finding, Policy
 from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.checkers.state.partition_ledger import (
     Acknowledgement,
     CommitMark,
-    ExcusedLoss,
+    KnownLoss,
     LeaderStart,
     LeaderView,
     PartitionLedger,
 )
-from fencepost.checkers.state.replica_logs import Entry, ReplicaLog
-from fencepost.checkers.state.replica_state import ReplicaState, epoch_of
+from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
+from fencepost.checkers.state.replica_state import ReplicaState, epoch_of, partition_epoch_of
 from fencepost.histories.event import INVOKE, OBSERVE, OK, Event
 
 
-class Loss(NamedTuple):
-    """Committed entries without which a leader began; nowhere: those of them that no replica holds any more."""
+class RecordLoss(NamedTuple):
+    """Committed records that a leader started without. nowhere: those of them that no replica has any more."""
 
     partition: PartitionLedger
     start: LeaderStart
-    entries: tuple[Entry, ...]
-    nowhere: tuple[Entry, ...]
+    entries: tuple[LogEntry, ...]
+    nowhere: tuple[LogEntry, ...]
     cause: Cause
     committed_by: tuple[int, ...]
     event: Event
 
 
 class Ledger(ReplicaState):
-    """Takes the events of `CONSUMES`, after the metadata view has. losses: those found since the last `drain`."""
+    """Takes the events of `CONSUMES`, after the metadata view. losses: those found since the last `drain`."""
 
     def __init__(self, header: dict[str, Any], view: MetadataView, policy: Policy, voters_can_change: bool) -> None:
         super().__init__(header, view, voters_can_change)
         self._policy = policy
-        self.losses: list[Loss] = []
+        self.losses: list[RecordLoss] = []
         self._produces: dict[int, Event] = {}
         self._was_migrated = False
         self._handlers: dict[str, Callable[[Event], None]] = {
@@ -71,7 +76,7 @@ class Ledger(ReplicaState):
     })
 
     def take(self, event: Event) -> None:
-        """Learn from an event. Raises ContradictoryHistoryError."""
+        """Update the state. Raises ContradictoryHistoryError."""
         if event.type == OBSERVE:
             handler = self._handlers.get(event.f)
             if handler is not None:
@@ -81,18 +86,18 @@ class Ledger(ReplicaState):
         elif event.f in ("elect-leader", "delete-topic"):
             self.requests.take(event)
 
-    def drain(self) -> list[Loss]:
-        """The losses judged since the last call."""
+    def drain(self) -> list[RecordLoss]:
+        """Return and forget the losses that were found since the last call."""
         losses, self.losses = self.losses, []
         return losses
 
-    # --- questions ------------------------------------------------------------------------------------------------
+    # --- queries --------------------------------------------------------------------------------------------------
 
     def is_unsettled(self, partition: PartitionLedger) -> bool:
-        """Whether it is too early to compare the quorum's ISR with what is committed.
+        """Whether it is too early to compare the controller's committed ISR with the committed records.
 
-        A running leader knows more of the ISR than the quorum's own reports have shown, or the winner of an unclean
-        election has yet to begin (what it lacks is judged then).
+        That is so if a running leader knows a newer ISR than the controllers have reported, or if the winner of an
+        unclean election has not started yet. (Its missing records are checked when it starts.)
         """
         state = self.view.partitions.get(partition.name)
         if state is None:
@@ -105,13 +110,13 @@ class Ledger(ReplicaState):
             and (leader.partition_epoch is None or leader.partition_epoch > state.partition_epoch)
             for leader in partition.leaders.values())
 
-    def is_owed(self, partition: PartitionLedger, entry: Entry, event: Event) -> bool:
-        """Whether an entry that a replica showed below its high watermark is still owed.
+    def is_required(self, partition: PartitionLedger, entry: LogEntry, event: Event) -> bool:
+        """Whether replicas must still have an entry that was below a high watermark.
 
-        It is not if its loss was judged, or if a later leader began without it for a reason that excuses it (or by a
-        setting that permits it, which is then reported).
+        They need not if its loss is already recorded. They also need not if a later leader started without it, and the
+        loss is expected or a setting permits it. This call then records that loss.
         """
-        if not partition.is_owed(entry):
+        if not partition.is_required(entry):
             return False
         state = self.view.partitions.get(partition.name)
         for start in partition.starts:
@@ -121,45 +126,49 @@ class Ledger(ReplicaState):
                 return False
             cause = self.causes.find(partition, start, entry)
             if cause.setting is not None or self._policy.tolerates(cause):
-                self._judge(partition, start, [entry], event)
+                self._record_losses(partition, start, [entry], event)
                 return False
         return True
 
     def is_exempt(self, partition: PartitionLedger, log: ReplicaLog) -> bool:
-        """Whether nothing is asked of a replica's log: its topic is being deleted and its broker has begun with that
-        (in ZooKeeper mode an interrupted deletion may host it again, empty), or the partition is forked."""
+        """Whether the rules skip this log, because the partition is forked or the broker is deleting the topic.
+
+        In ZooKeeper mode, a broker may host the replica again, empty, after an interrupted deletion.
+        """
         if partition.forked:
             return True
         created = self.view.created.get(partition.topic_id, 0)
-        return log.deleted and self.requests.is_deletion_asked(partition.topic, partition.topic_id, created)
+        return log.deleted and self.requests.is_deletion_requested(partition.topic, partition.topic_id, created)
 
-    def is_excused(self, partition: PartitionLedger, entry: Entry, event: Event) -> bool:
-        """Whether the loss of an entry, which need not have been judged before, is excused."""
-        return not self.is_owed(partition, entry, event) and bool(
-            (loss := partition.forgiveness(entry)) is None or loss.excused)
+    def is_excused(self, partition: PartitionLedger, entry: LogEntry, event: Event) -> bool:
+        """Whether the entry is lost and the loss is expected. The loss may be recorded by this call."""
+        return not self.is_required(partition, entry, event) and bool(
+            (loss := partition.loss_of(entry)) is None or loss.excused)
 
-    def least_isr(self, partition: PartitionLedger, leader: LeaderView) -> int:
-        """How many members the leader's ISR needs at least, for records to be committed. What was configured counts,
-        and what the leader takes it for only where the history does not say."""
-        configured = self.view.least_minimum.get(partition.topic_id, leader.min_isr)
+    def required_isr_size(self, partition: PartitionLedger, leader: LeaderView) -> int:
+        """Return the ISR size that the leader needs to commit records.
+
+        The configured min.insync.replicas counts. The leader's own value is used only if the history has no other.
+        """
+        configured = self.view.lowest_min_isr.get(partition.topic_id, leader.min_isr)
         state = self.view.partitions.get(partition.name)
         return configured if state is None else min(configured, len(state.replicas))
 
     # --- leaders --------------------------------------------------------------------------------------------------
 
     def _leader_start(self, event: Event) -> None:
-        partition, log, value = self.of(event), self._log(event), event.value
+        partition, log, started = self.of(event), self._log(event), LeaderStarted(event)
         leader = LeaderView(log.node, epoch_of(event), event)
-        leader.partition_epoch = (event.epochs or {}).get("partition_epoch")
-        leader.set_isr(value["isr"], value["isr"])
-        leader.high_watermark = log.high_watermark = value["high_watermark"]
+        leader.partition_epoch = partition_epoch_of(event)
+        leader.set_isr(started.isr, started.isr)
+        leader.high_watermark = log.high_watermark = started.high_watermark
         partition.leaders[log.node] = leader
-        leader.min_isr = value.get("min_isr", 1)
-        partition.min_isr = self.least_isr(partition, leader)
-        self._shield_members(partition, leader)
+        leader.min_isr = 1 if started.min_isr is None else started.min_isr
+        partition.min_isr = self.required_isr_size(partition, leader)
+        self._exempt_members(partition, leader)
         resumed = any(start.epoch == leader.epoch for start in partition.starts)
-        left = _left(partition, log, leader.epoch) if resumed else frozenset()
-        start = LeaderStart(log.node, leader.epoch, tuple(log.entries), event, resumed, left)
+        missing_in_epoch = _missing_in_epoch(partition, log, leader.epoch) if resumed else frozenset()
+        start = LeaderStart(log.node, leader.epoch, tuple(log.entries), event, resumed, missing_in_epoch)
         partition.starts.append(start)
         if resumed and any(fault.unseen is not None for fault in log.outstanding):
             partition.forked = True
@@ -171,24 +180,26 @@ class Ledger(ReplicaState):
         self._commit(partition, leader, log, event)
 
     def _high_watermark(self, event: Event) -> None:
-        partition, log, value = self.of(event), self._log(event), event.value
-        log.high_watermark = value["high_watermark"]
+        partition, log, moved = self.of(event), self._log(event), HighWatermark(event)
+        log.high_watermark = moved.high_watermark
         leader = partition.leaders.get(log.node)
-        if value.get("role") != "leader" or leader is None or leader.epoch != epoch_of(event):
+        if moved.role != "leader" or leader is None or leader.epoch != epoch_of(event):
             return
-        leader.high_watermark = value["high_watermark"]
-        leader.min_isr = value.get("min_isr", leader.min_isr)
-        partition.min_isr = self.least_isr(partition, leader)
-        isr, maximal = value.get("isr", leader.isr), value.get("maximal_isr", leader.maximal)
+        leader.high_watermark = moved.high_watermark
+        if moved.min_isr is not None:
+            leader.min_isr = moved.min_isr
+        partition.min_isr = self.required_isr_size(partition, leader)
+        isr = leader.isr if moved.isr is None else moved.isr
+        maximal = leader.maximal if moved.maximal_isr is None else moved.maximal_isr
         if sorted(isr) != sorted(leader.isr):
             leader.partition_epoch = None
         leader.set_isr(isr, maximal)
         self._commit(partition, leader, log, event)
 
     def _commit(self, partition: PartitionLedger, leader: LeaderView, log: ReplicaLog, event: Event) -> None:
-        """What lies below the newest elected leader's high watermark is committed if its ISR is large enough."""
+        """Mark the records below the high watermark as committed, if this is the newest leader and its ISR suffices."""
         state = self.view.partitions.get(partition.name)
-        if len(leader.isr) < self.least_isr(partition, leader):
+        if len(leader.isr) < self.required_isr_size(partition, leader):
             return
         if state is not None and leader.epoch < state.leader_epoch:
             return
@@ -200,52 +211,53 @@ class Ledger(ReplicaState):
             return
         committed.extend(log.entries[len(committed):end])
         partition.marks.append(CommitMark(end, event.index, leader.epoch))
-        if partition.loose:
-            partition.loose = [entry for entry in partition.loose if not partition.is_committed(entry)]
+        if partition.acknowledged_only:
+            partition.acknowledged_only = [
+                entry for entry in partition.acknowledged_only if not partition.is_committed(entry)]
 
     # --- acknowledgements -----------------------------------------------------------------------------------------
 
     def _produce_answered(self, event: Event) -> None:
-        if event.error is not None or event.value.get("acks", ACKS_ALL) != ACKS_ALL:
+        response = ProduceAnswered(event)
+        if event.error is not None or response.acks != ACKS_ALL:
             return
         partition, log, epoch = self.of(event), self._log(event), epoch_of(event)
-        base, records = event.value["base_offset"], event.value["records"]
+        base, records = response.base_offset, response.records
         leader = partition.leaders.get(log.node)
-        if leader is not None and leader.epoch == epoch and len(leader.isr) < self.least_isr(partition, leader):
+        if leader is not None and leader.epoch == epoch and len(leader.isr) < self.required_isr_size(partition, leader):
             partition.below_minimum.update((entry, leader.isr) for entry in log.entries[base:base + len(records)])
         self._acknowledge(partition, base, records, epoch, event)
 
     def _produce(self, event: Event) -> None:
-        """A client's own operation: its ok counts where no leader was seen to answer."""
+        """Record an acknowledgement that a client got. It matters if the leader's response was not observed."""
         if event.process is None:
             return
         if event.type == INVOKE:
             self._produces[event.process] = event
             return
         invocation = self._produces.pop(event.process, None)
-        if event.type != OK or invocation is None or invocation.value.get("acks") != ACKS_ALL:
+        if event.type != OK or invocation is None or (request := ProduceRequest(invocation)).acks != ACKS_ALL:
             return
-        records, answer = invocation.value["records"], event.value or {}
-        if "offsets" in answer:
-            for record, offset, epoch in zip(records, answer["offsets"], answer["leader_epochs"], strict=True):
+        records, response = request.records, ProduceResponse(event)
+        if response.offsets is not None:
+            for record, offset, epoch in zip(records, response.offsets, response.leader_epochs, strict=True):
                 self._acknowledge_client([record], offset, epoch, event)
-        elif records and answer.get("base_offset") is not None:
-            self._acknowledge_client(
-                records, answer["base_offset"], (event.epochs or {}).get("leader_epoch", 0), event)
+        elif records and response.base_offset is not None:
+            self._acknowledge_client(records, response.base_offset, max(OptionalEpochs(event).leader_epoch, 0), event)
 
-    def _acknowledge_client(self, records: list[str], base: int, epoch: int, event: Event) -> None:
-        """A client was told that the records lie there, from `base` on."""
+    def _acknowledge_client(self, records: Sequence[str], base: int, epoch: int, event: Event) -> None:
+        """Record that a client got an acknowledgement for these records, starting at offset `base`."""
         places = self.written(event.key or "", records[0])
         if not places:
             return
-        # A batch that was sent again after its topic had been created anew lies in both: a leader's answer tells them
-        # apart, else the later one counts.
+        # A batch that was retried after its topic was recreated is in both topics. Prefer the one whose leader
+        # acknowledged it, and otherwise the newer one.
         there = [found for found, entry in places if entry.offset == base] or [places[-1][0]]
         partition = next((found for found in there if (base, records[0]) in found.acknowledged), there[-1])
         self._acknowledge(partition, base, records, epoch, event)
 
     def _acknowledge(
-        self, partition: PartitionLedger, base: int, records: list[str], epoch: int, event: Event
+        self, partition: PartitionLedger, base: int, records: Sequence[str], epoch: int, event: Event
     ) -> None:
         added = []
         for offset, record in enumerate(records, base):
@@ -255,17 +267,17 @@ class Ledger(ReplicaState):
             partition.acknowledged[(offset, record)] = Acknowledgement(offset, record, epoch, entry, event)
             if entry is not None and not partition.is_committed(entry):
                 added.append(entry)
-        partition.loose.extend(added)
+        partition.acknowledged_only.extend(added)
         if added and partition.newest is not None and partition.newest.epoch > epoch:
-            self._judge_late(partition, added, epoch, event)
+            self._check_late_acknowledgement(partition, added, epoch, event)
 
     def _find(
         self, partition: PartitionLedger, offset: int, record: str, node: int | None, epoch: int
-    ) -> Entry | None:
-        """The entry of that record: in the answering leader's log, else wherever it was written last.
+    ) -> LogEntry | None:
+        """Return the record's entry in the log of the acknowledging leader, or else the entry written last.
 
-        An idempotent producer's retry may have written it in another epoch at the same offset too, on a leader that
-        never acknowledged it: what counts is the answering leader's.
+        A retry of an idempotent producer may have written the record at the same offset in another epoch, on a leader
+        that never acknowledged it. That copy does not count.
         """
         answering = node
         if answering is None:
@@ -288,7 +300,7 @@ class Ledger(ReplicaState):
         if handed_over is not None:
             self.bounced_brokers = None
         elif was_migrated and not self.view.is_migrated:
-            self._handlers["broker-list"] = self.take_back().take_list
+            self._handlers["broker-list"] = self.roll_back_migration().take_list
         if changes is None:
             return
         for broker in changes.brokers:
@@ -306,15 +318,18 @@ class Ledger(ReplicaState):
             before, after = change.before, change.after
             for node in () if before is None else (*before.isr, *before.eligible_leader_replicas):
                 if after is None or not after.may_elect(node):
-                    _unshield(partition, node)
+                    _end_exemption(partition, node)
             if self.bounced_brokers is not None:
                 self.bounced_brokers.take_change(change, partition)
             if partition.pending:
                 self._settle(partition, event)
 
     def _registered(self, broker: int, incarnation: str, is_take_over: bool) -> None:
-        """With a take-over come all registrations that the quorum has ever had, of dead processes too. They tell it
-        nothing of a bounce that the controllers on ZooKeeper have missed."""
+        """Record the ISR that a restarted broker was in when it registered.
+
+        At the takeover of a migration, all of the quorum's registrations arrive at once, including those of dead
+        processes. They do not reveal a bounce that the ZooKeeper-mode controllers missed.
+        """
         if is_take_over and incarnation != self._incarnations.get(broker):
             return
         for partition in self._hosted.get(broker, {}).values():
@@ -324,12 +339,12 @@ class Ledger(ReplicaState):
                 is_known = not (is_take_over and fault.unseen)
                 if fault.isr_at_registration is None and fault.incarnation != incarnation and is_known:
                     fault.isr_at_registration = isr
-                    fault.shields_in_quorum = fault.shields_in_quorum and isr == (broker,)
+                    fault.exempt_in_committed_isr = fault.exempt_in_committed_isr and isr == (broker,)
 
     # --- losses ---------------------------------------------------------------------------------------------------
 
     def _settle(self, partition: PartitionLedger, event: Event) -> None:
-        """Judge the leaders that began without committed records, as far as their elections are known."""
+        """Record the losses of the pending leaders whose elections the controller has now reported."""
         state = self.view.partitions.get(partition.name)
         waiting = []
         for start in partition.pending:
@@ -337,55 +352,59 @@ class Ledger(ReplicaState):
                 waiting.append(start)
                 continue
             missing = partition.missing_at_start(start)
-            self._judge(partition, start, missing, event)
+            self._record_losses(partition, start, missing, event)
         partition.pending = waiting
 
     def settle_all(self, event: Event) -> None:
-        """Judge what still waits for the quorum's report, at a history's end."""
+        """At the end of the history, record the losses that still wait for the controller's report."""
         for partition in self.partitions.values():
             for start in partition.pending:
-                self._judge(partition, start, partition.missing_at_start(start), event)
+                self._record_losses(partition, start, partition.missing_at_start(start), event)
             partition.pending = []
 
-    def _judge_late(self, partition: PartitionLedger, entries: list[Entry], epoch: int, event: Event) -> None:
-        """A deposed leader acknowledged records: newer leaders must have begun with them."""
+    def _check_late_acknowledgement(
+        self, partition: PartitionLedger, entries: list[LogEntry], epoch: int, event: Event
+    ) -> None:
+        """Check that newer leaders started with the records that a replaced leader has just acknowledged."""
         for start in partition.starts:
             missing = [entry for entry in entries if epoch < start.epoch and not start.holds(entry)]
             if missing and start not in partition.pending:
                 entries = [entry for entry in entries if entry not in missing]
-                self._judge(partition, start, missing, event)
+                self._record_losses(partition, start, missing, event)
 
-    def _judge(self, partition: PartitionLedger, start: LeaderStart, missing: list[Entry], event: Event) -> None:
-        groups: dict[Cause, list[Entry]] = {}
+    def _record_losses(
+        self, partition: PartitionLedger, start: LeaderStart, missing: list[LogEntry], event: Event
+    ) -> None:
+        groups: dict[Cause, list[LogEntry]] = {}
         for entry in missing:
             groups.setdefault(self.causes.find(partition, start, entry), []).append(entry)
         for cause, entries in groups.items():
-            self.losses.append(Loss(
+            self.losses.append(RecordLoss(
                 partition, start, tuple(entries),
                 tuple(entry for entry in entries if not partition.holders(entry)), cause,
                 tuple(index for index in map(partition.committed_by, entries[:1]) if index is not None), event))
         _remember_losses(partition, start, groups, self._policy)
         if start.epoch >= _newest_epoch(partition):
-            partition.write_off(missing)
+            partition.remove_lost(missing)
 
 
-def _left(partition: PartitionLedger, log: ReplicaLog, epoch: int) -> frozenset[Entry]:
-    """The records of an epoch that somebody held, or has lost in a fault of the disk, and this log does not hold."""
+def _missing_in_epoch(partition: PartitionLedger, log: ReplicaLog, epoch: int) -> frozenset[LogEntry]:
+    """Return the epoch's records that this log lacks, and that another replica has or a disk fault took."""
     held = [entry for replica in partition.replicas.values() for entry in replica.entries]
     lost = [entry for fault in log.outstanding for entry in fault.still_lost]
     return frozenset(entry for entry in (*held, *lost) if entry.epoch == epoch and not log.holds(entry))
 
 
 def _remember_losses(
-    partition: PartitionLedger, start: LeaderStart, groups: dict[Cause, list[Entry]], policy: Policy
+    partition: PartitionLedger, start: LeaderStart, groups: dict[Cause, list[LogEntry]], policy: Policy
 ) -> None:
     """Remember losses, so that each is reported once. An expected loss never covers an unexpected one."""
     unexpected = {entry for cause, entries in groups.items() if not policy.tolerates(cause) for entry in entries}
     for cause, entries in groups.items():
         if cause.reason == REPLACED_LEADER:
-            continue  # No replica followed it, so the next leader must have the records.
+            continue  # No replica followed this leader, so the next leader must still have the records.
         decision = policy.decide(Finding(cause))
-        only: frozenset[Entry] | None = None
+        only: frozenset[LogEntry] | None = None
         if decision.reason == LAST_REPLICA:
             faults = partition.replica(start.node).faults
             only = frozenset(
@@ -394,13 +413,13 @@ def _remember_losses(
         elif len(groups) > 1:
             only = frozenset(entries)
         explanation = f"{decision.before} {cause.explanation}. {decision.after}".strip()
-        partition.forgiven.append(ExcusedLoss(start, only, decision.reason is not None, explanation))
+        partition.known_losses.append(KnownLoss(start, only, decision.reason is not None, explanation))
 
 
-def _unshield(partition: PartitionLedger, node: int) -> None:
-    """The node may no longer be elected: it may come back only with all that is committed."""
+def _end_exemption(partition: PartitionLedger, node: int) -> None:
+    """End the exemption of a replica that is no longer electable. It needs all committed records to rejoin."""
     for fault in partition.replica(node).outstanding:
-        fault.shields_in_quorum = False
+        fault.exempt_in_committed_isr = False
 
 
 def _newest_epoch(partition: PartitionLedger) -> int:

@@ -1,36 +1,35 @@
-"""What excuses the loss of a committed record: only what the cluster was observed to do.
+"""Finds out why a new leader lacks a committed record. Only observed events count; the policy decides the rest.
 
-Nothing excuses the loss of what was acknowledged with acks=all while the leader's ISR had fewer members than
-min.insync.replicas.
+The causes, in the order in which they are tested:
 
-A new leader began its epoch without a committed record. Why that may be, in the order in which it is asked:
+*Too small an ISR.* The record was acknowledged with acks=all while the ISR had fewer than min.insync.replicas members.
+This loss is never expected.
 
-*Unclean election.* The leader was in neither the ISR nor among the eligible replicas, and the record is at or above its
-log's end (or under an older epoch's leftover, which is no part of the log that counts). An administrator who asked for
-the election is an excuse; a setting that allowed it is the finding; an election that nobody wanted is a violation.
-Example: the ISR is {1}, broker 1 is dead, `kafka-leader-election --election-type unclean` makes replica 2 leader, which
-never had "p1-7": excused. With unclean.leader.election.enable=true and nobody asking: a finding that names it.
+*Wiped quorum.* Before the leader started, so many voters had lost synced metadata that the quorum could forget
+committed metadata, and the committed metadata does contradict itself. (The quorum's own rules check whether the voters
+had lost it at the same time.)
 
-*Last replica standing.* Eligible leader replicas are off and min.insync.replicas is at least 2; the leader lost this
-very record in an observed disk fault while it was a legitimate ISR member, and it was the only ISR member when its next
-incarnation registered. It does not cover a replica that lost the record while it was outside the ISR (KIP-903), nor
-one that stayed in the ISR beside others (KAFKA-18106). With min.insync.replicas=1 the setting is the finding.
+*Unclean election.* The leader was neither in the ISR nor an eligible leader replica. Its log ends before the record, or
+has a leftover of an older epoch there. The loss is expected if an administrator requested the election. If
+unclean.leader.election.enable=true allowed it, the violation names that setting. Example: the ISR is {1} and broker 1
+is dead. `kafka-leader-election --election-type unclean` elects broker 2, which never had "p1-7".
 
-*Last-known leader.* With eligible leader replicas on: the ISR was empty before the election, and so were the eligible
-replicas, or they were emptied in the same batch because they had registered anew; the leader elected is the last-known
-one and lost the record in a disk fault.
+*Last known leader.* Eligible leader replicas are on. The ISR was empty before the election. The eligible replicas were
+empty too, or were removed in the same batch because they registered again. The elected broker is the last known leader,
+and it lost the record in a disk fault.
 
-*Unseen bounce.* With ZooKeeper no controller could know of the disk fault, or a proposal older than the fault brought
-the replica back into the ISR: see `bounced_brokers`.
+*Replaced leader.* In ZooKeeper mode, a broker that has just started obeys a controller that has already been replaced.
+It leads in a past epoch, without the records that it lost in a disk fault, while another broker is the real leader.
 
-*Replaced leader.* With ZooKeeper a broker that has just started obeys a controller that has been replaced and does not
-know it yet. It then leads in an epoch that is over, without what it lost in a disk fault, while others lead without it.
+*Unseen bounce.* In ZooKeeper mode, no controller could notice the disk fault, or a proposal from before the fault added
+the replica to the ISR again. See `bounced_brokers`.
 
-*Quorum without disks.* Before the leader began, so many voters had lost synced metadata that what the quorum had
-committed could be forgotten, and the committed metadata does contradict itself. (Whether so many had lost it at the
-same time is judged by the quorum's own rules.)
+*Last replica standing.* Eligible leader replicas are off, and min.insync.replicas is at least 2. The leader lost this
+record in a disk fault while it was in the ISR, and it was the only member when it registered again. This does not cover
+a replica that lost the record outside the ISR (KIP-903), or that stayed in an ISR with other members (KAFKA-18106).
+With min.insync.replicas=1, the violation names that setting.
 
-A deletion is judged at the end of a history: see `committed_records`.
+Topic deletions are checked at the end of the history, in `committed_records`.
 """
 
 
@@ -38,95 +37,95 @@ from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause, majority_can_forget
 from fencepost.checkers.state.metadata_view import NO_LEADER, Election, MetadataView, Removal
 from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
-from fencepost.checkers.state.replica_logs import DiskFault, Entry
+from fencepost.checkers.state.replica_logs import DiskFault, LogEntry
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
 
-class Request:
-    """An administrator's operation: when it was asked, and how it was answered (None while it is open)."""
+class AdminRequest:
+    """An administrator's request. invoked, completed: event indexes. An open one has no `completed` or `outcome`."""
 
-    __slots__ = ("answered", "asked", "asked_us", "outcome", "topic_id")
+    __slots__ = ("completed", "invoked", "invoked_us", "outcome", "topic_id")
 
     def __init__(self, event: Event) -> None:
-        self.asked = event.index
-        self.asked_us = event.time_us
-        self.answered: int | None = None
+        self.invoked = event.index
+        self.invoked_us = event.time_us
+        self.completed: int | None = None
         self.outcome: str | None = None
         self.topic_id: str | None = None
 
 
-class Requests:
-    """What administrators asked for: unclean elections by partition, deletions by topic."""
+class AdminRequests:
+    """The administrators' requests: unclean elections by partition, and deletions by topic."""
 
     def __init__(self) -> None:
-        self._open: dict[int, Request] = {}
-        self._elections: dict[str, list[Request]] = {}
-        self._deletions: dict[str, list[Request]] = {}
+        self._open: dict[int, AdminRequest] = {}
+        self._elections: dict[str, list[AdminRequest]] = {}
+        self._deletions: dict[str, list[AdminRequest]] = {}
 
     def take(self, event: Event) -> None:
-        """An invocation or a completion of `elect-leader` or `delete-topic`."""
+        """Record an invocation or a completion of `elect-leader` or `delete-topic`."""
         if event.process is None:
             return
         if event.type != INVOKE:
             request = self._open.pop(event.process, None)
             if request is not None:
-                request.answered, request.outcome = event.index, event.type
+                request.completed, request.outcome = event.index, event.type
                 request.topic_id = (event.value or {}).get("topic_id") if isinstance(event.value, dict) else None
             return
         if event.f == "elect-leader" and str((event.value or {}).get("election_type", "")).lower() != "unclean":
             return
-        request = self._open[event.process] = Request(event)
-        asked = self._elections if event.f == "elect-leader" else self._deletions
-        asked.setdefault(event.key or "", []).append(request)
+        request = self._open[event.process] = AdminRequest(event)
+        requests = self._elections if event.f == "elect-leader" else self._deletions
+        requests.setdefault(event.key or "", []).append(request)
 
-    def unclean_election(self, key: str, election: Election) -> tuple[Request | None, Request | None]:
-        """Who asked for an unclean election: (surely, possibly)."""
-        possibly = None
+    def unclean_election(self, key: str, election: Election) -> tuple[AdminRequest | None, AdminRequest | None]:
+        """Return the request behind an unclean election as (certain, None), or as (None, indeterminate or None)."""
+        indeterminate = None
         for request in self._elections.get(key, ()):
-            if request.asked > election.event or request.outcome == FAIL:
+            if request.invoked > election.event or request.outcome == FAIL:
                 continue
-            if request.outcome == OK and request.answered is not None and request.answered < election.event:
+            if request.outcome == OK and request.completed is not None and request.completed < election.event:
                 continue
             if request.outcome != INFO:
                 return request, None
-            possibly = request
-        return None, possibly
+            indeterminate = request
+        return None, indeterminate
 
-    def deletion(self, topic: str, topic_id: str, created: int, removal: Removal) -> Request | None:
-        """A deletion, not answered `fail`, that named the topic while this id bore the name.
+    def deletion(self, topic: str, topic_id: str, created: int, removal: Removal) -> AdminRequest | None:
+        """Return a deletion request that did not fail and named the topic while it had this id, or None.
 
-        Its answer may tell the id of a later topic of that name: the request was sent again when the first answer was
-        lost, and so deleted twice.
+        The response may have the id of a later topic with the same name: the client retried after a lost response, and
+        so deleted both topics.
         """
         for request in self._deletions.get(topic, ()):
-            if request.outcome == FAIL or request.asked > removal.event:
+            if request.outcome == FAIL or request.invoked > removal.event:
                 continue
-            was_open = request.answered is None or removal.event < request.answered
+            was_open = request.completed is None or removal.event < request.completed
             if request.topic_id is not None and request.topic_id != topic_id and not was_open:
                 continue
-            if request.outcome == OK and request.answered is not None and request.answered < created:
+            if request.outcome == OK and request.completed is not None and request.completed < created:
                 continue
             return request
         return None
 
-    def is_deletion_asked(self, topic: str, topic_id: str, created: int) -> bool:
-        """Whether somebody has asked, not answered `fail`, for the topic's deletion while this id bore the name."""
+    def is_deletion_requested(self, topic: str, topic_id: str, created: int) -> bool:
+        """Whether a deletion request that did not fail named the topic while it had this id."""
         return any(
             request.topic_id in (None, topic_id)
-            and not (request.outcome == OK and request.answered is not None and request.answered < created)
+            and not (request.outcome == OK and request.completed is not None and request.completed < created)
             for request in self.deletions(topic))
 
-    def deletions(self, topic: str) -> list[Request]:
-        """Every deletion of that name that was not answered `fail`."""
+    def deletions(self, topic: str) -> list[AdminRequest]:
+        """Return the deletion requests for that topic name that did not fail."""
         return [request for request in self._deletions.get(topic, ()) if request.outcome != FAIL]
 
 
 class LossCauses:
     """Finds out why a new leader lacks a committed record."""
 
-    def __init__(self, view: MetadataView, requests: Requests, voters: int) -> None:
+    def __init__(self, view: MetadataView, requests: AdminRequests, voters: int) -> None:
         self._view = view
         self._requests = requests
         self._voters = voters
@@ -134,7 +133,7 @@ class LossCauses:
         self._wiped: dict[int, int] = {}
 
     def note_wiped_voter(self, node: int, event: Event) -> None:
-        """A voter's disk lost metadata that had been synced."""
+        """Record that a voter's disk lost synced metadata."""
         self._wiped.setdefault(node, event.index)
 
     def has_quorum_forgotten(self, before: int) -> bool:
@@ -143,9 +142,9 @@ class LossCauses:
         return self._view.contradicted is not None and majority_can_forget(remembering, self._voters)
 
     def unclean_election(self, partition: PartitionLedger, after: int, epoch: int) -> Election | None:
-        """The last election from outside the ISR of an epoch above `after`, up to `epoch`.
+        """Return the last unclean election with a leader epoch above `after` and at most `epoch`.
 
-        Its winner may die before it begins to lead; who leads next then still comes from its ISR.
+        The winner may die before it starts to lead. The next leader then comes from the winner's ISR.
         """
         for each in range(epoch, after, -1):
             election = self._view.elections.get((partition.name, each))
@@ -153,7 +152,7 @@ class LossCauses:
                 return election
         return None
 
-    def find(self, partition: PartitionLedger, start: LeaderStart, entry: Entry) -> Cause:
+    def find(self, partition: PartitionLedger, start: LeaderStart, entry: LogEntry) -> Cause:
         """Return why the leader of `start` began without the committed entry."""
         isr = partition.below_minimum.get(entry)
         if isr is not None:
@@ -174,30 +173,30 @@ class LossCauses:
             return self._lost_by_disk(partition, start, fault)
         return Cause(None, "There was no unclean election, and no disk fault took the record from this broker")
 
-    def _unclean(self, partition: PartitionLedger, start: LeaderStart, entry: Entry, election: Election) -> Cause:
-        surely, possibly = self._requests.unclean_election(partition.key, election)
+    def _unclean(self, partition: PartitionLedger, start: LeaderStart, entry: LogEntry, election: Election) -> Cause:
+        certain, indeterminate = self._requests.unclean_election(partition.key, election)
         held = start.entries[entry.offset] if entry.offset < len(start.entries) else None
         before, events = election.before, (election.event,)
         assert before is not None
         if held is not None and held.epoch >= entry.epoch:
             return Cause(None, f"The election was unclean, but the leader has {held} in its place", events)
-        if surely is not None:
+        if certain is not None:
             return Cause(causes.UNCLEAN_ELECTION, "An administrator requested an unclean election at "
-                         f"{seconds(surely.asked_us)}", (surely.asked, *events))
+                         f"{seconds(certain.invoked_us)}", (certain.invoked, *events))
         if self._is_last_known_leader(partition, start, entry, election):
             return Cause(causes.LAST_KNOWN_LEADER, "The ISR and the eligible leader replicas were empty, and the last "
                          "known leader had lost the record in a disk fault", events)
         if self._view.is_on(partition.topic, "unclean.leader.election.enable"):
             return Cause(None, f"A replica outside the ISR {list(before.isr)} won the election", events,
                          "unclean.leader.election.enable=true")
-        if possibly is not None:
+        if indeterminate is not None:
             return Cause(causes.UNCLEAN_ELECTION, "An administrator requested an unclean election at "
-                         f"{seconds(possibly.asked_us)} and got no response", (possibly.asked, *events))
+                         f"{seconds(indeterminate.invoked_us)} and got no response", (indeterminate.invoked, *events))
         return Cause(None, f"The leader was elected from outside the ISR {list(before.isr)}, although no request and "
                      "no setting allowed an unclean election", events)
 
     def _is_last_known_leader(
-        self, partition: PartitionLedger, start: LeaderStart, entry: Entry, election: Election
+        self, partition: PartitionLedger, start: LeaderStart, entry: LogEntry, election: Election
     ) -> bool:
         before = election.before
         if before is None or before.isr or start.node not in before.last_known_elr:
@@ -217,7 +216,7 @@ class LossCauses:
             return self._weak_minimum(partition, lost, events)
         if fault.unseen is not None:
             return Cause(causes.UNSEEN_BOUNCE, f"{lost}, and {fault.unseen}", events)
-        if not fault.legitimate:
+        if not fault.was_in_isr:
             return Cause(None, f"{lost}, while it was outside the ISR. It rejoined the ISR without the record", events)
         if not fault.was_last_replica:
             isr = "unknown" if fault.isr_at_registration is None else str(list(fault.isr_at_registration))
@@ -249,8 +248,8 @@ def _is_unclean(election: Election) -> bool:
     return before is not None and election.leader != NO_LEADER and not before.may_elect(election.leader)
 
 
-def _fault(partition: PartitionLedger, node: int, entry: Entry) -> DiskFault | None:
-    """The leader's last disk fault that took the entry."""
+def _fault(partition: PartitionLedger, node: int, entry: LogEntry) -> DiskFault | None:
+    """Return the node's last disk fault that took the entry."""
     log = partition.replicas.get(node)
     for fault in reversed(log.faults if log is not None else ()):
         if fault.lost(entry):

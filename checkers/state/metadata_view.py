@@ -1,29 +1,30 @@
-"""The quorum's own view of brokers and partitions, folded from the committed metadata records of a history.
+"""The controller's view of brokers and partitions, built from the committed metadata records of a history.
 
-The records are those of the controllers' `metadata-applied`; every controller reports each offset, and the first report
-counts. With ZooKeeper the ensemble reports what its transactions say, as whole PartitionRecords.
+The records come from the controllers' `metadata-applied` events. Every controller reports each offset, and the first
+report counts. In ZooKeeper mode, the ensemble reports its transactions as whole PartitionRecords.
 
-Example: [[41, "PartitionChangeRecord", {"topic_id": "orders@1f", "partition": 0, "isr": [1, 2], "leader": -2,
-...}]] sets the ISR and raises the partition epoch by one; any other `leader` than -2 raises the leader epoch as well.
+Example: [[41, "PartitionChangeRecord", {"topic_id": "orders@1f", "partition": 0, "isr": [1, 2], "leader": -2, ...}]]
+sets the ISR and increments the partition epoch. Any `leader` other than -2 also increments the leader epoch.
 
-The view trails the truth a little: a broker may learn of committed metadata before any controller has reported it.
-Rules compare epochs before they compare a broker's beliefs with the view.
+The view can lag: a broker may learn of committed metadata before any controller has reported it. So rules compare
+epochs before they compare a broker's state with the view.
 
-A later report that contradicts an earlier one (a quorum that lost its disks) is noted and otherwise ignored.
+If a report contradicts an earlier one (the quorum lost its disks), the view notes that and keeps the earlier one.
 """
 
 from typing import Any, NamedTuple
 
+from fencepost.checkers.core.observations import MetadataApplied
 from fencepost.histories.event import Event
 
 NO_LEADER = -1
 _NO_LEADER_CHANGE = -2
-#: ZkMigrationState: ZooKeeper still decides.
+#: The ZkMigrationState in which ZooKeeper still owns the metadata.
 PRE_MIGRATION = 2
 
 
 class Registration(NamedTuple):
-    """A broker as registered. offset: of the record that registered this incarnation."""
+    """A broker's registration. offset: the offset of the record that registered this incarnation."""
 
     broker_epoch: int
     incarnation: str
@@ -33,12 +34,12 @@ class Registration(NamedTuple):
 
     @property
     def eligible(self) -> bool:
-        """May be in an ISR of several."""
+        """Whether the broker may be in an ISR with other members."""
         return not self.fenced and not self.in_controlled_shutdown
 
 
 class PartitionMetadata(NamedTuple):
-    """A partition as the quorum has it. adding, removing: while it is reassigned."""
+    """A partition's committed metadata. adding, removing: the replicas of a reassignment in progress."""
 
     replicas: tuple[int, ...]
     isr: tuple[int, ...]
@@ -67,7 +68,7 @@ class Election(NamedTuple):
 
 
 class PartitionChange(NamedTuple):
-    """What one record did to a partition; `after` is None where its topic was removed."""
+    """The effect of one record on a partition. `after` is None if its topic was removed."""
 
     partition: str
     offset: int
@@ -76,7 +77,7 @@ class PartitionChange(NamedTuple):
 
 
 class BrokerChange(NamedTuple):
-    """What one record did to a broker's registration; `after` is None where it was forgotten."""
+    """The effect of one record on a broker's registration. `after` is None if the broker was unregistered."""
 
     broker: int
     offset: int
@@ -85,12 +86,12 @@ class BrokerChange(NamedTuple):
 
     @property
     def is_new_incarnation(self) -> bool:
-        """Another process than before registered."""
+        """Whether a new process of the broker registered."""
         return self.after is not None and (self.before is None or self.before.incarnation != self.after.incarnation)
 
 
 class Removal(NamedTuple):
-    """A topic was removed."""
+    """When a topic was removed. event: the index of the event."""
 
     event: int
     time_us: int
@@ -107,7 +108,6 @@ class Changes:
         self.order: list[PartitionChange | BrokerChange] = []
 
     def note(self, change: PartitionChange | BrokerChange) -> None:
-        """Add one change."""
         self.order.append(change)
         if isinstance(change, PartitionChange):
             self.partitions.append(change)
@@ -116,28 +116,28 @@ class Changes:
 
 
 def identity(key: str, topic_id: str) -> str:
-    """The name of one incarnation of a partition; that of its log's file too: "orders-0/<topic id>"."""
+    """Return "orders-0/<topic id>". It names the log file, and differs if the topic is recreated."""
     return f"{key}/{topic_id}"
 
 
 class MetadataView:
-    """Brokers, partitions, elections, topics and settings as committed so far.
+    """The brokers, partitions, elections, topics and settings that are committed so far.
 
-    next_offset: the offset after the last record folded.
+    next_offset: the offset after the last applied record.
     elections: (partition, leader epoch) -> the election.
-    removed: topic id -> its removal; created: topic id -> the index of the event that showed its creation.
+    removed: topic id -> its removal. created: topic id -> the index of the event that created it.
     registered: index of a `metadata-applied` -> the brokers that registered in its batch.
     contradicted: the index of the first event whose records contradict earlier ones, or None.
-    least_minimum: topic id -> the lowest min.insync.replicas that it has had (a broker may not have heard of the last
-    change); without those of which the history does not say.
-    is_migrated: a quorum has taken the metadata over from ZooKeeper.
-    on_zookeeper: broker -> whether it is still there, by its registration with that quorum.
+    lowest_min_isr: topic id -> the lowest min.insync.replicas that the topic has had, if the history shows one. The
+    lowest value counts, because a broker may not know the latest change.
+    is_migrated: a KRaft quorum has taken over the metadata from ZooKeeper.
+    on_zookeeper: broker -> whether it registered with that quorum as a ZooKeeper-mode broker.
     """
 
     CONSUMES = frozenset({"metadata-applied"})
 
     def __init__(self, header: dict[str, Any]) -> None:
-        #: What the last `metadata-applied` changed (None: nothing), and those of its records that were new.
+        #: The changes of the last `metadata-applied` (None if there were none), and its new records.
         self.changes: Changes | None = None
         self.new_records: list[tuple[int, str, dict[str, Any]]] = []
         self.next_offset = 0
@@ -148,7 +148,7 @@ class MetadataView:
         self.created: dict[str, int] = {}
         self.registered: dict[int, list[int]] = {}
         self.contradicted: int | None = None
-        self.least_minimum: dict[str, int] = {}
+        self.lowest_min_isr: dict[str, int] = {}
         self.is_migrated = False
         self.on_zookeeper: dict[int, bool] = {}
         self._properties: dict[str, Any] = header.get("properties") or {}
@@ -159,10 +159,10 @@ class MetadataView:
         self._configs: dict[tuple[str, str, str], str | None] = {}
         self._records: dict[int, Any] = {}
 
-    # --- questions ------------------------------------------------------------------------------------------------
+    # --- queries --------------------------------------------------------------------------------------------------
 
     def was_registered(self, broker: int) -> bool:
-        """Whether the records ever told of the broker."""
+        """Whether the broker has ever registered."""
         return broker in self._known_brokers
 
     def in_isr_of(self, broker: int) -> list[str]:
@@ -170,7 +170,7 @@ class MetadataView:
         return list(self._listed.get(broker, ()))
 
     def setting(self, topic: str, name: str, default: str) -> str:
-        """What holds for a topic: its own setting, the cluster's dynamic default, the brokers' property."""
+        """Return a topic's setting: its own value, else the dynamic cluster default, else the brokers' property."""
         for resource in (("topic", topic, name), ("broker", "", name)):
             value = self._configs.get(resource)
             if value is not None:
@@ -178,17 +178,17 @@ class MetadataView:
         return str(self._properties.get(name, default))
 
     def is_on(self, topic: str, name: str) -> bool:
-        """Whether a switch that is off by default is on for a topic."""
+        """Whether a boolean setting, false by default, is true for the topic."""
         return self.setting(topic, name, "false").lower() == "true"
 
-    # --- folding --------------------------------------------------------------------------------------------------
+    # --- applying records -----------------------------------------------------------------------------------------
 
     def take(self, event: Event) -> None:
         """Apply the new records of a `metadata-applied`."""
         changes: Changes | None = None
         self.new_records = []
         settings_changed = False
-        for offset, kind, fields in event.value.get("records") or ():
+        for offset, kind, fields in MetadataApplied(event).records or ():
             if offset < self.next_offset:
                 if self.contradicted is None and self._records.get(offset, (kind, fields)) != (kind, fields):
                     self.contradicted = event.index
@@ -211,7 +211,7 @@ class MetadataView:
         for topic_id, name in self._topic_names.items():
             value = self.setting(name, "min.insync.replicas", "")
             if value and topic_id not in self.removed:
-                self.least_minimum[topic_id] = min(int(value), self.least_minimum.get(topic_id, int(value)))
+                self.lowest_min_isr[topic_id] = min(int(value), self.lowest_min_isr.get(topic_id, int(value)))
 
     def _topic(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:
         self._topic_names[fields["topic_id"]] = fields["name"]

@@ -1,6 +1,7 @@
-"""Which replicas are in a failed log directory of a broker that may still run.
+"""Tracks the replicas that are in a failed log directory.
 
-Such a fault concerns only these replicas: the broker has to serve its others, and to report the failure.
+The fault affects only these replicas. The broker may keep running: it must serve its other replicas and report the
+failure.
 """
 
 from fencepost.histories.event import FAULT, Event
@@ -17,7 +18,6 @@ class OfflineReplicas:
         self._until_us: dict[tuple[str, int], int] = {}
 
     def take(self, event: Event) -> None:
-        """Learn from an event."""
         if has_trait(event.f, Trait.FAILS_LOG_DIRECTORY) and event.error is None and event.node is not None:
             for key in event.value["partitions"]:
                 self._until_us[key, event.node] = event.time_us + event.value["duration_us"]

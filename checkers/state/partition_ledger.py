@@ -1,30 +1,33 @@
-"""What a checker knows of one incarnation of a partition: logs, leaders, what is committed and what was lost.
-
-`committed` is the path of entries below the high watermark of the newest elected leader (while its ISR was large
-enough); `loose` are records that an older leader acknowledged and that are not on that path (yet). A `ExcusedLoss` is a
-loss that has been judged: nothing that it covers is owed any more, so one loss is reported once.
-"""
+"""The ledger's data for one partition of one topic id: logs, leaders, committed records and losses."""
 
 from bisect import bisect_right
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from fencepost.checkers.state.replica_logs import Entry, ReplicaLog
+from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.histories.event import Event
 
 
 class LeaderView:
-    """A broker's belief that it leads.
+    """The state of a broker that considers itself the leader.
 
-    partition_epoch: of its view; None when it has shown a newer ISR whose epoch it has not told yet.
-    isr, maximal: the committed ISR and that with pending changes counted in.
-    running: the process lives and has not been told otherwise.
-    shielded: members that a disk fault exempts as long as this ISR lists them.
+    partition_epoch: None if the leader has reported a newer ISR, but not yet the partition epoch of that ISR.
+    isr: the committed ISR, as the leader knows it. maximal: the ISR including pending changes.
+    running: the process is alive, and the replica has not been stopped.
+    exempt: the members that had a disk fault. They may lack records while this ISR lists them.
     """
 
     __slots__ = (
-        "epoch", "event", "high_watermark", "isr", "maximal", "min_isr", "node", "partition_epoch", "running",
-        "shielded",
+        "epoch",
+        "event",
+        "exempt",
+        "high_watermark",
+        "isr",
+        "maximal",
+        "min_isr",
+        "node",
+        "partition_epoch",
+        "running",
     )
 
     def __init__(self, node: int, epoch: int, event: Event) -> None:
@@ -37,72 +40,73 @@ class LeaderView:
         self.min_isr = 1
         self.high_watermark = 0
         self.running = True
-        self.shielded: dict[int, None] = {}
+        self.exempt: dict[int, None] = {}
 
     def lists(self, node: int) -> bool:
-        """Whether the node is in one of its ISRs."""
+        """Whether the node is in the committed or the maximal ISR."""
         return node in self.isr or node in self.maximal
 
     def set_isr(self, isr: Sequence[int], maximal: Sequence[int]) -> None:
-        """Take over a newer view; who left both ISRs is no longer exempt."""
+        """Update both ISRs. A member that has left both loses its exemption."""
         self.isr, self.maximal = tuple(isr), tuple(maximal)
-        for node in [node for node in self.shielded if not self.lists(node)]:
-            del self.shielded[node]
+        for node in [node for node in self.exempt if not self.lists(node)]:
+            del self.exempt[node]
 
 
 class LeaderStart(NamedTuple):
-    """A leader at the beginning of its epoch, with the log that it had then.
+    """A leader at the start of its epoch, with the log that it had then.
 
-    resumed: the epoch had begun before. With ZooKeeper a leader that is back before a controller has noticed its
-    absence leads on in its epoch. left: the records of this very epoch that some replica held then and the leader did
-    not; there are such only if it has resumed its epoch.
+    resumed: the epoch had started before. In ZooKeeper mode, a leader that restarts before a controller notices
+    continues in the same epoch.
+    missing_in_epoch: the records of this epoch that some replica had and the leader lacked. Empty unless `resumed`.
     """
 
     node: int
     epoch: int
-    entries: tuple[Entry, ...]
+    entries: tuple[LogEntry, ...]
     event: Event
     resumed: bool = False
-    left: frozenset[Entry] = frozenset()
+    missing_in_epoch: frozenset[LogEntry] = frozenset()
 
-    def follows(self, entry: Entry) -> bool:
-        """Whether the leader began after the entry was written: then it must have it, if it is committed."""
-        return entry.epoch < self.epoch or entry in self.left
+    def follows(self, entry: LogEntry) -> bool:
+        """Whether the leader started after the entry was written. If so, it must have the entry once committed."""
+        return entry.epoch < self.epoch or entry in self.missing_in_epoch
 
-    def holds(self, entry: Entry) -> bool:
-        """Whether the leader began with this entry."""
+    def holds(self, entry: LogEntry) -> bool:
+        """Whether the leader started with this entry."""
         return entry.offset < len(self.entries) and self.entries[entry.offset] is entry
 
 
-class ExcusedLoss(NamedTuple):
-    """A judged loss: what `start`'s leader did not hold of earlier epochs (all of it, or only certain entries).
+class KnownLoss(NamedTuple):
+    """A loss that is not reported again: the earlier records that the leader of `start` lacked.
 
-    excused: the contracts excuse it; otherwise it was reported as a violation with `words`.
+    only: limits the loss to these entries; None for all of them.
+    excused: the loss is expected, and not a violation. explanation: its cause, for messages.
     """
 
     start: LeaderStart
-    only: frozenset[Entry] | None
+    only: frozenset[LogEntry] | None
     excused: bool
-    words: str
+    explanation: str
 
-    def covers(self, entry: Entry) -> bool:
-        """Whether this loss is the loss of the entry."""
+    def covers(self, entry: LogEntry) -> bool:
+        """Whether the entry is part of this loss."""
         return (self.start.follows(entry) and not self.start.holds(entry)
                 and (self.only is None or entry in self.only))
 
 
 class Acknowledgement(NamedTuple):
-    """A record of an answered produce with acks=all; `entry` is None where no log was known to hold it."""
+    """A record whose acks=all write was acknowledged. `entry` is None if no log was known to have it."""
 
     offset: int
     record: str
     epoch: int
-    entry: Entry | None
+    entry: LogEntry | None
     event: Event
 
 
 class CommitMark(NamedTuple):
-    """Everything below `end` was committed by the event at the latest, by the leader of `epoch`."""
+    """The leader of `epoch` had committed all offsets below `end` by the event with the index `event`."""
 
     end: int
     event: int
@@ -110,92 +114,109 @@ class CommitMark(NamedTuple):
 
 
 class PartitionLedger:
-    """One incarnation of a partition. name: "orders-0/<topic id>"; key: "orders-0".
+    """One partition of one topic id. name: "orders-0/<topic id>". key: "orders-0".
 
-    below_minimum: what was acknowledged with acks=all while the leader's ISR had fewer members than
-    min.insync.replicas -> that ISR. Nothing excuses its loss.
-    forked: a leader that had lost its tail leads on in its epoch, and no controller could have known: followers hold
-    other records at the same offsets of the same epoch, and nobody finds out.
+    committed: the entries below the high watermark of the newest elected leader, while its ISR was large enough.
+    acknowledged_only: acknowledged entries that are not in `committed` (yet), such as those of a replaced leader.
+    known_losses: the losses found so far. pending: leaders that lack records and whose election is not reported yet.
+    below_minimum: entry acknowledged with acks=all while the ISR was below min.insync.replicas -> that ISR. The loss of
+    such an entry is never expected.
+    forked: a leader lost the end of its log and resumed its epoch, and no controller could notice. Its followers have
+    other records at the same offsets and epoch, and Kafka never detects that.
     """
 
     __slots__ = (
-        "acknowledged", "below_minimum", "committed", "forgiven", "forked", "key", "leaders", "loose", "marks",
-        "min_isr", "name", "newest", "pending", "replicas", "root", "starts", "topic_id",
+        "acknowledged",
+        "acknowledged_only",
+        "below_minimum",
+        "committed",
+        "forked",
+        "key",
+        "known_losses",
+        "leaders",
+        "marks",
+        "min_isr",
+        "name",
+        "newest",
+        "pending",
+        "replicas",
+        "root",
+        "starts",
+        "topic_id",
     )
 
     def __init__(self, key: str, topic_id: str, name: str) -> None:
         self.key = key
         self.topic_id = topic_id
         self.name = name
-        self.root = Entry(-1, -1, "")
+        self.root = LogEntry(-1, -1, "")
         self.replicas: dict[int, ReplicaLog] = {}
         self.leaders: dict[int, LeaderView] = {}
         self.starts: list[LeaderStart] = []
         self.newest: LeaderStart | None = None
-        self.committed: list[Entry] = []
+        self.committed: list[LogEntry] = []
         self.marks: list[CommitMark] = []
-        self.loose: list[Entry] = []
+        self.acknowledged_only: list[LogEntry] = []
         self.acknowledged: dict[tuple[int, str], Acknowledgement] = {}
-        self.below_minimum: dict[Entry, tuple[int, ...]] = {}
-        self.forgiven: list[ExcusedLoss] = []
+        self.below_minimum: dict[LogEntry, tuple[int, ...]] = {}
+        self.known_losses: list[KnownLoss] = []
         self.pending: list[LeaderStart] = []
         self.forked = False
-        #: The effective min.insync.replicas, as a leader last had it.
+        #: The effective min.insync.replicas of the leader that reported last.
         self.min_isr = 1
 
     @property
     def topic(self) -> str:
-        """The topic's name."""
         return self.key.rpartition("-")[0]
 
     def replica(self, node: int) -> ReplicaLog:
-        """The replica on that node."""
+        """Return the log on that node. A node without one gets an empty log."""
         log = self.replicas.get(node)
         if log is None:
             log = self.replicas[node] = ReplicaLog(node)
         return log
 
-    def is_committed(self, entry: Entry) -> bool:
-        """Whether the entry is on the committed path."""
+    def is_committed(self, entry: LogEntry) -> bool:
         return entry.offset < len(self.committed) and self.committed[entry.offset] is entry
 
-    def owed(self, epoch: int) -> list[Entry]:
-        """What leaders of earlier epochs committed.
+    def committed_before(self, epoch: int) -> list[LogEntry]:
+        """Return the entries that the leaders of earlier epochs committed. The leader of `epoch` must have them.
 
-        A record of an earlier epoch that only a later leader committed is not owed by the one in between, which may
-        have been elected, and deposed, before.
+        It need not have an old record that only a later leader committed: it may have been elected and replaced before.
         """
         return self.committed[:self._end_committed_before(epoch)] + [
-            entry for entry in self.loose if self._acknowledged_in(entry) < epoch and not self.is_committed(entry)]
+            entry for entry in self.acknowledged_only
+            if self._acknowledged_in(entry) < epoch and not self.is_committed(entry)]
 
     def _end_committed_before(self, epoch: int) -> int:
-        """The end of what leaders of epochs before `epoch` committed (epochs do not decrease along the marks)."""
+        """Return the end offset that leaders before `epoch` committed. The epochs of the marks never decrease."""
         return next((mark.end for mark in reversed(self.marks) if mark.epoch < epoch), 0)
 
-    def _acknowledged_in(self, entry: Entry) -> int:
+    def _acknowledged_in(self, entry: LogEntry) -> int:
         """The epoch of the leader that acknowledged the entry."""
         acknowledgement = self.acknowledged.get((entry.offset, entry.record))
         return entry.epoch if acknowledgement is None else acknowledgement.epoch
 
-    def missing(self, log: ReplicaLog) -> list[Entry]:
-        """The committed records that a log does not hold; costs one step where there are none."""
+    def missing(self, log: ReplicaLog) -> list[LogEntry]:
+        """Return the committed entries that a log lacks. Takes constant time if there are none."""
         committed = self.committed
-        lost: list[Entry] = []
+        lost: list[LogEntry] = []
         if committed and not log.holds(committed[-1]):
             lost = [entry for entry in committed if not log.holds(entry)]
-        if not self.loose:
+        if not self.acknowledged_only:
             return lost
-        return lost + [entry for entry in self.loose if not self.is_committed(entry) and not log.holds(entry)]
+        return lost + [
+            entry for entry in self.acknowledged_only if not self.is_committed(entry) and not log.holds(entry)]
 
-    def missing_at_start(self, start: LeaderStart) -> list[Entry]:
-        """The committed records of earlier epochs that a leader began without."""
+    def missing_at_start(self, start: LeaderStart) -> list[LogEntry]:
+        """Return the committed entries of earlier epochs that a leader started without."""
         bound = start.epoch + 1 if start.resumed else start.epoch
         end = self._end_committed_before(bound)
-        if not self.loose and (end == 0 or start.holds(self.committed[end - 1])):
+        if not self.acknowledged_only and (end == 0 or start.holds(self.committed[end - 1])):
             return []
-        return [entry for entry in self.owed(bound) if start.follows(entry) and not start.holds(entry)]
+        return [entry for entry in self.committed_before(bound) if start.follows(entry) and not start.holds(entry)]
 
-    def committed_by(self, entry: Entry) -> int | None:
+    def committed_by(self, entry: LogEntry) -> int | None:
         """The index of the event that showed the entry to be committed."""
         if self.is_committed(entry):
             position = bisect_right(self.marks, entry.offset, key=_end)
@@ -204,25 +225,25 @@ class PartitionLedger:
         acknowledgement = self.acknowledged.get((entry.offset, entry.record))
         return None if acknowledgement is None else acknowledgement.event.index
 
-    def forgiveness(self, entry: Entry) -> ExcusedLoss | None:
-        """The loss that covers the entry, one that is not judged yet included; None if the entry is still owed."""
-        for loss in self.forgiven:
+    def loss_of(self, entry: LogEntry) -> KnownLoss | None:
+        """Return the loss that includes the entry, even a pending one. None if the entry is not lost."""
+        for loss in self.known_losses:
             if loss.covers(entry):
                 return loss
         for start in self.pending:
-            loss = ExcusedLoss(start, None, False, "")
+            loss = KnownLoss(start, None, False, "")
             if loss.covers(entry):
                 return loss
         return None
 
-    def is_owed(self, entry: Entry) -> bool:
-        """Whether no judged loss covers the entry."""
-        if not self.forgiven and not self.pending:
+    def is_required(self, entry: LogEntry) -> bool:
+        """Whether replicas must still have the entry, because no known loss includes it."""
+        if not self.known_losses and not self.pending:
             return True
-        return self.forgiveness(entry) is None
+        return self.loss_of(entry) is None
 
-    def write_off(self, entries: Sequence[Entry]) -> None:
-        """Take judged losses out of what is committed."""
+    def remove_lost(self, entries: Sequence[LogEntry]) -> None:
+        """Remove lost entries from the committed ones."""
         gone = frozenset(entries)
         end = min((entry.offset for entry in entries if self.is_committed(entry)), default=None)
         if end is not None:
@@ -232,10 +253,10 @@ class PartitionLedger:
                 if not self.marks or self.marks[-1].end < end:
                     self.marks.append(CommitMark(end, last.event, last.epoch))
                     break
-        self.loose = [entry for entry in self.loose if entry not in gone]
+        self.acknowledged_only = [entry for entry in self.acknowledged_only if entry not in gone]
 
-    def holders(self, entry: Entry) -> list[int]:
-        """The replicas that hold the entry, ascending."""
+    def holders(self, entry: LogEntry) -> list[int]:
+        """Return the nodes that have the entry, in ascending order."""
         return [node for node in sorted(self.replicas) if self.replicas[node].holds(entry)]
 
 

@@ -1,13 +1,14 @@
-"""What the voters of the metadata quorum hold, and what is committed, as far as a history shows it.
+"""Tracks the metadata log of each voter, and which of its batches are committed.
 
-`VoterLog` follows one voter's log through appends, truncations, power cuts and snapshots. Batches are compared by their
-identity (base offset, epoch): the rule LogMatching sees to it that an identity stands for one content and one past, so
-that a log which holds the last committed batch holds them all.
+`VoterLog` follows one log through appends, truncations, power losses and snapshots. Batches are compared by base offset
+and epoch. The rule LogMatching checks that this pair identifies the batch and everything before it. So a log that has
+the last committed batch has all of them.
 """
 
 from bisect import bisect_left, bisect_right
 from typing import NamedTuple
 
+from fencepost.checkers.core.observations import DiskLost
 from fencepost.checkers.policy.causes import majority_can_forget
 from fencepost.checkers.state.voters import VoterSets
 from fencepost.histories.event import Event
@@ -16,7 +17,7 @@ QUORUM_STATE = "quorum-state"
 
 
 class Batch(NamedTuple):
-    """A batch of the metadata log; `end` is exclusive, `event` the index of the event by which it was written."""
+    """A batch of the metadata log. end: exclusive. event: the index of the event that wrote it."""
 
     base: int
     end: int
@@ -26,11 +27,11 @@ class Batch(NamedTuple):
 
 
 class VoterLog:
-    """One voter's log of the metadata.
+    """One voter's metadata log.
 
-    start: the first offset that the log itself holds; below it a snapshot stands for the log.
-    snapshot_end: everything below is in a durable snapshot, should the log lose it.
-    batches: ascending, without gaps from `start` (or from a batch that holds `start`) to `end`.
+    start: the first offset in the log. A snapshot replaces the offsets below it.
+    snapshot_end: the offsets below it are in a durable snapshot, even if the log loses them.
+    batches: in order and without gaps, from the batch that contains `start` to `end`.
     """
 
     __slots__ = ("_ends", "batches", "end", "snapshot_end", "start")
@@ -43,9 +44,9 @@ class VoterLog:
         self._ends: list[int] = []
 
     def append(self, batch: Batch) -> Batch | None:
-        """Write a batch; returns the one before it, or None where the log begins.
+        """Append a batch. Return the batch before it, or None if it is the first.
 
-        A base below the end cuts the log there, one above it means that a snapshot took the place of what is missing.
+        A base offset below the end truncates the log. One above the end means that a snapshot replaced the gap.
         """
         if batch.base < self.end:
             self.truncate(batch.base)
@@ -58,7 +59,7 @@ class VoterLog:
         return before
 
     def truncate(self, end: int) -> list[Batch]:
-        """Drop what lies at or above `end`, torn batches as a whole; returns what was dropped."""
+        """Remove and return the batches at or above `end`, including a batch that `end` splits."""
         keep = bisect_right(self._ends, end)
         dropped = self.batches[keep:]
         del self.batches[keep:]
@@ -70,7 +71,7 @@ class VoterLog:
         return dropped
 
     def delete_before(self, start: int) -> None:
-        """A snapshot stands for everything below `start`; a log that ends below it begins anew there."""
+        """Delete the batches below `start`, which a snapshot replaces. A shorter log restarts at `start`."""
         if start > self.end:
             self.restart(start)
             return
@@ -80,18 +81,18 @@ class VoterLog:
         self.start = max(self.start, start)
 
     def restart(self, start: int) -> None:
-        """The log is empty and goes on at `start`."""
+        """Empty the log, and continue at `start`."""
         self.batches.clear()
         self._ends.clear()
         self.start = self.end = start
 
     @property
     def reach(self) -> int:
-        """The end of what the log or a snapshot holds."""
+        """The end offset of the log or of the snapshot, whichever is higher."""
         return max(self.end, self.snapshot_end)
 
     def ending_at_or_after(self, end: int) -> Batch | None:
-        """The batch that holds the record before `end`, or None where the log does not hold it."""
+        """Return the batch that contains offset `end - 1`, or None if the log lacks it."""
         position = bisect_left(self._ends, end)
         if position == len(self._ends):
             return None
@@ -111,7 +112,7 @@ class VoterLog:
 
 
 class Commit(NamedTuple):
-    """A leader's report that everything below `end` is committed by `voters`; `last` is its last committed batch."""
+    """A leader's report that `voters` have committed all offsets below `end`. last: the last committed batch."""
 
     end: int
     epoch: int
@@ -121,10 +122,11 @@ class Commit(NamedTuple):
     voters: tuple[int, ...]
 
 
-class Loss(NamedTuple):
-    """A voter lost [from_offset, end): in a fault of its disk that took synced data too (`wiped`), or otherwise.
+class VoterLoss(NamedTuple):
+    """A voter lost the offsets [from_offset, end).
 
-    replaced: with the whole disk, after which it is a voter no more where voters can change.
+    wiped: a disk fault also took synced data.
+    replaced: the whole disk was replaced. If the voter set can change, the node is then no longer a voter.
     """
 
     node: int
@@ -136,39 +138,38 @@ class Loss(NamedTuple):
 
 
 class QuorumLedger:
-    """Which voters hold a committed batch, and whether the loss of it is excused.
+    """Knows which voters have a committed batch, and whether the loss of a batch is expected.
 
-    Metadata is excused only if fewer voters than n - majority + 1 still held it durably: then a majority that knows
-    nothing of it can be found. A tail that had not been synced is no excuse, for nothing unsynced may be counted.
-    voters: who they are at each moment.
+    A loss is expected only if fewer than n - majority + 1 voters still had the batch on disk, so that a majority
+    without it exists. Losing unsynced data never makes a loss expected, because unsynced data must not count as
+    replicated.
     """
 
     def __init__(self, voters: VoterSets) -> None:
         self.voters = voters
         self.logs: dict[int, VoterLog] = {voter: VoterLog() for voter in self.voters.known}
-        self.losses: list[Loss] = []
+        self.losses: list[VoterLoss] = []
 
     def log(self, node: int) -> VoterLog:
-        """The log of a voter."""
         log = self.logs.get(node)
         if log is None:
             log = self.logs[node] = VoterLog()
         return log
 
     def holders(self, batch: Batch, voters: tuple[int, ...]) -> list[int]:
-        """Those of the voters that hold the batch, ascending."""
+        """Return those of `voters` that have the batch, in ascending order."""
         return [voter for voter in sorted(voters) if self.log(voter).holds(batch)]
 
     def note_loss(self, node: int, from_offset: int, end: int, wiped: bool, event: Event) -> None:
-        """Remember that a voter lost what may be committed."""
-        replaced = wiped and not event.value.get("damaged")
-        self.losses.append(Loss(node, from_offset, end, wiped, event.index, replaced))
+        """Record that a voter lost batches that may be committed."""
+        replaced = wiped and not DiskLost(event).damaged
+        self.losses.append(VoterLoss(node, from_offset, end, wiped, event.index, replaced))
 
-    def excusing_losses(self, batch: Batch, forgotten: bool) -> list[Loss]:
-        """The wiped disks that excuse the loss of a committed batch, or nothing.
+    def excusing_losses(self, batch: Batch, forgotten: bool) -> list[VoterLoss]:
+        """Return the disk wipes that make the loss of a committed batch expected; empty if it is not expected.
 
-        forgotten: it is not only held by too few, but gone. Who has another disk has no part in that where voters can
-        change: it does not vote.
+        forgotten: the batch is gone, and not only on too few voters. If the voter set can change, a replaced disk
+        cannot cause that, because its node does not vote.
         """
         voters = self.voters.in_force
         holders = self.holders(batch, voters)
@@ -178,6 +179,6 @@ class QuorumLedger:
             and not (forgotten and loss.replaced and self.voters.can_change)]
         wiped = [loss for loss in concerned if loss.wiped]
         wiped_nodes = {loss.node for loss in wiped}
-        owing = {loss.node for loss in concerned} - wiped_nodes
-        still_held = len(holders) + len(owing)
+        lost_unsynced = {loss.node for loss in concerned} - wiped_nodes
+        still_held = len(holders) + len(lost_unsynced)
         return wiped if wiped and majority_can_forget(still_held, len(voters)) else []

@@ -1,18 +1,17 @@
-"""What each replica of a partition holds, in a form in which whole logs are compared in one step.
+"""The logs of a partition's replicas, stored so that two logs can be compared in constant time.
 
-Every record is an `Entry` of a tree: its parent is the record before it. Two logs that hold the same entry at an offset
-are therefore the same up to there, and two different entries at one offset stand for different records or for
-different pasts. Example: replicas 1 and 2 both hold "p1-7" of epoch 3 at offset 9; the two logs share the entry, so
-offsets 0 to 9 are alike. Replica 3 holds "p2-4" there: another entry.
+Every record is an `LogEntry` in a tree, and its parent is the record before it. So two logs with the same entry at an
+offset are equal up to that offset. Different entries at one offset mean that the records differ, there or earlier.
+Example: replicas 1 and 2 share the entry for "p1-7" at offset 9, so their offsets 0 to 9 are equal.
 
-Logs begin at offset 0: deleting a log's beginning (retention, DeleteRecords) is not part of these histories.
+Logs start at offset 0. These histories have no retention and no DeleteRecords.
 """
 
 from collections.abc import Sequence
 
 
-class Entry:
-    """A record at an offset, after exactly the records before it. The root of the tree has offset -1."""
+class LogEntry:
+    """A record at an offset, which also identifies all records before it. The root of the tree has offset -1."""
 
     __slots__ = ("children", "epoch", "offset", "record")
 
@@ -20,13 +19,13 @@ class Entry:
         self.offset = offset
         self.epoch = epoch
         self.record = record
-        self.children: dict[tuple[int, str], Entry] = {}
+        self.children: dict[tuple[int, str], LogEntry] = {}
 
-    def child(self, epoch: int, record: str) -> "Entry":
-        """The entry that follows this one with that record; always the same object for the same record."""
+    def child(self, epoch: int, record: str) -> "LogEntry":
+        """Return the entry for the record after this one. The same arguments always return the same object."""
         found = self.children.get((epoch, record))
         if found is None:
-            found = self.children[(epoch, record)] = Entry(self.offset + 1, epoch, record)
+            found = self.children[(epoch, record)] = LogEntry(self.offset + 1, epoch, record)
         return found
 
     def __repr__(self) -> str:
@@ -34,40 +33,49 @@ class Entry:
 
 
 class DiskFault:
-    """A replica lost its log's tail in an observed fault of its disk.
+    """A disk fault in which a replica lost the end of its log.
 
-    entries: what was lost; the log ends at `from_offset` since.
-    incarnation: of the process that ran when the disk failed.
-    legitimate: the replica was then in the quorum's ISR, or in its leader's (whose expansion may be committed).
-    isr_at_registration: the quorum's ISR when the replica's next incarnation registered; None as long as it has not.
-    With ZooKeeper: the ISR as the controller left it that handled the failure. unseen: with ZooKeeper: why no
-    controller could know of the fault, in words; None where one could. shields_in_quorum: the replica need not hold
-    what it lost although the quorum's ISR lists it.
+    entries: the lost entries, starting at `from_offset`.
+    incarnation: the incarnation id of the process that ran when the disk failed.
+    was_in_isr: the replica was then electable, or in its leader's ISR (which the controller may commit at any time).
+    isr_at_registration: the controller's committed ISR when the broker registered again; None until then. In ZooKeeper
+    mode: the ISR after the controller handled the restart.
+    unseen: in ZooKeeper mode, why no controller could notice the fault, for messages; otherwise None.
+    exempt_in_committed_isr: the replica may lack the lost entries although the controller's committed ISR lists it.
     """
 
     __slots__ = (
-        "_refetched", "entries", "event", "from_offset", "incarnation", "isr_at_registration", "legitimate", "node",
-        "shields_in_quorum", "time_us", "unseen",
+        "_refetched",
+        "entries",
+        "event",
+        "exempt_in_committed_isr",
+        "from_offset",
+        "incarnation",
+        "isr_at_registration",
+        "node",
+        "time_us",
+        "unseen",
+        "was_in_isr",
     )
 
     def __init__(
-        self, node: int, from_offset: int, entries: Sequence[Entry], incarnation: str | None, legitimate: bool,
+        self, node: int, from_offset: int, entries: Sequence[LogEntry], incarnation: str | None, was_in_isr: bool,
         event: int, time_us: int,
     ) -> None:
         self.node = node
         self.from_offset = from_offset
         self.entries = tuple(entries)
         self.incarnation = incarnation
-        self.legitimate = legitimate
+        self.was_in_isr = was_in_isr
         self.isr_at_registration: tuple[int, ...] | None = None
-        self.shields_in_quorum = legitimate
+        self.exempt_in_committed_isr = was_in_isr
         self.unseen: str | None = None
         self.event = event
         self.time_us = time_us
         self._refetched = 0
 
-    def note_refetched(self, entries: Sequence["Entry"]) -> None:
-        """The log now holds these: what it has of the lost tail again, this fault no longer stands for."""
+    def note_refetched(self, entries: Sequence["LogEntry"]) -> None:
+        """Record which of the lost entries are back, given the whole current log."""
         while self._refetched < len(self.entries):
             offset = self.from_offset + self._refetched
             if offset >= len(entries) or entries[offset] is not self.entries[self._refetched]:
@@ -75,21 +83,21 @@ class DiskFault:
             self._refetched += 1
 
     @property
-    def still_lost(self) -> tuple["Entry", ...]:
-        """What was lost and has never been refetched."""
+    def still_lost(self) -> tuple["LogEntry", ...]:
+        """The lost entries that the replica has never fetched again."""
         return self.entries[self._refetched:]
 
     @property
     def end(self) -> int:
-        """The exclusive end of what was lost."""
+        """The log end offset before the fault."""
         return self.from_offset + len(self.entries)
 
     @property
     def was_last_replica(self) -> bool:
-        """It struck a legitimate ISR member that was the only one when its next incarnation registered."""
-        return self.legitimate and self.isr_at_registration == (self.node,)
+        """Whether the replica was in the ISR at the fault, and was its only member when it registered again."""
+        return self.was_in_isr and self.isr_at_registration == (self.node,)
 
-    def lost(self, entry: Entry) -> bool:
+    def lost(self, entry: LogEntry) -> bool:
         """Whether this fault took the entry, and the replica never refetched it."""
         position = entry.offset - self.from_offset
         return self._refetched <= position < len(self.entries) and self.entries[position] is entry
@@ -98,16 +106,16 @@ class DiskFault:
 class ReplicaLog:
     """One replica's log.
 
-    high_watermark: as the replica last reported it; None while its process is down.
-    hosted: the broker has not given the replica up. deleted: it has done so once.
-    faults: all of its disk faults, the oldest first; `outstanding`: those whose range it has not refetched.
+    high_watermark: the last one that the replica reported; None while its process is down.
+    hosted: the broker currently has the replica. deleted: the broker has deleted it at least once.
+    faults: all disk faults, oldest first. outstanding: those whose offsets the log has not reached again.
     """
 
     __slots__ = ("deleted", "entries", "faults", "high_watermark", "hosted", "node", "outstanding")
 
     def __init__(self, node: int) -> None:
         self.node = node
-        self.entries: list[Entry] = []
+        self.entries: list[LogEntry] = []
         self.high_watermark: int | None = None
         self.hosted = True
         self.deleted = False
@@ -119,23 +127,23 @@ class ReplicaLog:
         """The log end offset."""
         return len(self.entries)
 
-    def holds(self, entry: Entry) -> bool:
+    def holds(self, entry: LogEntry) -> bool:
         """Whether the log holds the entry, and so everything before it."""
         return entry.offset < len(self.entries) and self.entries[entry.offset] is entry
 
-    def is_shielded_in_quorum(self) -> bool:
-        """Whether a disk fault still exempts the replica from what the quorum's ISR members must hold."""
-        return any(fault.shields_in_quorum for fault in self.outstanding)
+    def is_exempt_in_committed_isr(self) -> bool:
+        """Whether the replica may lack committed records because of a disk fault, although it is in the ISR."""
+        return any(fault.exempt_in_committed_isr for fault in self.outstanding)
 
-    def cut(self, end: int) -> list[Entry]:
-        """Drop everything at or above `end`; returns it."""
+    def cut(self, end: int) -> list[LogEntry]:
+        """Remove and return the entries at or above `end`."""
         dropped = self.entries[end:]
         del self.entries[end:]
         return dropped
 
 
-def first_difference(one: Sequence[Entry], other: Sequence[Entry]) -> int:
-    """The first offset at which two logs differ (at the latest the shorter one's end)."""
+def first_difference(one: Sequence[LogEntry], other: Sequence[LogEntry]) -> int:
+    """Return the first offset at which two logs differ, or else the end of the shorter log."""
     low, high = 0, min(len(one), len(other))
     while low < high:
         middle = (low + high) // 2

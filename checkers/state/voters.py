@@ -1,24 +1,25 @@
-"""Who the voters of the metadata quorum are at each moment.
+"""Tracks the voters of the metadata quorum.
 
-Where voters can change (kraft.version 1), each controller says by which ones it counts, from the moment on which they
-are in its log, committed or not; what a leader or a candidate does is judged by its own. A voter is a node with a log
-directory: once its disk was replaced it is another one, which has promised nothing. Example: controller 103 comes back
-with an empty disk; the voters are 101, 102 and the 103 that is gone, of whom two make a majority.
+With kraft.version 1 the voter set can change. Each controller reports the latest set in its log, committed or not, and
+the rules check a leader or a candidate against its own set. A voter is a node together with its log directory. After a
+disk replacement the node is a different replica, which has made no promises. Example: controller 103 restarts with an
+empty disk. The voters are still 101, 102 and the old 103, and a majority needs two of them.
 
-Elsewhere the voters are those of the history's header.
+Otherwise the voters are those in the history's header.
 """
 
 from typing import Any
 
+from fencepost.checkers.core.observations import Epochs, RaftState
 from fencepost.histories.event import Event
 
 VOTERS = "raft-voters"
 
 
 class VoterSets:
-    """Takes the events named in `CONSUMES`. known: everybody who ever was a voter.
+    """known: every node that has ever been a voter.
 
-    can_change: whether voters are told by the log, and known by their directories.
+    can_change: the voter set is stored in the log, and voters are identified by their directories.
     """
 
     CONSUMES = frozenset({VOTERS, "raft-state"})
@@ -26,11 +27,10 @@ class VoterSets:
     def __init__(self, header: dict[str, Any]) -> None:
         self.can_change = VOTERS in (header.get("observations") or ())
         self.known: tuple[int, ...] = tuple(header.get("voters") or header.get("controllers") or ())
-        #: Voters, each with its log directory and address: those in force, which are the last elected leader's, and
-        #: each controller's.
+        #: voter -> its log directory and address: for the last elected leader, and for each controller
         self._in_force: dict[int, list[Any]] = {voter: [] for voter in self.known}
         self._by_node: dict[int, dict[int, list[Any]]] = {}
-        #: node -> the directory and the address that it has now
+        #: node -> its current log directory and address
         self._own: dict[int, list[Any]] = {}
         #: Whether the last event changed `counted` or `lost`.
         self.changed = False
@@ -38,26 +38,27 @@ class VoterSets:
 
     @property
     def in_force(self) -> tuple[int, ...]:
-        """The voters by which the last elected leader counts."""
+        """The voter set of the last elected leader."""
         return tuple(self._in_force)
 
     @property
     def lost(self) -> tuple[int, ...]:
-        """Those of them whose disks were replaced, so that they will never vote again, and those whom nobody finds."""
+        """The voters in force that cannot vote any more, because their disk or their address has changed."""
         return tuple(voter for voter, named in self._in_force.items() if named and self._own.get(voter, named) != named)
 
     def of(self, node: int) -> tuple[int, ...]:
-        """The voters by which a controller counts."""
+        """Return the voter set that a controller uses."""
         return tuple(self._by_node.get(node, self._in_force))
 
     @property
     def counted(self) -> tuple[tuple[int, ...], ...]:
-        """The voters in force, and others by which some of them still count, for they have not heard of a change: it
-        may take a majority of each to elect a leader."""
+        """The voter set in force, and the different sets of voters that have not learned of a change yet.
+
+        An election may need a majority of each set.
+        """
         return tuple(dict.fromkeys((self.in_force, *map(self.of, self.in_force))))
 
     def take(self, event: Event) -> None:
-        """Learn from an event of `CONSUMES`."""
         node = event.node
         if not self.can_change or node is None:
             return
@@ -66,8 +67,8 @@ class VoterSets:
             self._by_node[node] = {voter: named for voter, *named in event.value["voters"]}
             self._own[node] = event.value["own"][1:]
             self.known = tuple(dict.fromkeys((*self.known, *self._by_node[node])))
-        elif event.value["state"] == "leader" and (event.epochs or {})["leader_epoch"] > self._leader[0]:
-            self._leader = ((event.epochs or {})["leader_epoch"], node)
+        elif RaftState(event).state == "leader" and (epoch := Epochs(event).leader_epoch) > self._leader[0]:
+            self._leader = (epoch, node)
         if node == self._leader[1]:
             self._in_force = self._by_node.get(node, self._in_force)
         self.changed = before != (self.counted, self.lost)

@@ -25,7 +25,7 @@ from typing import Any
 
 from fencepost.checkers.anomalies.logs import analyse
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import Epochs
+from fencepost.checkers.core.observations import Epochs, records_read
 from fencepost.checkers.core.rule import (
     Rule,
 )
@@ -33,11 +33,10 @@ from fencepost.checkers.kafka.black_box.settings import setting_that_permits_los
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.clients.log_operations import (
     Produce,
+    acknowledged_offset,
     append_of,
-    misplaced,
+    explain_failure,
     poll_call,
-    records_of,
-    told_offset,
 )
 from fencepost.checkers.kafka.clients.logs import ANOMALIES, DUPLICATE, LINEARIZABLE
 from fencepost.checkers.kafka.replication.committed_records import ACKED
@@ -120,7 +119,7 @@ class ReadLogs(BaseChecker):
         elif event.f == "elect-leader" and event.type != FAIL and invocation.value.get("election_type") == "unclean":
             self._unclean[event.key or ""] = event
         elif event.type == OK and event.f in ("poll", "final-read"):
-            for key, records in records_of(event).items():
+            for key, records in records_read(event).items():
                 if event.f == "final-read":
                     self._partition(key).final = (invocation, event)
                 self._partition(key).reads.append((invocation, event, list(records)))
@@ -265,7 +264,7 @@ class ReadLogs(BaseChecker):
             answer = produce.completion
             if answer is not None and (answer.type != OK or _offset(produce, record) is None):
                 answer = None
-            acked = offset if answer is None else told_offset(answer, record)
+            acked = offset if answer is None else acknowledged_offset(answer, record)
             events = [event.index for event in (produce.invocation, answer) if event is not None]
             until = produce.acknowledged if acked == offset else None
             shown[append_of(produce, record, offset, until or end)] = events
@@ -282,7 +281,7 @@ class ReadLogs(BaseChecker):
         analysis = linearizable(operations, _LOG)
         self._cannot_check("the order of records could not be decided", key, len(records) if analysis.undecided else 0)
         for _, counterexample in analysis.counterexamples:
-            words, members = misplaced(key, counterexample, operations, end.time_us)
+            words, members = explain_failure(key, counterexample, operations, end.time_us)
             self.report(LINEARIZABLE, words, end, [
                 index for member in members for index in shown.get(member, ())], key=key)
 
@@ -303,4 +302,4 @@ def _offset(produce: Produce, record: str) -> int | None:
     """Return the offset at which the record was acknowledged, or None with acks=0."""
     answer = produce.completion
     assert answer is not None
-    return None if answer.value.get("base_offset") is None else told_offset(answer, record)
+    return None if answer.value.get("base_offset") is None else acknowledged_offset(answer, record)

@@ -1,6 +1,5 @@
 """What clients see.
 
-See [What clients are promised](../explanation/what-clients-are-promised.md). Offset operations are not checked for
-linearizability in an epoch whose coordinator loaded them twice, nor metadata writes if the quorum has lost committed
-metadata.
+See [What clients are promised](../explanation/what-clients-are-promised.md). Linearizability is not checked for offsets
+in an epoch whose coordinator loaded them twice, or for metadata writes after the quorum has lost committed metadata.
 """

@@ -1,31 +1,29 @@
-"""DenialEnforced: nobody is served what an ACL denies, once every broker knows of the ACL.
+"""Checks from the clients' results that DENY ACLs are enforced.
 
-`metadata.authorisation` judges the decisions that brokers made. Here is what came of them: a decision that is never
-made, or that nobody looks at, shows only in what clients were given. A denial binds from the moment at which every
-broker has applied it, which a restarted one does before it serves anybody, until somebody asks to delete it. A request
-that a client began in that time is refused, whichever broker it asked.
+`metadata.authorisation` checks the decisions that brokers make. This checker also finds a decision that is never made
+or is ignored. A denial is in force from when every broker has applied it until a client requests its deletion. (A
+restarted broker applies it before it serves requests.) Every broker must refuse a request that starts in that time.
 
-Example: the denial of WRITE on clicks for User:client2 is at offset 40, and all brokers have applied offset 45; then
-client 2 produces to clicks and is answered ok.
+Example: the ACL that denies User:client2 WRITE on clicks is at offset 40, and all brokers have applied offset 45. Then
+a produce of client 2 to clicks succeeds.
 
-Writing needs WRITE, and what a poll returned READ, on the topic; committing needs READ on the group and on each topic;
-reading offsets or settings back needs DESCRIBE, which only a denial of DESCRIBE or of ALL takes away. A produce with
-acks=0 is answered by nobody. Brokers of ZooKeeper mode do not tell what they have applied: there is nothing to judge.
+A produce needs WRITE on the topic, and a poll needs READ on the topics that it returns. An offset commit needs READ on
+the group and on each topic. Reading offsets or settings needs DESCRIBE, which only a denial of DESCRIBE or ALL removes.
+A produce with acks=0 has no response and is not checked. ZooKeeper-mode brokers are not checked, because they do not
+report what they have applied.
 """
 
 from collections.abc import Iterator
 from typing import Any
 
-from fencepost.checkers.core.rule import (
-    WITH_QUORUM,
-    Rule,
-)
+from fencepost.checkers.core.observations import MetadataApplied
+from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INFO, INVOKE, OK, Event
 
-RULE = Rule(
+DENIAL = Rule(
     "DenialEnforced", "Once every broker has applied a DENY ACL, no request that it forbids succeeds.",
     "KIP-801", modes=WITH_QUORUM)
 
@@ -35,10 +33,10 @@ Denial = tuple[str, str, str, str]
 
 
 class DenialEnforced(BaseChecker):
-    """Checks the rule; `header["principals"]` are the clients', in their order."""
+    """`header["principals"]` lists the principal of each client, in the order of the clients."""
 
     name = "access"
-    rules = (RULE,)
+    rules = (DENIAL,)
     needs = frozenset({"metadata-applied"})
     consumes = frozenset({
         "metadata-applied", "create-acl", "delete-acl", "produce", "poll", "commit-offsets", "fetch-offsets",
@@ -49,16 +47,16 @@ class DenialEnforced(BaseChecker):
         super().__init__(header, state)
         self._principals: tuple[str, ...] = tuple(header["principals"])
         self._applied = dict.fromkeys(header.get("brokers") or (), 0)
-        #: Records below it are known: each counts once, whoever applies it first.
+        #: The end offset of the records seen so far. Each record counts once, although several controllers apply it.
         self._known_end = 0
         #: denial -> the offset of its record and the event that showed it
         self._denials: dict[Denial, tuple[int, int]] = {}
-        #: those of them that every broker has applied -> that event
-        self._binding: dict[Denial, int] = {}
-        #: process -> the denial that it asks to delete; which denials somebody may still delete unheard
+        #: denial that every broker has applied -> the event that showed its record
+        self._in_force: dict[Denial, int] = {}
+        #: process -> the denial that it is deleting; and the denials with an indeterminate deletion
         self._deleting: dict[int, Denial] = {}
         self._in_doubt: dict[Denial, None] = {}
-        #: process -> the invocation of what it does, and the denials that bound it then
+        #: process -> its open invocation, and the denials in force when it started
         self._open: dict[int, tuple[Event, dict[Denial, int]]] = {}
 
     @classmethod
@@ -76,56 +74,58 @@ class DenialEnforced(BaseChecker):
         elif event.f != "create-acl":
             self._on_request(event, event.process)
 
-    # --- which denials bind -----------------------------------------------------------------------------------------
+    # --- the denials in force -------------------------------------------------------------------------------------
 
     def _on_applied(self, event: Event) -> None:
-        for offset, kind, fields in event.value.get("records") or ():
+        applied = MetadataApplied(event)
+        for offset, kind, fields in applied.records or ():
             if offset >= self._known_end and kind == "AccessControlEntryRecord" and fields["permission"] == "DENY":
                 denial = (fields["principal"], fields["operation"], fields["resource_type"], fields["resource_name"])
                 if denial not in self._in_doubt and denial not in self._deleting.values():
                     self._denials[denial] = (offset, event.index)
-        if event.value["role"] == "controller":
-            self._known_end = max(self._known_end, event.value["end_offset"])
+        if applied.role == "controller":
+            self._known_end = max(self._known_end, applied.end_offset)
         elif event.node in self._applied:
-            self._applied[event.node] = max(self._applied[event.node], event.value["end_offset"])
+            self._applied[event.node] = max(self._applied[event.node], applied.end_offset)
         everywhere = min(self._applied.values(), default=0)
         for denial, (offset, index) in self._denials.items():
-            if denial not in self._binding and offset < everywhere:
-                self._binding[denial] = index
+            if denial not in self._in_force and offset < everywhere:
+                self._in_force[denial] = index
 
     def _on_deletion(self, event: Event, process: int) -> None:
-        """It may take effect as soon as it is asked for, and at any time if nobody knows what became of it."""
+        """A deletion may take effect as soon as it is requested, and at any later time if it is indeterminate."""
         if event.type == INVOKE:
             resource_type, _, name = (event.key or "").partition(":")
             denial = (event.value["principal"], event.value["operation"], resource_type, name)
             self._deleting[process] = denial
             self._denials.pop(denial, None)
-            self._binding.pop(denial, None)
+            self._in_force.pop(denial, None)
         else:
             denied = self._deleting.pop(process, None)
             if denied is not None and event.type == INFO:
                 self._in_doubt[denied] = None
 
-    # --- what clients were given --------------------------------------------------------------------------------------
+    # --- the clients' results -------------------------------------------------------------------------------------
 
     def _on_request(self, event: Event, process: int) -> None:
         if event.type == INVOKE:
-            if self._binding:
-                self._open[process] = (event, dict(self._binding))
+            if self._in_force:
+                self._open[process] = (event, dict(self._in_force))
             return
         begun = self._open.pop(process, None)
         if begun is None or event.type != OK:
             return
         invocation, bound = begun
         principal = self._principals[process % len(self._principals)]
-        for operation, resource_type, name in _rights(invocation, event):
+        for operation, resource_type, name in _permissions(invocation, event):
             for denial, index in bound.items():
-                if self._binding.get(denial) == index and _denies(denial, principal, operation, resource_type, name):
+                if self._in_force.get(denial) == index and _denies(denial, principal, operation, resource_type, name):
                     self.report(
-                        RULE,
-                        f"At {seconds(event.time_us)} {principal} was served {event.f}, which needs {operation} on "
-                        f"{resource_type}:{name}. An ACL denies {denial[0]} {denial[1]} there (event {index}), and "
-                        f"every broker had applied it when the request began: it must be refused.", event,
+                        DENIAL,
+                        f"The {event.f} request of {principal} succeeded at {seconds(event.time_us)}, but it should "
+                        f"have been refused. It needs {operation} on {resource_type}:{name}, and an ACL denies "
+                        f"{denial[1]} to {denial[0]} (event {index}). Every broker had applied that ACL before the "
+                        "request started", event,
                         (index, invocation.index), key=f"{resource_type}:{name}")
 
 
@@ -135,21 +135,21 @@ def _denies(denial: Denial, principal: str, operation: str, resource_type: str, 
         and denial[3] in (name, "*"))
 
 
-def _rights(invocation: Event, answer: Event) -> Iterator[tuple[str, str, str]]:
-    """What a request that was answered ok has needed: operation, resource type and name."""
-    asked, got = invocation.value or {}, answer.value or {}
+def _permissions(invocation: Event, answer: Event) -> Iterator[tuple[str, str, str]]:
+    """Yield the permissions that a successful request needed: (operation, resource type, resource name)."""
+    request, response = invocation.value or {}, answer.value or {}
     key = invocation.key or ""
-    if invocation.f == "produce" and asked.get("acks") != 0:
+    if invocation.f == "produce" and request.get("acks") != 0:
         yield "WRITE", "topic", _topic(key)
     elif invocation.f == "poll":
-        yield from (("READ", "topic", topic) for topic in dict.fromkeys(map(_topic, got["records"])))
+        yield from (("READ", "topic", topic) for topic in dict.fromkeys(map(_topic, response["records"])))
     elif invocation.f == "commit-offsets":
         yield "READ", "group", key
-        offsets = got.get("offsets") or asked["offsets"]
+        offsets = response.get("offsets") or request["offsets"]
         yield from (("READ", "topic", topic) for topic in dict.fromkeys(map(_topic, offsets)))
     elif invocation.f == "fetch-offsets":
         yield "DESCRIBE", "group", key
-        yield from (("DESCRIBE", "topic", topic) for topic in dict.fromkeys(map(_topic, asked["partitions"])))
+        yield from (("DESCRIBE", "topic", topic) for topic in dict.fromkeys(map(_topic, request["partitions"])))
     elif invocation.f == "describe-config":
         yield "DESCRIBE", "topic", key
 

@@ -1,45 +1,42 @@
-"""ConsistentRead: what a consumer was shown at an offset stays there.
+"""Checks that a record stays at its offset once a consumer has read it.
 
-A record returned by a poll (or a final read) was served below a high watermark, so every leader of a later epoch holds
-it at that offset, and nobody is ever shown another record there. Example: a poll returns "p1-7" at offset 9 of orders-0
-from a deposed leader; later another poll returns "p2-4" at offset 9 of the same topic id.
+A record that a poll or a final read returns was below a high watermark. So every later leader must have it at that
+offset, and no consumer may read another record there. Example: a poll returns "p1-7" at offset 9 of orders-0 from a
+replaced leader. A later poll returns "p2-4" at offset 9 of the same topic id.
 
-An empty poll proves nothing. Records whose loss has been judged (`excuses`) are no longer expected.
+An empty poll proves nothing. Records whose loss is already recorded are not required.
 """
 
 from typing import Any
 
-from fencepost.checkers.core.rule import (
-    INTACT_RECORDS,
-    Rule,
-)
+from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
-from fencepost.checkers.state.replica_logs import Entry
+from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
 
-RULE = Rule(
+CONSISTENT = Rule(
     "ConsistentRead", "A record that a consumer has read stays at its offset.",
     "TLA+", assumes=INTACT_RECORDS)
 
 
 
 class ConsistentRead(BaseChecker):
-    """Checks the rule at every read, and at every start of a leader for what was read from deposed ones."""
+    """Checks at every read. Records read from a replaced leader are checked again whenever a leader starts."""
 
     name = "consistent-read"
-    rules = (RULE,)
+    rules = (CONSISTENT,)
     needs = frozenset({"log-append", "leader-start", "metadata-applied"})
     consumes = frozenset({"poll", "final-read", "leader-start"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        #: partition -> offset -> (what was shown, event)
-        self._shown: dict[str, dict[int, tuple[Entry, Event]]] = {}
-        #: partition -> what was shown before it was committed
-        self._loose: dict[str, list[tuple[Entry, Event]]] = {}
+        #: partition -> offset -> (the entry that was read, the read)
+        self._first_reads: dict[str, dict[int, tuple[LogEntry, Event]]] = {}
+        #: partition -> the entries that were read before the ledger counted them as committed
+        self._uncommitted_reads: dict[str, list[tuple[LogEntry, Event]]] = {}
 
     def feed(self, event: Event) -> None:
         if event.f == "leader-start":
@@ -57,13 +54,13 @@ class ConsistentRead(BaseChecker):
                 if entry.offset == offset and topic_id in (None, partition.topic_id)]
             if not places:
                 if self.is_applicable:
-                    self.report(RULE, f"client process {event.process} was shown {record} at offset {offset} of "
-                                 f"{key}, where no replica ever wrote it", event, key=key)
+                    self.report(CONSISTENT, f"Client process {event.process} read {record} at offset {offset} of "
+                                f"{key}, but no replica ever wrote it there", event, key=key)
                 continue
             self._note(*self._likeliest(places), event)
 
-    def _likeliest(self, places: list[tuple[PartitionLedger, Entry]]) -> tuple[PartitionLedger, Entry]:
-        """The same record may have been written at one offset in several pasts: take the one that counts."""
+    def _likeliest(self, places: list[tuple[PartitionLedger, LogEntry]]) -> tuple[PartitionLedger, LogEntry]:
+        """Choose among copies of a record at one offset: the committed one, the newest leader's, or the last."""
         for partition, entry in places:
             if partition.is_committed(entry):
                 return partition, entry
@@ -72,46 +69,45 @@ class ConsistentRead(BaseChecker):
                 return partition, entry
         return places[-1]
 
-    def _note(self, partition: PartitionLedger, entry: Entry, event: Event) -> None:
-        shown = self._shown.setdefault(partition.name, {})
-        before = shown.get(entry.offset)
+    def _note(self, partition: PartitionLedger, entry: LogEntry, event: Event) -> None:
+        first_reads = self._first_reads.setdefault(partition.name, {})
+        before = first_reads.get(entry.offset)
         if before is not None and before[0].record != entry.record:
-            owed = self.state.ledger.is_owed(partition, entry, event)
-            if owed and self.state.ledger.is_owed(partition, before[0], event):
+            required = self.state.ledger.is_required(partition, entry, event)
+            if required and self.state.ledger.is_required(partition, before[0], event):
                 self.report(
-                    RULE, f"client process {event.process} was shown {entry.record} at offset {entry.offset} of "
-                    f"{partition.key} at {seconds(event.time_us)}; at {seconds(before[1].time_us)} it was "
-                    f"{before[0].record}", event, (before[1].index,), key=partition.key)
-            if not owed:
+                    CONSISTENT, f"Client process {event.process} read {entry.record} at offset {entry.offset} of "
+                    f"{partition.key} at {seconds(event.time_us)}, but a read at {seconds(before[1].time_us)} had "
+                    f"returned {before[0].record} at that offset", event, (before[1].index,), key=partition.key)
+            if not required:
                 return
         if before is None or before[0] is not entry:
-            shown[entry.offset] = (entry, event)
+            first_reads[entry.offset] = (entry, event)
             if not partition.is_committed(entry):
-                self._loose.setdefault(partition.name, []).append((entry, event))
+                self._uncommitted_reads.setdefault(partition.name, []).append((entry, event))
                 self._check(partition, partition.newest, entry, event, event)
 
     def _leader_start(self, event: Event) -> None:
         partition = self.state.ledger.of(event)
-        loose = self._loose.get(partition.name)
+        acknowledged_only = self._uncommitted_reads.get(partition.name)
         newest = partition.newest
-        if not loose or newest is None or newest.event is not event:
+        if not acknowledged_only or newest is None or newest.event is not event:
             return
-        remaining = [(entry, read) for entry, read in loose if not partition.is_committed(entry)]
-        self._loose[partition.name] = remaining
+        remaining = [(entry, read) for entry, read in acknowledged_only if not partition.is_committed(entry)]
+        self._uncommitted_reads[partition.name] = remaining
         for entry, read in remaining:
             self._check(partition, newest, entry, read, event)
 
     def _check(
-        self, partition: PartitionLedger, start: LeaderStart | None, entry: Entry, read: Event, event: Event
+        self, partition: PartitionLedger, start: LeaderStart | None, entry: LogEntry, read: Event, event: Event
     ) -> None:
         if start is None or not start.follows(entry):
             return
         held = start.entries[entry.offset].record if entry.offset < len(start.entries) else None
-        if held == entry.record or not self.state.ledger.is_owed(partition, entry, event):
+        if held == entry.record or not self.state.ledger.is_required(partition, entry, event):
             return
-        what = "whose log ends before it" if held is None else f"which holds {held} there"
+        difference = "with a log that ends before that record" if held is None else f"with {held} at that offset"
         self.report(
-            RULE, f"client process {read.process} was shown {entry.record} at offset {entry.offset} of {partition.key} "
-            f"at {seconds(read.time_us)}, of epoch {entry.epoch}, but broker {start.node} leads epoch {start.epoch} "
-            f"since {seconds(start.event.time_us)}, {what}", event, (read.index, start.event.index), start.node,
-            partition.key)
+            CONSISTENT, f"Client process {read.process} read {entry} from {partition.key} at {seconds(read.time_us)}. "
+            f"But broker {start.node} became the leader in epoch {start.epoch} at {seconds(start.event.time_us)} "
+            f"{difference}", event, (read.index, start.event.index), start.node, partition.key)

@@ -1,46 +1,40 @@
-"""Rules about what producers and consumers were told of a partition's log, judged as one object.
+"""Checks the results of all produces and reads of a partition against one append-only log.
 
-*PartitionLogLinearizable.* What clients saw of one partition can be explained by one append-only log with offsets: a
-record that was acknowledged with acks=all lies at the offset that the answer gave, what a poll returned lies where it
-was returned, and a record whose produce began after another one's was acknowledged (or shown) lies behind it. Example:
-"p1-7" is acknowledged at offset 9; a produce of "p2-4" begins afterwards and is acknowledged at offset 8.
+*PartitionLogLinearizable.* A record must be at the offset that its acks=all acknowledgement or a poll gave. It must
+come after every record that was acknowledged or read before its produce started. Example: "p1-7" is acknowledged at
+offset 9. A produce of "p2-4" starts afterwards and is acknowledged at offset 8.
 
-*int-poll-skip*, *int-nonmonotonic-poll*. One poll returns a partition's records in the order of their offsets and
-leaves out none that is known to lie between them. Example: a poll returns offsets 3 and 5 of orders-0 while "p1-2" lies
-at 4. From one poll to the next a group may move its partitions, so that nothing is demanded there.
+*int-poll-skip*, *int-nonmonotonic-poll.* Example: a poll returns offsets 3 and 5 of orders-0, but "p1-2" is at offset
+4. Separate polls are not compared, because the group may rebalance between them.
 
-*duplicate.* A record that an idempotent producer sent lies at one offset only.
+*duplicate* is checked here for idempotent producers, and in `duplicates` for the others.
 
-What proves nothing: an empty poll, a poll that fails, a produce with acks=0 or acks=1 that was answered ok. A produce
-whose outcome nobody knows is resolved by the cluster's own log: a record below the high watermark of the newest elected
-leader was appended, wherever its answer went; a note says how many were. Records whose loss was judged (see `excuses`)
-are no longer expected, and partitions of a deleted topic are judged up to what they held. A partition of ZooKeeper mode
-that is forked (see `PartitionLedger`) is no one log any more, and not judged.
+An empty poll, a failed poll, and a successful produce with acks=0 or acks=1 prove nothing. The cluster's log resolves
+an indeterminate produce: its record was appended if it is committed. A note counts these records. Records whose loss is
+already recorded are not required. The partitions of a deleted topic are checked with the records that they had. A
+forked partition (see `PartitionLedger`) is no longer one log, and is not checked.
 """
 
 from typing import Any
 
 from fencepost.checkers.anomalies.logs import analyse
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.rule import (
-    INTACT_RECORDS,
-    Rule,
-)
+from fencepost.checkers.core.observations import ProduceRequest, records_read
+from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.clients.log_operations import (
     Produce,
+    acknowledged_offset,
     append_of,
-    misplaced,
+    explain_failure,
     poll_call,
-    records_of,
-    told_offset,
 )
 from fencepost.checkers.linearizability import Counterexample
 from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import Log
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.checkers.state.partition_ledger import PartitionLedger
-from fencepost.checkers.state.replica_logs import Entry
+from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.pairing import Call
@@ -59,13 +53,13 @@ DUPLICATE = Rule(
     "duplicate", "A record that the application sent once is in the log at most once.",
     "KIP-98", assumes=INTACT_RECORDS)
 
-#: The anomalies that Kafka rules out whatever a group does, by name.
+#: The anomalies that are violations even if a group rebalances, by name.
 ANOMALIES = {rule.name: rule for rule in (POLL_SKIP, POLL_ORDER, DUPLICATE)}
 _LOG = Log()
 
 
 class ClientLogs(BaseChecker):
-    """Checks the rules above, at the end of the history and partition by partition."""
+    """Checks each partition at the end of the history."""
 
     name = "client-logs"
     rules = (LINEARIZABLE, POLL_SKIP, POLL_ORDER, DUPLICATE)
@@ -100,59 +94,61 @@ class ClientLogs(BaseChecker):
     def _produce(self, process: int, event: Event) -> None:
         if event.type == INVOKE:
             produce = self._producing[process] = Produce(event)
-            for record in event.value["records"]:
+            for record in ProduceRequest(event).records:
                 self._produces[record] = produce
         elif process in self._producing:
             self._producing.pop(process).completion = event
 
     def finish(self) -> Result:
-        """Judge every partition that clients saw something of."""
         if self._last is not None and self.is_applicable:
-            shown = self._shown()
+            first_reads = self._first_reads()
             resolved = 0
             for partition in self.state.ledger.partitions.values():
-                resolved += self._judge_log(partition, shown.get(partition.name, {}), self._last)
+                resolved += self._check_log(partition, first_reads.get(partition.name, {}), self._last)
             if resolved:
                 self.notes.append(
-                    f"{resolved} records of produces that promised nothing (info, acks=0, acks=1) were resolved by the "
-                    "cluster's own log: they were appended")
-            self._judge_anomalies()
+                    f"{resolved} records without an acks=all acknowledgement (indeterminate, acks=0 or acks=1) were "
+                    "found in the cluster's log, and count as appended")
+            self._check_anomalies()
         return super().finish()
 
     # --- one log --------------------------------------------------------------------------------------------------
 
-    def _shown(self) -> dict[str, dict[tuple[int, str], tuple[Event, Event]]]:
-        """By partition, offset and record: the read that was the first to have returned it."""
-        shown: dict[str, dict[tuple[int, str], tuple[Event, Event]]] = {}
+    def _first_reads(self) -> dict[str, dict[tuple[int, str], tuple[Event, Event]]]:
+        """Return partition -> (offset, record) -> the first read that returned it."""
+        first_reads: dict[str, dict[tuple[int, str], tuple[Event, Event]]] = {}
         for invocation, completion in self._reads:
-            for key, records in records_of(completion).items():
+            for key, records in records_read(completion).items():
                 for offset, record in records:
                     partition = self._place(key, offset, record)
                     if partition is not None:
-                        shown.setdefault(partition.name, {}).setdefault((offset, record), (invocation, completion))
-        return shown
+                        reads = first_reads.setdefault(partition.name, {})
+                        reads.setdefault((offset, record), (invocation, completion))
+        return first_reads
 
     def _place(self, key: str, offset: int, record: str) -> PartitionLedger | None:
-        """The incarnation of the partition in which a read's record lay, where it is still owed."""
+        """Return the partition (of one topic id) that a record was read from, or None if the record is lost."""
         if (key, offset, record) not in self._places:
             self._places[key, offset, record] = self._find(key, offset, record)
         return self._places[key, offset, record]
 
     def _find(self, key: str, offset: int, record: str) -> PartitionLedger | None:
-        """A retry may have written the record there in several epochs, or again in a topic that was created anew: where
-        it is committed. Where it is not, it may still be owed; if one entry is lost for good, so is the read."""
-        places: dict[PartitionLedger, list[Entry]] = {}
+        """Prefer the partition in which the record is committed, then one in which no copy of it is lost.
+
+        A retry may have written the record at this offset in several epochs, or in a recreated topic.
+        """
+        places: dict[PartitionLedger, list[LogEntry]] = {}
         for partition, entry in self.state.ledger.written(key, record):
             if entry.offset == offset and not partition.forked:
                 places.setdefault(partition, []).append(entry)
         committed = [place for place, entries in places.items() if any(map(place.is_committed, entries))]
-        owed = [place for place, entries in places.items() if all(map(place.is_owed, entries))]
-        return next(iter((*committed, *owed)), None)
+        required = [place for place, entries in places.items() if all(map(place.is_required, entries))]
+        return next(iter((*committed, *required)), None)
 
-    def _judge_log(
-        self, partition: PartitionLedger, shown: dict[tuple[int, str], tuple[Event, Event]], end: Event
+    def _check_log(
+        self, partition: PartitionLedger, first_reads: dict[tuple[int, str], tuple[Event, Event]], end: Event
     ) -> int:
-        """Judge one partition; returns how many appends the cluster's log resolved."""
+        """Check one partition. Return the number of appends that only the cluster's log confirms."""
         committed = partition.committed
         if partition.forked or not committed or committed[0].record not in self._produces:
             return 0
@@ -162,7 +158,7 @@ class ClientLogs(BaseChecker):
             if produce is None:
                 return 0
             answer = produce.acknowledged
-            if answer is None or told_offset(answer, entry.record) != entry.offset:
+            if answer is None or acknowledged_offset(answer, entry.record) != entry.offset:
                 resolved += 1
                 operations.append(append_of(produce, entry.record, entry.offset, end))
             else:
@@ -170,44 +166,44 @@ class ClientLogs(BaseChecker):
         operations += self._contradictions(partition)
         operations += [
             Operation(invocation.time_us, completion.time_us, "read", offset, record, completion.process)
-            for (offset, record), (invocation, completion) in shown.items() if offset < len(committed)]
+            for (offset, record), (invocation, completion) in first_reads.items() if offset < len(committed)]
         analysis = linearizable(operations, _LOG)
         for _, counterexample in analysis.counterexamples:
-            self._report(partition, counterexample, operations, shown, end)
+            self._report(partition, counterexample, operations, first_reads, end)
         return resolved
 
     def _contradictions(self, partition: PartitionLedger) -> list[Operation]:
-        """What was acknowledged where another record is committed, and is still owed."""
+        """Return the acknowledged appends at whose offset another record is committed, except for known losses."""
         operations = []
         for acknowledged in partition.acknowledged.values():
             offset, produce = acknowledged.offset, self._produces.get(acknowledged.record)
             if produce is None or produce.acknowledged is None or offset >= len(partition.committed):
                 continue
             entry = acknowledged.entry
-            owed = entry is None or (not partition.is_committed(entry) and partition.is_owed(entry))
-            if owed and partition.committed[offset].record != acknowledged.record:
+            required = entry is None or (not partition.is_committed(entry) and partition.is_required(entry))
+            if required and partition.committed[offset].record != acknowledged.record:
                 operations.append(append_of(produce, acknowledged.record, offset, produce.acknowledged))
         return operations
 
     def _report(
         self, partition: PartitionLedger, counterexample: Counterexample, operations: list[Operation],
-        shown: dict[tuple[int, str], tuple[Event, Event]], end: Event,
+        first_reads: dict[tuple[int, str], tuple[Event, Event]], end: Event,
     ) -> None:
-        words, members = misplaced(partition.key, counterexample, operations, end.time_us)
-        indexes = [index for member in members for index in self._events(member, shown)]
-        self.report(LINEARIZABLE, words, end, indexes, key=partition.key)
+        message, members = explain_failure(partition.key, counterexample, operations, end.time_us)
+        indexes = [index for member in members for index in self._events(member, first_reads)]
+        self.report(LINEARIZABLE, message, end, indexes, key=partition.key)
 
-    def _events(self, operation: Operation, shown: dict[tuple[int, str], tuple[Event, Event]]) -> list[int]:
+    def _events(self, operation: Operation, first_reads: dict[tuple[int, str], tuple[Event, Event]]) -> list[int]:
         if operation.f == "append":
             produce = self._produces[operation.argument]
             found: list[Event | None] = [produce.invocation, produce.completion]
         else:
-            found = list(shown.get((operation.argument, operation.result), ()))
+            found = list(first_reads.get((operation.argument, operation.result), ()))
         return [event.index for event in found if event is not None]
 
     # --- anomalies ------------------------------------------------------------------------------------------------
 
-    def _judge_anomalies(self) -> None:
+    def _check_anomalies(self) -> None:
         calls, events = self._calls()
         for anomaly in analyse(calls, final_polls=False).anomalies:
             rule = ANOMALIES.get(anomaly.kind)
@@ -219,16 +215,17 @@ class ClientLogs(BaseChecker):
                 self.report(rule, anomaly.message, evidence[-1], [event.index for event in evidence], key=key)
 
     def _is_idempotent(self, record: str) -> bool:
-        return record in self._produces and bool(self._produces[record].invocation.value["idempotent"])
+        return record in self._produces and ProduceRequest(self._produces[record].invocation).idempotent
 
     def _calls(self) -> tuple[list[Call], dict[int, Event]]:
-        """Reads as polls of incarnations of partitions, and each one's completion. A poll counts up to the first record
-        whose loss was judged: what lay behind it lay in a past that nobody is owed, and left out would look like a gap.
+        """Convert the reads into polls. Also return each read's completion, by the index of its invocation.
+
+        A poll ends before its first lost record. Leaving out only that record would look like a skipped offset.
         """
         calls, events = [], {}
         for invocation, completion in self._reads:
             polled: dict[str, list[list[Any]]] = {}
-            for key, records in records_of(completion).items():
+            for key, records in records_read(completion).items():
                 for offset, record in records:
                     partition = self._place(key, offset, record)
                     if partition is None:

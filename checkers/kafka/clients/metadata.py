@@ -1,29 +1,25 @@
-"""Rules about writes of the metadata as clients saw them.
+"""Checks that the clients' metadata writes are linearizable.
 
-*MetadataWritesLinearizable.* The metadata is one object that clients write: the topics that they create and delete and
-the settings that they alter take effect one after the other, each between its request and its answer. A write that
-began after another one was answered ok is committed behind it, and a name is borne by one topic at a time. Example:
-`create-topic` of "orders" is answered ok at 5.0 s; an `alter-config` that begins at 6.0 s is committed at an offset
-before it.
+A write that starts after another one was acknowledged must be committed after it, and a name belongs to one topic at a
+time. Example: the creation of "orders" is acknowledged at 5.0 s. An `alter-config` that starts at 6.0 s is committed at
+a lower offset.
 
-With ZooKeeper several deletions of one topic may be answered ok: each has found the topic, and waited until it was
-gone.
+Writes are ordered by their committed records. An indeterminate write took effect if a committed record matches it; a
+note counts these writes. A record is left out if it matches several acknowledged writes.
 
-Writes are placed where their committed records lie. A write whose outcome its client does not know is resolved by the
-cluster's own log: it took effect if a record of the log is its work, else it did not; a note counts both. Where two
-writes that may have done the same cannot be told apart, their records are left out. A deletion that no client can have
-asked for (an operator's, or, with ZooKeeper, one by name that a new controller finishes when the topic was created
-anew meanwhile) only makes its name free. Reads are judged by `metadata.reads`: a broker answers them from its own
-image, which may be old. A history whose quorum contradicts itself (it lost its disks) is not judged.
+In ZooKeeper mode, several deletions of one topic may succeed, because each finds the topic and waits until it is gone.
+A deletion that matches no client's request only frees the name. It comes from an operator, or from a new ZooKeeper-mode
+controller that finishes a deletion by name after the topic was recreated.
+
+Reads are checked in `metadata.reads`, because a broker answers them from its own metadata image, which may be stale. A
+history whose committed metadata contradicts itself (the quorum lost its disks) is not checked.
 """
 
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.rule import (
-    Rule,
-)
+from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.linearizability import Counterexample
 from fencepost.checkers.linearizability.check import linearizable
@@ -32,7 +28,7 @@ from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import FAIL, INFO, INVOKE, OBSERVE, OK, Event
 
-RULE = Rule(
+LINEARIZABLE = Rule(
     "MetadataWritesLinearizable",
     "Creations, deletions and setting changes of topics take effect in one order, each between its request and its "
     "response.",
@@ -44,24 +40,23 @@ _LOG = Log()
 
 @dataclass(frozen=True, slots=True)
 class TopicName(SequentialModel):
-    """Who bears a name: create(topic id) needs it free, delete(topic id) needs that topic to bear it."""
+    """The id of the topic that has a name. create(id) needs a free name; delete(id) needs that topic to have it."""
 
     name: str = "topic-name"
 
     def step(self, state: Any, operation: Operation) -> Any:
-        """See `Model`."""
         if operation.f == "create":
             return operation.argument if state is None else Inconsistent(
-                f"created as {operation.argument} while {state} bears the name")
+                f"{operation.argument} was created while {state} had the name")
         return None if state == operation.argument else Inconsistent(
-            f"deleted as {operation.argument} while {state or 'nobody'} bears the name")
+            f"{operation.argument} was deleted while {state or 'no topic'} had the name")
 
 
 _NAME = TopicName()
 
 
 class _Write:
-    """A client's write and how it ended: `completion` None while it is open."""
+    """A client's write. `completion` is None while it is open."""
 
     __slots__ = ("completion", "invocation")
 
@@ -71,36 +66,38 @@ class _Write:
 
     @property
     def answer(self) -> Event | None:
-        """The completion that says what took effect: real brokers on ZooKeeper do not say which topic they deleted."""
+        """The successful completion, if it identifies the change. Real ZooKeeper-mode brokers omit the topic id."""
         done = self.completion
-        is_told = done is not None and done.type == OK and (done.f == "alter-config" or "topic_id" in done.value)
-        return done if is_told else None
+        is_identified = done is not None and done.type == OK and (done.f == "alter-config" or "topic_id" in done.value)
+        return done if is_identified else None
 
     @property
     def is_unknown(self) -> bool:
-        """Whether its client does not know what became of it."""
+        """Whether the write is indeterminate."""
         return self.completion is None or self.completion.type == INFO
 
 
 class _Record(NamedTuple):
-    """A committed record that may be a client's work, and the event that first showed it to be committed."""
+    """A committed record that may come from a client's write.
+
+    details: (topic id,) or (setting, value). committed: the event that first showed it as committed.
+    """
 
     f: str
     key: str
-    told: tuple[str, ...]
+    details: tuple[str, ...]
     committed: Event
 
     @property
-    def words(self) -> str:
-        """The record in words."""
-        return f"{self.f} of {self.key} ({', '.join(self.told)})"
+    def description(self) -> str:
+        return f"{self.f} of {self.key} ({', '.join(self.details)})"
 
 
 class ClientMetadata(BaseChecker):
-    """Checks the rule at the end of the history."""
+    """Checks at the end of the history."""
 
     name = "client-metadata"
-    rules = (RULE,)
+    rules = (LINEARIZABLE,)
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     needs = frozenset({"metadata-applied"})
     consumes = frozenset({"create-topic", "delete-topic", "alter-config", "metadata-applied"})
@@ -136,38 +133,39 @@ class ClientMetadata(BaseChecker):
                 name = self._names.get(fields["topic_id"], "")
                 self._records.append(_Record("delete-topic", name, (fields["topic_id"],), event))
             elif kind == "ConfigRecord" and fields["resource_type"] == "topic":
-                told = (fields["name"], str(fields["value"]))
-                self._records.append(_Record("alter-config", fields["resource_name"], told, event))
+                details = (fields["name"], str(fields["value"]))
+                self._records.append(_Record("alter-config", fields["resource_name"], details, event))
 
     def finish(self) -> Result:
-        """Place every record that is a client's work, and judge the whole and each name."""
+        """Match the records with the clients' writes. Check their order, and the creations and deletions by name."""
         if self._last is not None and self.is_applicable and self.state.metadata.contradicted is None:
-            placed: list[Operation] = []
+            appends: list[Operation] = []
             names: dict[str, list[Operation]] = {}
             resolved = 0
-            born: dict[str, int] = {}
+            created_us: dict[str, int] = {}
             for record in self._records:
                 found = self._interval(record)
                 if found is None:
-                    if record.f == "delete-topic" and record.told[0] in born:
-                        # Whoever did it: the name was free from then on.
+                    if record.f == "delete-topic" and record.details[0] in created_us:
+                        # No client's request matches, but the name is free from now on.
                         names[record.key].append(Operation(
-                            born[record.told[0]], record.committed.time_us, "delete", record.told[0]))
+                            created_us[record.details[0]], record.committed.time_us, "delete", record.details[0]))
                     continue
                 call, ret, was_resolved = found
                 resolved += was_resolved
-                placed.append(Operation(call.time_us, ret.time_us, "append", record.words, len(placed), call.process))
+                appends.append(
+                    Operation(call.time_us, ret.time_us, "append", record.description, len(appends), call.process))
                 if record.f != "alter-config":
-                    born.setdefault(record.told[0], call.time_us)
+                    created_us.setdefault(record.details[0], call.time_us)
                     f = record.f.partition("-")[0]
                     names.setdefault(record.key, []).append(
-                        Operation(call.time_us, ret.time_us, f, record.told[0], None, call.process))
-            self._judge(placed, names, self._last)
-            self._tell(resolved)
+                        Operation(call.time_us, ret.time_us, f, record.details[0], None, call.process))
+            self._check(appends, names, self._last)
+            self._note_indeterminate(resolved)
         return super().finish()
 
     def _interval(self, record: _Record) -> tuple[Event, Event, bool] | None:
-        """Between which events the record was written: its write's, or those of all that may have been it."""
+        """Return the two events between which the record was written, and whether its write is indeterminate."""
         known = self._writes.get((record.f, record.key), ())
         writes = [write for write in known if _may_be(write, record)] or [
             write for write in known if _may_be_first_copy(write, record)]
@@ -177,29 +175,29 @@ class ClientMetadata(BaseChecker):
         if record.f == "alter-config" and any(
             write.answer is None and write.invocation.index < record.committed.index for write in writes
         ):
-            # A setting can be given the same value again, by a write whose outcome its client does not know.
+            # An indeterminate write may have set the same value again.
             answered = []
-        if any(_may_come_again(write, record) for write in answered):
+        if any(_may_be_late_attempt(write, record) for write in answered):
             answered = []
         if len(answered) == 1 and answered[0].answer is not None:
             return answered[0].invocation, answered[0].answer, False
-        # What nobody's write can have been is somebody else's work: an operator's, or, with ZooKeeper, a new
-        # controller's that finishes a deletion by its name, of a topic that was created anew meanwhile.
+        # A record that matches no write comes from an operator, or from a new ZooKeeper-mode controller that finishes a
+        # deletion by name after the topic was recreated.
         begun = [write for write in writes if write.invocation.index < record.committed.index]
         if answered or not begun:
             return None
         return begun[0].invocation, record.committed, True
 
-    def _judge(self, placed: list[Operation], names: dict[str, list[Operation]], end: Event) -> None:
-        for _, counterexample in linearizable(placed, _LOG).counterexamples:
+    def _check(self, appends: list[Operation], names: dict[str, list[Operation]], end: Event) -> None:
+        for _, counterexample in linearizable(appends, _LOG).counterexamples:
             self._report(counterexample, "the order in which they were committed", end)
         for name, operations in names.items():
             for _, counterexample in linearizable(operations, _NAME).counterexamples:
-                self._report(counterexample, f"who bore the name {name}", end)
+                self._report(counterexample, f"one topic named {name} at a time", end)
 
     def _report(self, counterexample: Counterexample, what: str, end: Event) -> None:
         operation = counterexample.operation
-        words = operation.argument if operation.f == "append" else f"{operation.f} of {operation.argument}"
+        description = operation.argument if operation.f == "append" else f"{operation.f} of {operation.argument}"
         events = [
             event.index for writes in self._writes.values() for write in writes
             for event in (write.invocation, write.completion)
@@ -207,38 +205,37 @@ class ClientMetadata(BaseChecker):
             and write.invocation.process == operation.process]
         reasons = "; ".join(counterexample.reasons) or "no order of the writes allows it"
         self.report(
-            RULE, f"the clients' writes of the metadata do not explain {what}: {words} by process {operation.process} "
-            f"cannot be placed: {reasons}", end, events)
+            LINEARIZABLE, f"The clients' metadata writes are not consistent with {what}. The operation {description} "
+            f"by process {operation.process} cannot be linearized: {reasons}", end, events)
 
-    def _tell(self, resolved: int) -> None:
+    def _note_indeterminate(self, resolved: int) -> None:
         unknown = sum(write.is_unknown for writes in self._writes.values() for write in writes)
         if unknown:
             self.notes.append(
-                f"{unknown} writes of which their clients know nothing were resolved by the cluster's own log: "
-                f"{resolved} records are their work")
+                f"{unknown} indeterminate writes were looked up in the cluster's metadata log: {resolved} records "
+                "come from them")
 
 
 def _may_be(write: _Write, record: _Record) -> bool:
-    """Whether the record may be that write's work."""
+    """Whether the record may come from that write."""
     if write.completion is not None and write.completion.type == FAIL:
         return False
     if record.f == "alter-config":
         value = write.invocation.value
-        return (value["name"], str(value["value"])) == record.told
+        return (value["name"], str(value["value"])) == record.details
     if write.answer is None:
         return write.invocation.index < record.committed.index
-    return bool(write.answer.value["topic_id"] == record.told[0])
+    return bool(write.answer.value["topic_id"] == record.details[0])
 
 
-def _may_come_again(write: _Write, record: _Record) -> bool:
-    """Whether the record may be the work of an attempt that the client gave up, and that another broker still had."""
+def _may_be_late_attempt(write: _Write, record: _Record) -> bool:
+    """Whether the record may come from an attempt that the client gave up, but that another broker still had."""
     answer = write.answer
     return answer is not None and "repeated" in (answer.value or {}) and answer.index < record.committed.index
 
 
 def _may_be_first_copy(write: _Write, record: _Record) -> bool:
-    """Whether the record may be the work of that write's first copy: it was sent again when the answer was lost, and
-    the answer to the second copy tells of another topic."""
+    """Whether the record may come from the first attempt of a write whose retry affected another topic id."""
     answer = write.answer
     return (record.f != "alter-config" and answer is not None
             and write.invocation.index < record.committed.index < answer.index)

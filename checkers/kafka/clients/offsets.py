@@ -1,36 +1,41 @@
-"""Rules about committed offsets as the clients of one coordinator saw them.
+"""Checks that offset commits and fetches are linearizable within one coordinator epoch.
 
-*CommittedOffsetLinearizable.* While one broker coordinates a group, in one coordinator epoch, what it answers about one
-partition can be explained by one register: a fetch returns the latest commit. Example: at coordinator epoch 4 a commit
-of offset 7 of orders-0 is answered ok; a fetch that begins afterwards is answered 5 at the same epoch.
+*CommittedOffsetLinearizable.* Example: in coordinator epoch 4, a commit of offset 7 of orders-0 is acknowledged. A
+fetch that starts afterwards returns 5 in the same epoch.
 
-*CommitGenerationLinearizable.* In the same epoch a commit is answered ok only if its generation was current at some
-moment between its request and its answer. It need not be current any more when the offset becomes visible, for a commit
-is checked when it arrives and waits for its replicas. Example: generation 4 begins at 5.0 s; a commit of generation 3
-begins at 6.0 s and is answered ok.
+*CommitGenerationLinearizable.* Example: generation 4 starts at 5.0 s. A commit for generation 3 starts at 6.0 s and
+succeeds. The generation may end before the offset becomes visible, because a commit is validated on arrival and then
+waits for replication.
 
-Between coordinators only what `committed_offsets` demands holds: an older one may answer late and be stale. What a
-coordinator loaded is not known before it is first asked, so the first answer of an epoch tells it.
+Across epochs only the rules of `committed_offsets` apply, because an old coordinator may respond late with a stale
+offset. The first fetch of an epoch shows which offset the coordinator loaded.
 
-A commit whose outcome the client does not know is resolved by the coordinator's own word (`offset-commit-accepted`):
-one that it never accepted is left out, one that it accepted may or may not have become visible; a note counts both.
-Offsets in ZooKeeper have no coordinator and are not judged here.
+The coordinator's `offset-commit-accepted` events resolve an indeterminate commit. If it was never accepted, it is left
+out. If it was accepted, it may or may not be visible. A note counts both cases.
 
-Offsets may vanish if they expire, or if somebody asked to delete their topic. A fetch that does not ask for stable
-offsets may be answered an older one until the high watermark covers what was loaded. An epoch in which the group's
-partition was loaded more than once is not judged.
+An offset may disappear if it expires, or if a client requested the deletion of its topic. A fetch without requireStable
+may be stale until the high watermark covers what the coordinator loaded. Offsets in ZooKeeper are not checked here, and
+neither is an epoch in which the group's partition was loaded more than once.
 """
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.rule import (
-    INTACT_RECORDS,
-    Rule,
+from fencepost.checkers.core.observations import (
+    KAFKA,
+    OFFSET_FETCHES,
+    ZOOKEEPER,
+    Epochs,
+    OffsetCommit,
+    OffsetCommitAccepted,
+    OffsetFetch,
+    OptionalEpochs,
 )
+from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.offsets.committed_offsets import KAFKA, NONE_COMMITTED, ZOOKEEPER
+from fencepost.checkers.kafka.offsets.committed_offsets import NONE_COMMITTED
 from fencepost.checkers.linearizability import Counterexample
 from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import ConsumerOffset
@@ -48,25 +53,22 @@ GENERATIONS = Rule(
     "manual", assumes=INTACT_RECORDS)
 
 
-_FETCHES = ("fetch-offsets", "final-offsets")
 _NOT_YET_SEEN = "what was loaded"
 
 
 @dataclass(frozen=True, slots=True)
 class CoordinatedOffset(ConsumerOffset):
-    """A `ConsumerOffset` whose first generation and offset nobody knows; the first answers tell them.
+    """A `ConsumerOffset` whose initial generation and offset are unknown until the first responses show them.
 
-    A deletion of the partition's topic or an expiry (`forget`) takes the offset away.
+    The operation `forget` removes the offset. It stands for an expiry or for the deletion of the topic.
     """
 
     name: str = "coordinated-offset"
 
     def init(self) -> Any:
-        """Some generation, some offset."""
         return 0, True, _NOT_YET_SEEN
 
     def step(self, state: Any, operation: Operation) -> Any:
-        """See `Model`."""
         generation, replaced, offset = state
         if operation.f == "forget":
             return generation, replaced, NONE_COMMITTED
@@ -75,7 +77,7 @@ class CoordinatedOffset(ConsumerOffset):
         return ConsumerOffset.step(self, state, operation)
 
     def readonly(self, operation: Operation) -> bool:
-        """Nothing: the first fetch tells what was loaded."""
+        """No operation is read-only: the first fetch sets the offset that was loaded."""
         return False
 
 
@@ -83,31 +85,32 @@ _MODEL = CoordinatedOffset()
 
 
 class _Accepted:
-    """A commit that a coordinator accepted, and the client's operation if that was answered ok."""
+    """A commit that a coordinator accepted. call, ret: the client's invocation and completion, if it succeeded."""
 
-    __slots__ = ("call", "observed", "ret")
+    __slots__ = ("call", "observed", "offsets", "ret")
 
-    def __init__(self, observed: Event) -> None:
+    def __init__(self, observed: Event, offsets: Mapping[str, int]) -> None:
+        self.offsets = offsets
         self.observed = observed
         self.call = observed
         self.ret: Event | None = None
 
 
 class ClientOffsets(BaseChecker):
-    """Checks the rule at the end of the history, register by register."""
+    """Checks each group, epoch and partition at the end of the history."""
 
     name = "client-offsets"
     rules = (OFFSETS, GENERATIONS)
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded", "group-generation"})
     consumes = frozenset({
         "offset-commit-accepted", "coordinator-loaded", "group-generation", "commit-offsets", "delete-topic",
-        "offset-expired", *_FETCHES})
+        "offset-expired", *OFFSET_FETCHES})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._in_zookeeper = (header.get("consumer_config") or {}).get("offsets.storage") == ZOOKEEPER
         self._open: dict[int, Event] = {}
-        #: (group, coordinator epoch) -> what was accepted there, by the offset of its last record
+        #: (group, coordinator epoch) -> the accepted commits, by the offset of their last record
         self._accepted: dict[tuple[str, int], dict[int, _Accepted]] = {}
         self._joins: dict[tuple[str, int], list[Event]] = {}
         self._fetched: dict[tuple[str, int], list[tuple[Event, Event]]] = {}
@@ -121,7 +124,7 @@ class ClientOffsets(BaseChecker):
     def feed(self, event: Event) -> None:
         self._last = event
         if event.type == OBSERVE:
-            self._observe(event, (event.epochs or {}).get("coordinator_epoch", -1))
+            self._observe(event, OptionalEpochs(event).coordinator_epoch)
         elif event.process is None:
             return
         elif event.type == INVOKE:
@@ -135,76 +138,74 @@ class ClientOffsets(BaseChecker):
 
     def _observe(self, event: Event, epoch: int) -> None:
         key = event.key or ""
-        if event.f == "offset-commit-accepted" and event.value.get("store") == ZOOKEEPER:
-            return
         if event.f == "coordinator-loaded":
             self._loads[key, epoch] = self._loads.get((key, epoch), 0) + 1
         elif event.f == "group-generation":
             self._joins.setdefault((key, epoch), []).append(event)
         elif event.f == "offset-expired":
             self._expired.setdefault((key, epoch), []).append(event)
-        else:
-            records = event.value.get("record_offsets") or {}
-            self._partition_of[key] = event.value.get("partition", "")
+        elif (commit := OffsetCommitAccepted(event)).store != ZOOKEEPER:
+            records = commit.record_offsets
+            self._partition_of[key] = commit.partition
             if records:
-                self._accepted.setdefault((key, epoch), {})[max(records.values())] = _Accepted(event)
+                self._accepted.setdefault((key, epoch), {})[max(records.values())] = _Accepted(event, commit.offsets)
 
     def _completed(self, invocation: Event, event: Event) -> None:
-        where = event.key or "", (event.epochs or {}).get("coordinator_epoch", -1)
+        where = event.key or "", OptionalEpochs(event).coordinator_epoch
         if event.f == "delete-topic":
             if event.type == FAIL:
                 self._deletions[event.key or ""].remove(invocation)
         elif event.f == "commit-offsets":
-            accepted = self._accepted.get(where, {}).get((event.value or {}).get("record_offset", -1))
+            accepted = self._accepted.get(where, {}).get(OffsetCommit(event).record_offset)
             if event.type == OK and accepted is not None:
                 accepted.call, accepted.ret = invocation, event
             self._unknown += event.type == INFO and not self._in_zookeeper
-        elif event.type == OK and _is_coordinators(event.value):
+        elif event.type == OK and OffsetFetch(event).is_from_coordinator:
             self._fetched.setdefault(where, []).append((invocation, event))
 
     def finish(self) -> Result:
-        """Judge every register that somebody read."""
         if self._last is not None and self.is_applicable:
             resolved = sum(
                 accepted.ret is None for commits in self._accepted.values() for accepted in commits.values())
             for (group, epoch), fetches in self._fetched.items():
                 if self._is_loaded_once(group, epoch):
-                    self._judge(group, epoch, fetches, self._last)
+                    self._check(group, epoch, fetches, self._last)
             for (group, epoch), joins in self._joins.items():
                 if self._is_loaded_once(group, epoch):
-                    self._judge_generations(group, epoch, joins, self._last)
+                    self._check_generations(group, epoch, joins, self._last)
             if self._unknown:
                 self.notes.append(
-                    f"{self._unknown} commits of which their clients know nothing were resolved by the coordinators' "
-                    f"own word: {resolved} were accepted and may have become visible, the others were not")
+                    f"{self._unknown} indeterminate commits were looked up in the coordinators' events: {resolved} "
+                    "were accepted and may have become visible, the others were not")
         return super().finish()
 
     def _is_loaded_once(self, group: str, epoch: int) -> bool:
         return self._loads.get((self._partition_of.get(group, ""), epoch), 0) <= 1
 
-    def _judge(self, group: str, epoch: int, fetches: list[tuple[Event, Event]], end: Event) -> None:
+    def _check(self, group: str, epoch: int, fetches: list[tuple[Event, Event]], end: Event) -> None:
         commits = list(self._accepted.get((group, epoch), {}).values())
         fetches = _settled(fetches, commits)
-        for partition in dict.fromkeys(name for _, event in fetches for name in _offsets(event)):
+        for partition in dict.fromkeys(name for _, event in fetches for name in OffsetFetch(event).offsets_in(KAFKA)):
             operations = [*_commits(commits, partition), *_fetches(fetches, partition)]
             expired = [event for event in self._expired.get((group, epoch), ()) if event.value["of"] == partition]
             operations += [
                 Operation(event.time_us, None, "forget", None, None, event.process)
                 for event in (*self._deletions.get(partition.rpartition("-")[0], ()), *expired)]
             for _, counterexample in linearizable(operations, _MODEL).counterexamples:
-                self._report(OFFSETS, group, epoch, f"answered about {partition}", counterexample, end)
+                self._report(OFFSETS, group, epoch, f"commits and fetches of {partition}", counterexample, end)
 
-    def _judge_generations(self, group: str, epoch: int, joins: list[Event], end: Event) -> None:
+    def _check_generations(self, group: str, epoch: int, joins: list[Event], end: Event) -> None:
         operations = [
-            Operation(event.time_us, event.time_us, "join", None, (event.epochs or {})["generation"], event.node)
+            Operation(event.time_us, event.time_us, "join", None, Epochs(event).generation, event.node)
             for event in joins]
         for accepted in self._accepted.get((group, epoch), {}).values():
+            generation = OptionalEpochs(accepted.observed).generation
             until = accepted.observed if accepted.ret is None else accepted.ret
             operations.append(Operation(
-                accepted.call.time_us, until.time_us, "commit", (_generation(accepted.observed), NONE_COMMITTED), None,
+                accepted.call.time_us, until.time_us, "commit", (generation, NONE_COMMITTED), None,
                 accepted.call.process))
         for _, counterexample in linearizable(operations, _MODEL).counterexamples:
-            self._report(GENERATIONS, group, epoch, "accepted", counterexample, end)
+            self._report(GENERATIONS, group, epoch, "commits and generations", counterexample, end)
 
     def _report(
         self, rule: Rule, group: str, epoch: int, what: str, counterexample: Counterexample, end: Event,
@@ -214,53 +215,36 @@ class ClientOffsets(BaseChecker):
         events += [
             event for accepted in self._accepted.get((group, epoch), {}).values()
             for event in (accepted.call, accepted.observed, accepted.ret) if event is not None]
-        shown = [event.index for event in events if event.process == operation.process
+        indexes = [event.index for event in events if event.process == operation.process
                  and event.time_us in (operation.call, operation.ret)]
         reasons = "; ".join(counterexample.reasons) or "no order of the operations allows it"
         self.report(
-            rule, f"what the coordinator of {group} {what} at coordinator epoch {epoch} is no register: "
-            f"{operation.words()} by process {operation.process} cannot be placed: {reasons}", end, shown, key=group)
+            rule, f"The {what} in group {group} are not linearizable in coordinator epoch {epoch}. The operation "
+            f"{operation.words()} by process {operation.process} fits no order: {reasons}", end, indexes, key=group)
 
 
 def _settled(fetches: list[tuple[Event, Event]], commits: list[_Accepted]) -> list[tuple[Event, Event]]:
-    """Without the fetches that did not ask for stable offsets, as long as nothing shows that the high watermark covers
-    what the coordinator loaded: until then they may be answered older ones than were loaded."""
-    shown = [completion.index for invocation, completion in fetches if _is_stable(invocation)]
-    shown += [commit.ret.index for commit in commits if commit.ret is not None]
-    first = min(shown, default=None)
+    """Leave out the fetches without requireStable that may be stale.
+
+    They may be stale until a stable fetch or an acknowledged commit shows that the high watermark covers what the
+    coordinator loaded.
+    """
+    indexes = [completion.index for invocation, completion in fetches if OffsetFetch(invocation).require_stable]
+    indexes += [commit.ret.index for commit in commits if commit.ret is not None]
+    first = min(indexes, default=None)
     return [
         (invocation, completion) for invocation, completion in fetches
-        if _is_stable(invocation) or (first is not None and first < invocation.index)]
-
-
-def _is_stable(fetch: Event) -> bool:
-    return bool((fetch.value or {}).get("require_stable", True))
-
-
-def _generation(accepted: Event) -> int:
-    return int((accepted.epochs or {}).get("generation", -1))
+        if OffsetFetch(invocation).require_stable or (first is not None and first < invocation.index)]
 
 
 def _commits(commits: list[_Accepted], partition: str) -> list[Operation]:
     return [
         Operation(accepted.call.time_us, None if accepted.ret is None else accepted.ret.time_us, "commit",
-                  (None, accepted.observed.value["offsets"][partition]), None, accepted.call.process)
-        for accepted in commits if partition in accepted.observed.value["offsets"]]
+                  (None, accepted.offsets[partition]), None, accepted.call.process)
+        for accepted in commits if partition in accepted.offsets]
 
 
 def _fetches(fetches: list[tuple[Event, Event]], partition: str) -> list[Operation]:
     return [
-        Operation(invocation.time_us, completion.time_us, "fetch", None, _offsets(completion)[partition],
-                  completion.process)
-        for invocation, completion in fetches if partition in _offsets(completion)]
-
-
-def _is_coordinators(answer: dict[str, Any]) -> bool:
-    """Whether a coordinator answered the fetch, alone or together with ZooKeeper."""
-    return "zxids" not in answer or "stores" in answer
-
-
-def _offsets(fetch: Event) -> dict[str, int]:
-    """What the coordinator answered; with dual commit that is one of two."""
-    offsets: dict[str, int] = (fetch.value.get("stores") or {}).get(KAFKA, fetch.value["offsets"])
-    return offsets
+        Operation(invocation.time_us, completion.time_us, "fetch", None, offsets[partition], completion.process)
+        for invocation, completion in fetches if partition in (offsets := OffsetFetch(completion).offsets_in(KAFKA))]

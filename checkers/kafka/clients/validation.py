@@ -1,44 +1,42 @@
-"""InvalidRequestRefused: what cannot be is refused, and not done.
+"""Checks that invalid administrative requests are refused. Only the request itself is examined.
 
-Judged by the request alone: a topic needs a name that Kafka allows, a partition, and a replica on a broker of its own;
-a partition's replicas are different brokers that there are; min.insync.replicas is at least 1. Example: a client sets
-min.insync.replicas=0 for orders and is answered ok; from then on acks=all promises nothing.
+A topic needs a legal name, at least one partition, and a separate broker for each replica. The replicas of a
+reassignment must be distinct, existing brokers. min.insync.replicas must be at least 1. Example: a client sets
+min.insync.replicas=0 for orders, and the request succeeds. From then on acks=all guarantees nothing.
 """
 
 import re
 from typing import Any
 
-from fencepost.checkers.core.rule import (
-    Rule,
-)
+from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 
-RULE = Rule(
+REFUSED = Rule(
     "InvalidRequestRefused",
     "A request with an illegal topic name, partition count, replica list or `min.insync.replicas` is refused.",
     "manual")
 
 
 _MINIMUM = "min.insync.replicas"
-#: What stands for the cluster's default, of partitions and replicas.
+#: As a partition count or a replication factor, it selects the cluster's default.
 _DEFAULT = -1
 
 
 class InvalidRequestRefused(BaseChecker):
-    """Checks the rule in constant time per event."""
+    """Takes constant time per event."""
 
     name = "validation"
-    rules = (RULE,)
+    rules = (REFUSED,)
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     views = (View.WHOLE,)
     consumes = frozenset({"create-topic", "alter-config", "reassign", "node-started"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        #: Brokers may be added.
+        #: The header's brokers and all nodes that start later, because brokers may be added.
         self._brokers: dict[int, None] = dict.fromkeys(header.get("brokers") or ())
         #: process -> its request
         self._open: dict[int, Event] = {}
@@ -55,40 +53,40 @@ class InvalidRequestRefused(BaseChecker):
                 self._check(invocation, event)
 
     def _check(self, invocation: Event, event: Event) -> None:
-        why = self._fault(invocation.f, invocation.key or "", invocation.value or {})
+        why = self._request_error(invocation.f, invocation.key or "", invocation.value or {})
         if why is not None:
             self.report(
-                RULE, f"At {seconds(event.time_us)} {event.f} {event.key} was answered ok, though {why}. It must be "
-                "refused.", event, (invocation.index,), key=event.key)
+                REFUSED, f"The request {event.f} {event.key} succeeded at {seconds(event.time_us)}, but it should have "
+                f"been refused: {why}", event, (invocation.index,), key=event.key)
 
-    def _fault(self, f: str, key: str, value: dict[str, Any]) -> str | None:
-        """What is wrong with a request, or None."""
+    def _request_error(self, f: str, key: str, value: dict[str, Any]) -> str | None:
+        """Return why a request is invalid, or None if it is valid."""
         if f == "reassign":
-            return self._fault_of_replicas(value.get("replicas"))
+            return self._replicas_error(value.get("replicas"))
         if f == "alter-config":
-            return _fault_of_setting(value.get("name"), value.get("value"))
+            return _setting_error(value.get("name"), value.get("value"))
         if key in (".", "..") or re.fullmatch(r"[a-zA-Z0-9._-]{1,249}", key) is None:
-            return "no topic can have that name"
+            return "the topic name is illegal"
         partitions, factor = value.get("partitions", _DEFAULT), value.get("replication_factor", _DEFAULT)
         if partitions != _DEFAULT and partitions < 1:
-            return "a topic has at least one partition"
+            return "a topic needs at least one partition"
         if factor != _DEFAULT and (factor < 1 or factor > len(self._brokers) > 0):
-            return f"there are no {factor} brokers for as many replicas"
-        faults = (_fault_of_setting(name, setting) for name, setting in (value.get("configs") or {}).items())
-        return next((fault for fault in faults if fault is not None), None)
+            return f"the cluster cannot have a replication factor of {factor}"
+        errors = (_setting_error(name, setting) for name, setting in (value.get("configs") or {}).items())
+        return next((error for error in errors if error is not None), None)
 
-    def _fault_of_replicas(self, replicas: list[int] | None) -> str | None:
+    def _replicas_error(self, replicas: list[int] | None) -> str | None:
         if replicas is None:
             return None
         if not replicas:
-            return "a partition has at least one replica"
+            return "a partition needs at least one replica"
         if len(set(replicas)) < len(replicas):
             return f"{replicas} names a broker twice"
-        strangers = [replica for replica in replicas if self._brokers and replica not in self._brokers]
-        return f"there is no broker {strangers[0]}" if strangers else None
+        unknown = [replica for replica in replicas if self._brokers and replica not in self._brokers]
+        return f"there is no broker {unknown[0]}" if unknown else None
 
 
-def _fault_of_setting(name: str | None, value: str | None) -> str | None:
+def _setting_error(name: str | None, value: str | None) -> str | None:
     if name != _MINIMUM or value is None or (str(value).isdecimal() and int(value) >= 1):
         return None
-    return f"{_MINIMUM} is at least 1, not {value}"
+    return f"{_MINIMUM} must be at least 1, not {value}"

@@ -1,31 +1,42 @@
-"""Rules about consumer offsets.
+"""Checks that committed consumer offsets can be read back.
 
-*CommittedOffsetReadable.* A fetch of offsets that was invoked after a commit was answered ok at coordinator epoch c,
-and that is answered at an epoch of at least c, returns that commit or one later in the order of the commits' records in
-__consumer_offsets (one whose outcome nobody knows included). Example: a commit of offset 7 of orders-0 is ok at epoch
-4, its record at offset 31; a later fetch, answered at epoch 5, returns 5, whose record is at offset 22.
-An older coordinator may be stale, but what it returns was committed at its epoch or before. Exempt are fetches without
-requireStable until the high watermark covers what the coordinator loaded, and the disappearance of the offsets of a
-topic that somebody deleted, or of a commit whose record's loss is itself excused. An expiry is a commit of none.
-No fetch is needed where a commit is answered ok whose record the coordinator has cut from its log, and no leader has
-ever committed (KAFKA-20634): the next commit would hide that.
+*CommittedOffsetReadable* applies to fetches that start after the acknowledgement. Commits, including indeterminate
+ones, are ordered by their records in __consumer_offsets. An expiry counts as a commit of "no offset". Example: a commit
+of offset 7 is acknowledged in coordinator epoch 4, and its record is at offset 31. A later fetch in epoch 5 returns 5,
+whose record is at offset 22. An older coordinator may return a stale offset, but only one that was committed in its
+epoch or earlier.
 
-Offsets in ZooKeeper (before Kafka 0.9) are judged by the same words: the zxid takes the place of the record's offset,
-and that of the server's last transaction the place of the epoch at which a fetch is answered. A server may be behind,
-but not behind itself. Example: the commit of offset 7 is transaction 0x100000031, and a server that has come to
-0x100000040 answers 5. With dual commit each of the two stores is judged for itself.
+The rule is violated even without a fetch if a coordinator acknowledges a commit whose record it has truncated, and
+which no leader has committed (KAFKA-20634). The next commit would hide that loss.
+
+Exemptions:
+
+- A fetch without requireStable, until the high watermark covers what the coordinator loaded.
+- The offsets of a topic whose deletion a client requested.
+- A commit whose record was lost in an expected loss.
+
+For offsets in ZooKeeper (before Kafka 0.9), the commit's zxid replaces the record's offset, and the server's last zxid
+replaces the coordinator epoch. A server may lag, but it must return what it has applied. Example: the commit of offset
+7 has zxid 0x100000031, and a server at zxid 0x100000040 returns 5. With dual commit, each store is checked separately.
 """
 
 from bisect import insort
 from typing import Any
 
-from fencepost.checkers.core.rule import (
-    INTACT_RECORDS,
-    Rule,
+from fencepost.checkers.core.observations import (
+    KAFKA,
+    OFFSET_FETCHES,
+    ZOOKEEPER,
+    HighWatermark,
+    OffsetCommit,
+    OffsetCommitAccepted,
+    OffsetFetch,
+    OptionalEpochs,
 )
+from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.offsets.generations import IN_USE, OWNER, STALE, Generations
 from fencepost.checkers.state.partition_ledger import PartitionLedger
-from fencepost.checkers.state.replica_logs import Entry
+from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OBSERVE, OK, Event
@@ -37,21 +48,22 @@ READABLE = Rule(
     "manual", assumes=INTACT_RECORDS)
 
 
-#: What a fetch returns where no offset is committed.
+#: The result of a fetch if no offset is committed.
 NONE_COMMITTED = -1
-#: Where offsets are kept.
-KAFKA, ZOOKEEPER = "kafka", "zookeeper"
-_FETCHES = ("fetch-offsets", "final-offsets")
 
 
 class _Commit:
-    """An accepted commit of one partition's offset. position: (coordinator epoch, offset of its record), or (zxid, 0)
-    in ZooKeeper."""
+    """An accepted commit of one partition's offset.
+
+    position: (coordinator epoch, offset of its record), or (zxid, 0) in ZooKeeper.
+    ok: the index of the event that acknowledged it, or None.
+    """
 
     __slots__ = ("accepted", "entry", "log", "offset", "ok", "position", "was_replicated")
 
     def __init__(
-        self, position: tuple[int, int], offset: int, accepted: Event, log: PartitionLedger | None, entry: Entry | None
+        self, position: tuple[int, int], offset: int, accepted: Event, log: PartitionLedger | None,
+        entry: LogEntry | None,
     ) -> None:
         self.position = position
         self.offset = offset
@@ -62,12 +74,12 @@ class _Commit:
         self.was_replicated = log is None or entry is None or log.is_committed(entry)
 
     def is_held_by(self, node: int | None) -> bool:
-        """Whether that replica has its record."""
+        """Whether that node's replica has the commit's record."""
         return _entry_at(self.log, node, self.position[1]) is self.entry
 
 
 class CommittedOffsets(Generations):
-    """Checks the rules above. A fetch costs the commits since the last acknowledged one."""
+    """The cost of a fetch grows with the number of commits since the last acknowledged one."""
 
     rules = (READABLE, STALE, OWNER, IN_USE)
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded"})
@@ -82,15 +94,15 @@ class CommittedOffsets(Generations):
         self._commits: dict[tuple[str, str, str], list[_Commit]] = {}
         #: (group, topic-partition, zxid) -> the commit in ZooKeeper
         self._transactions: dict[tuple[str, str, int], _Commit] = {}
-        #: (group, record offset) -> the commits with a record there, each with all of its records
+        #: (group, record offset) -> the commit requests with a record at that offset, each with all of its partitions
         self._records: dict[tuple[str, int], list[list[_Commit]]] = {}
         #: __consumer_offsets-k -> the commits whose records have not been below a leader's high watermark
         self._unreplicated: dict[str, list[_Commit]] = {}
         self._invoked: dict[int, Event] = {}
         self._partition_of: dict[str, str] = {}
-        #: (__consumer_offsets-k, coordinator epoch) -> the end of what was loaded
+        #: (__consumer_offsets-k, coordinator epoch) -> the end offset of what the coordinator loaded
         self._loaded: dict[tuple[str, int], int] = {}
-        #: the same -> the event by which that end lay below the coordinator's high watermark
+        #: (__consumer_offsets-k, coordinator epoch) -> the event at which the high watermark reached that offset
         self._stable: dict[tuple[str, int], int] = {}
         self._handlers = {
             "offset-commit-accepted": self._accepted, "coordinator-loaded": self._coordinator_loaded,
@@ -110,28 +122,28 @@ class CommittedOffsets(Generations):
     # --- commits --------------------------------------------------------------------------------------------------
 
     def _accepted(self, event: Event) -> None:
-        value, epochs, group = event.value, event.epochs or {}, event.key or ""
-        if value.get("store") == ZOOKEEPER:
-            for partition, offset in value["offsets"].items():
-                commit = _Commit((value["zxid"], 0), offset, event, None, None)
+        accepted, group = OffsetCommitAccepted(event), event.key or ""
+        if accepted.store == ZOOKEEPER:
+            for partition, offset in accepted.offsets.items():
+                commit = _Commit((accepted.zxid, 0), offset, event, None, None)
                 insort(self._commits.setdefault((ZOOKEEPER, group, partition), []), commit, key=_position)
-                self._transactions[group, partition, value["zxid"]] = commit
+                self._transactions[group, partition, accepted.zxid] = commit
             return
-        epoch, key = epochs.get("coordinator_epoch", -1), value.get("partition", "")
+        epoch, key = OptionalEpochs(event).coordinator_epoch, accepted.partition
         self._partition_of[group] = key
         log = self.state.ledger.named.get(key)
         together: list[_Commit] = []
-        for partition, record_offset in (value.get("record_offsets") or {}).items():
+        for partition, record_offset in (accepted.record_offsets or {}).items():
             entry = _entry_at(log, event.node, record_offset)
-            commit = _Commit((epoch, record_offset), value["offsets"][partition], event, log, entry)
+            commit = _Commit((epoch, record_offset), accepted.offsets[partition], event, log, entry)
             insort(self._commits.setdefault((KAFKA, group, partition), []), commit, key=_position)
             together.append(commit)
             self._records.setdefault((group, record_offset), []).append(together)
         self._unreplicated.setdefault(key, []).extend(commit for commit in together if not commit.was_replicated)
-        self._check_membership(event, value, epochs)
+        self._check_membership(event, accepted)
 
     def _expired(self, event: Event) -> None:
-        position = (event.epochs or {}).get("coordinator_epoch", -1), event.value["record_offset"]
+        position = OptionalEpochs(event).coordinator_epoch, event.value["record_offset"]
         commits = self._commits.setdefault((KAFKA, event.key or "", event.value["of"]), [])
         insort(commits, _Commit(position, NONE_COMMITTED, event, None, None), key=_position)
         self._check_unused(event)
@@ -145,105 +157,104 @@ class CommittedOffsets(Generations):
             return
         if event.f == "commit-offsets":
             self._committed(invocation, event)
-        elif event.f in _FETCHES:
+        elif event.f in OFFSET_FETCHES:
             self._fetched(invocation, event)
 
     def _committed(self, invocation: Event, event: Event) -> None:
-        """A commit was answered ok: the last one accepted with these offsets and a record where the answer says."""
-        for partition, zxid in ((event.value or {}).get("zxids") or {}).items():
-            written = self._transactions.get((event.key or "", partition, zxid))
+        """Match an acknowledgement with the last accepted commit that has the same offsets and record offset."""
+        group, response = event.key or "", OffsetCommit(event)
+        for partition, zxid in (response.zxids or {}).items():
+            written = self._transactions.get((group, partition, zxid))
             if written is not None:
                 written.ok = event.index
-        answer = event.value or {}
-        record_offset, offsets = answer.get("record_offset", -1), answer.get("offsets", invocation.value.get("offsets"))
-        meant = [together for together in self._records.get((event.key or "", record_offset), ())
-                 if together[0].accepted.value["offsets"] == offsets]
-        for commit in meant[-1] if meant else ():
+        offsets = OffsetCommit(invocation).offsets if response.offsets is None else response.offsets
+        matches = [together for together in self._records.get((group, response.record_offset), ())
+                   if OffsetCommitAccepted(together[0].accepted).offsets == offsets]
+        for commit in matches[-1] if matches else ():
             commit.ok = event.index if commit.ok is None else commit.ok
-        if meant and not any(first.was_replicated or first.is_held_by(first.accepted.node) for first, *_ in meant):
-            accepted = meant[-1][0].accepted
+        if matches and not any(first.was_replicated or first.is_held_by(first.accepted.node) for first, *_ in matches):
+            accepted = matches[-1][0].accepted
+            key = OffsetCommitAccepted(accepted).partition
             self.report(
-                READABLE, f"{event.key}'s commit of {', '.join(offsets)} was answered ok at {seconds(event.time_us)}, "
-                f"but nobody can read it: coordinator {accepted.node} has cut its record at offset {record_offset} of "
-                f"{accepted.value['partition']} from the log, and it was never committed", event, (accepted.index,),
-                accepted.node, accepted.value["partition"])
+                READABLE, f"An offset commit of group {group} for {', '.join(offsets or ())} was acknowledged at "
+                f"{seconds(event.time_us)}, but it is lost. Coordinator {accepted.node} had truncated its record at "
+                f"offset {response.record_offset} of {key}, and the record was never committed", event,
+                (accepted.index,), accepted.node, key)
 
     # --- fetches --------------------------------------------------------------------------------------------------
 
     def _fetched(self, invocation: Event, event: Event) -> None:
-        group, value = event.key or "", event.value or {}
-        stores = value.get("stores") or {}
-        zxids = value.get("zxids")
+        group, response = event.key or "", OffsetFetch(event)
+        zxids = response.zxids
         if zxids is not None:
-            for partition, offset in stores.get(ZOOKEEPER, value["offsets"]).items():
+            for partition, offset in response.offsets_in(ZOOKEEPER).items():
                 self._check_fetch((ZOOKEEPER, group, partition), offset, zxids[partition], invocation, event)
         epoch = (event.epochs or {}).get("coordinator_epoch")
-        stable = (invocation.value or {}).get("require_stable", True)
-        if (zxids is not None and not stores) or (not stable and not self._has_settled(group, epoch, invocation)):
+        stable = OffsetFetch(invocation).require_stable
+        if not response.is_from_coordinator or (not stable and not self._has_settled(group, epoch, invocation)):
             return
-        for partition, offset in stores.get(KAFKA, value.get("offsets") or {}).items():
+        for partition, offset in response.offsets_in(KAFKA).items():
             self._check_fetch(
                 (KAFKA, group, partition), NONE_COMMITTED if offset is None else offset, epoch, invocation, event)
 
     def _has_settled(self, group: str, epoch: int | None, invocation: Event) -> bool:
-        """Whether what the coordinator loaded lay below its high watermark when it was asked."""
+        """Whether the high watermark covered what the coordinator loaded before the fetch started."""
         settled = self._stable.get((self._partition_of.get(group, ""), -1 if epoch is None else epoch))
         return settled is not None and settled < invocation.index
 
     def _check_fetch(
         self, place: tuple[str, str, str], offset: int, epoch: int | None, invocation: Event, event: Event
     ) -> None:
-        """place: (store, group, topic-partition). epoch: the coordinator's, or the zxid that the server had come to."""
+        """place: (store, group, topic-partition). epoch: the coordinator epoch, or the server's last zxid."""
         known = self._commits.get(place, [])
         possible: list[_Commit] = []
-        owed: _Commit | None = None
+        required: _Commit | None = None
         for commit in reversed(known):
             if epoch is not None and commit.position[0] > epoch:
                 continue
             if commit.offset == offset:
                 return
             possible.append(commit)
-            if commit.ok is not None and commit.ok < invocation.index and self._is_owed(commit, event):
-                owed = commit
+            if commit.ok is not None and commit.ok < invocation.index and self._is_required(commit, event):
+                required = commit
                 break
-        if offset == NONE_COMMITTED and (owed is None or self._was_deleted(place[2])):
+        if offset == NONE_COMMITTED and (required is None or self._was_deleted(place[2])):
             return
         if not self.is_applicable:
             return
-        self._report_fetch(place, offset, epoch, owed, possible, event)
+        self._report_fetch(place, offset, epoch, required, possible, event)
 
     def _report_fetch(
-        self, place: tuple[str, str, str], offset: int, epoch: int | None, owed: _Commit | None,
+        self, place: tuple[str, str, str], offset: int, epoch: int | None, required: _Commit | None,
         possible: list[_Commit], event: Event,
     ) -> None:
         store, group, partition = place
         got = "no offset" if offset == NONE_COMMITTED else f"offset {offset}"
-        where = "" if epoch is None else f" by the coordinator of epoch {epoch}"
+        source = "" if epoch is None else f" from the coordinator of epoch {epoch}"
         if store == ZOOKEEPER:
-            where = f" by a ZooKeeper server that had come to {epoch or 0:#x}"
-        words = (f"group {group} asked for its offset of {partition} and was given {got} at "
-                 f"{seconds(event.time_us)}{where}")
-        if owed is None:
-            self.report(
-                READABLE, f"{words}, which no commit that {'it' if store == ZOOKEEPER else 'this coordinator'} could "
-                "know of had set", event, key=group)
+            source = f" from a ZooKeeper server at zxid {epoch or 0:#x}"
+        fetched = f"Group {group} fetched its offset of {partition} and got {got} at {seconds(event.time_us)}{source}"
+        if required is None:
+            server = "server" if store == ZOOKEEPER else "coordinator"
+            self.report(READABLE, f"{fetched}. No commit that this {server} could know had that offset", event,
+                        key=group)
             return
-        later = [commit.offset for commit in possible if commit is not owed]
-        others = f" (or one of the later {sorted(later)})" if later else ""
-        loss = None if owed.log is None or owed.entry is None else owed.log.forgiveness(owed.entry)
-        why = f". Its record is lost. {loss.words}" if loss is not None and loss.words else ""
-        how = (f"with transaction {owed.position[0]:#x}" if store == ZOOKEEPER else
-               f"in coordinator epoch {owed.position[0]}, with its record at offset {owed.position[1]},")
+        later = [commit.offset for commit in possible if commit is not required]
+        others = f" (or one of the later commits {sorted(later)})" if later else ""
+        loss = None if required.log is None or required.entry is None else required.log.loss_of(required.entry)
+        why = f". Its record is lost. {loss.explanation}" if loss is not None and loss.explanation else ""
+        how = (f"with zxid {required.position[0]:#x}" if store == ZOOKEEPER else
+               f"in coordinator epoch {required.position[0]}, with its record at offset {required.position[1]},")
         self.report(
-            READABLE, f"{words}, although {owed.offset}{others} is owed: its commit was accepted at "
-            f"{seconds(owed.accepted.time_us)} {how} and answered ok before the fetch was sent{why}", event,
-            (owed.accepted.index, owed.ok if owed.ok is not None else owed.accepted.index), key=group)
+            READABLE, f"{fetched}. It should have got {required.offset}{others}. That commit was accepted at "
+            f"{seconds(required.accepted.time_us)} {how} and was acknowledged before the fetch was sent{why}", event,
+            (required.accepted.index, required.ok if required.ok is not None else required.accepted.index), key=group)
 
-    def _is_owed(self, commit: _Commit, event: Event) -> bool:
-        """Whether the loss of the commit's record is not excused."""
+    def _is_required(self, commit: _Commit, event: Event) -> bool:
+        """Whether the commit must be readable. It need not be if its record was lost in an expected loss."""
         if commit.log is None or commit.entry is None:
             return True
-        loss = commit.log.forgiveness(commit.entry)
+        loss = commit.log.loss_of(commit.entry)
         if loss is not None:
             return not loss.excused
         return not self.state.ledger.is_excused(commit.log, commit.entry, event)
@@ -254,26 +265,27 @@ class CommittedOffsets(Generations):
     # --- coordinators ---------------------------------------------------------------------------------------------
 
     def _coordinator_loaded(self, event: Event) -> None:
-        epoch = (event.epochs or {}).get("coordinator_epoch", -1)
+        epoch = OptionalEpochs(event).coordinator_epoch
         loaded_to = event.value.get("loaded_to", 0)
         self._loaded[(event.key or "", epoch)] = loaded_to
         log = self.state.ledger.named.get(event.key or "")
         leader = None if log is None else log.leaders.get(event.node or -1)
-        # With ZooKeeper a coordinator that is back before anybody noticed loads again, and serves, in its old epoch.
+        # In ZooKeeper mode, a coordinator that restarts unnoticed loads the offsets again in its old epoch.
         self._stable.pop((event.key or "", epoch), None)
         if leader is not None and leader.epoch == epoch and leader.high_watermark >= loaded_to:
             self._stable[(event.key or "", epoch)] = event.index
 
     def _high_watermark(self, event: Event) -> None:
-        if event.value.get("role") != "leader":
+        moved = HighWatermark(event)
+        if moved.role != "leader":
             return
-        key = (event.key or "", (event.epochs or {}).get("leader_epoch", -1))
+        key = (event.key or "", OptionalEpochs(event).leader_epoch)
         if waiting := self._unreplicated.get(key[0]):
             for one in waiting:
-                one.was_replicated = one.position[1] < event.value["high_watermark"] and one.is_held_by(event.node)
+                one.was_replicated = one.position[1] < moved.high_watermark and one.is_held_by(event.node)
             waiting[:] = [one for one in waiting if not one.was_replicated]
         loaded_to = self._loaded.get(key)
-        if loaded_to is not None and key not in self._stable and event.value["high_watermark"] >= loaded_to:
+        if loaded_to is not None and key not in self._stable and moved.high_watermark >= loaded_to:
             self._stable[key] = event.index
 
 
@@ -281,7 +293,7 @@ def _position(commit: _Commit) -> tuple[int, int]:
     return commit.position
 
 
-def _entry_at(log: PartitionLedger | None, node: int | None, offset: int) -> Entry | None:
+def _entry_at(log: PartitionLedger | None, node: int | None, offset: int) -> LogEntry | None:
     """The entry at an offset of a replica's log."""
     replica = None if log is None or node is None else log.replicas.get(node)
     return replica.entries[offset] if replica is not None and offset < replica.end else None

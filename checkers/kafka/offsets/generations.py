@@ -1,24 +1,20 @@
-"""Rules about the members of a group and the offsets of their partitions.
+"""Checks offset commits and expiries against the members and the assignment of a consumer group.
 
-*CommittedOffsetNeverOverwrittenByStaleGeneration.* A coordinator accepts no commit from a member or generation that it
-had already replaced. What it had replaced is judged by the order in which it did things, never by the number alone: a
-generation is persisted only when it is assigned, so that numbers recur after a fail-over. Example: member m1 of
-generation 3 was removed at 5.0 s, generation 4 began without it, and at 6.0 s its commit under generation 3 is
-accepted.
+*CommittedOffsetNeverOverwrittenByStaleGeneration.* Example: member m1 of generation 3 is removed at 5.0 s, and
+generation 4 starts without it. At 6.0 s its commit for generation 3 is accepted. The check uses the order of one
+coordinator's actions, and never the generation number alone. Numbers can repeat after a failover, because a generation
+is persisted only with its assignment.
 
-*AtMostOnceOwner.* In one generation a partition has one owner: no assignment gives it to two members, and the
-coordinator accepts no commit for it from a member while it is assigned to another one.
+*AtMostOnceOwner.* Example: generation 4 assigns orders-0 to m1, and a commit of m2 for orders-0 is accepted.
 
-*OffsetInUseNeverExpires.* No offset expires while its partition is assigned to a member (KIP-211). Example: m1 owns
-orders-0, to which nobody writes; its last commit grows older than the retention, and is deleted (KAFKA-4682).
+*OffsetInUseNeverExpires.* Example: m1 owns orders-0, which gets no new records. Its last commit becomes older than the
+retention and is deleted (KAFKA-4682).
 """
 
 from typing import Any
 
-from fencepost.checkers.core.rule import (
-    INTACT_RECORDS,
-    Rule,
-)
+from fencepost.checkers.core.observations import OffsetCommitAccepted, OptionalEpochs
+from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
@@ -30,7 +26,7 @@ STALE = Rule(
     "KIP-345", assumes=INTACT_RECORDS)
 OWNER = Rule(
     "AtMostOnceOwner",
-    "In one generation, a partition is assigned to one member, and only that member commits its offset.",
+    "In one generation, a partition is assigned to at most one member, and no other member commits its offset.",
     "manual", assumes=INTACT_RECORDS)
 IN_USE = Rule(
     "OffsetInUseNeverExpires", "An offset does not expire while its partition is assigned to a member.",
@@ -38,7 +34,7 @@ IN_USE = Rule(
 
 
 
-class _Coordination:
+class _GroupState:
     """What one coordinator, in one coordinator epoch, has decided about a group."""
 
     __slots__ = ("assigned", "generation", "members", "removed")
@@ -52,25 +48,27 @@ class _Coordination:
 
 
 class Generations(BaseChecker):
-    """The part of `CommittedOffsets` that knows who owns what, and checks the rules above."""
+    """The base class of `CommittedOffsets`. It tracks the members and assignments of groups."""
 
     name = "committed-offsets"
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._groups: dict[tuple[str, int | None, int], _Coordination] = {}
+        self._groups: dict[tuple[str, int | None, int], _GroupState] = {}
 
-    def _group(self, event: Event) -> _Coordination:
-        """Keyed by who decides: a new coordinator begins with what was persisted, not with what the old one knew."""
-        key = (event.key or "", event.node, (event.epochs or {}).get("coordinator_epoch", -1))
+    def _group(self, event: Event) -> _GroupState:
+        """Return the group as this coordinator knows it. A new coordinator knows only what was persisted."""
+        key = (event.key or "", event.node, OptionalEpochs(event).coordinator_epoch)
         group = self._groups.get(key)
         if group is None:
-            group = self._groups[key] = _Coordination()
+            group = self._groups[key] = _GroupState()
         return group
 
     def _started(self, event: Event) -> None:
-        """A process that is back knows nothing of what it had decided; with ZooKeeper it may coordinate in its old
-        epoch, if nobody noticed that it was away."""
+        """Forget the groups of a restarted broker.
+
+        In ZooKeeper mode it may coordinate in its old epoch again, if no controller noticed the restart.
+        """
         self._groups = {key: group for key, group in self._groups.items() if key[1] != event.node}
 
     def _generation(self, event: Event) -> None:
@@ -94,44 +92,42 @@ class Generations(BaseChecker):
             group.assigned = {key: owner for key, owner in group.assigned.items() if owner[0] != member}
 
     def _assignment(self, event: Event) -> None:
-        group, generation = self._group(event), (event.epochs or {}).get("generation", -1)
+        group, generation = self._group(event), OptionalEpochs(event).generation
         owners: dict[str, str] = {}
         for member, partitions in sorted((event.value.get("assignment") or {}).items()):
             for partition in partitions:
                 other = owners.setdefault(partition, member)
                 if other != member:
                     self.report(
-                        OWNER, f"generation {generation} of group {event.key} gives {partition} to both {other} and "
-                        f"{member} at {seconds(event.time_us)}", event)
+                        OWNER, f"Generation {generation} of group {event.key} assigned {partition} to both {other} "
+                        f"and {member} at {seconds(event.time_us)}", event)
         group.assigned = {partition: (member, generation) for partition, member in owners.items()}
 
-    def _check_membership(self, event: Event, value: dict[str, Any], epochs: dict[str, int]) -> None:
-        group, member = self._group(event), value.get("member")
-        generation = epochs.get("generation", -1)
-        current = epochs.get("current_generation")
+    def _check_membership(self, event: Event, commit: OffsetCommitAccepted) -> None:
+        group, member, epochs = self._group(event), commit.member, OptionalEpochs(event)
+        generation, current = epochs.generation, epochs.current_generation
         if generation < 0:
             return
-        words = (f"the coordinator of group {event.key}, broker {event.node} in coordinator epoch "
-                 f"{epochs.get('coordinator_epoch')}, accepted a commit of member {member} in generation "
-                 f"{generation} at {seconds(event.time_us)}")
-        of_instance = value.get("current_member_of_instance")
+        accepted = (f"Broker {event.node}, the coordinator of group {event.key} in epoch {epochs.coordinator_epoch}, "
+                    f"accepted a commit from member {member} of generation {generation} at {seconds(event.time_us)}")
+        of_instance = commit.current_member_of_instance
         removed = group.removed.get(member or "")
         if removed is not None:
-            self.report(STALE, f"{words}, but it had removed that member at {seconds(removed.time_us)}", event,
-                         (removed.index,))
+            self.report(STALE, f"{accepted}, but it had removed that member at {seconds(removed.time_us)}", event,
+                        (removed.index,))
         elif of_instance is not None and of_instance != member:
-            self.report(STALE, f"{words}, but instance {value.get('instance')} is now member {of_instance}", event)
+            self.report(STALE, f"{accepted}, but instance {commit.instance} is now member {of_instance}", event)
         elif current is not None and generation != current:
-            self.report(STALE, f"{words}, but the group's generation was {current}", event)
-        for partition in value.get("offsets") or {}:
+            self.report(STALE, f"{accepted}, but the group's generation was {current}", event)
+        for partition in commit.offsets:
             owner = group.assigned.get(partition)
             if owner is not None and owner[1] == generation and owner[0] != member:
-                self.report(OWNER, f"{words} for {partition}, which is assigned to member {owner[0]} in that "
-                             "generation", event)
+                self.report(OWNER, f"{accepted} for {partition}, which is assigned to member {owner[0]} in that "
+                            "generation", event)
 
     def _check_unused(self, event: Event) -> None:
         group, partition = self._group(event), event.value["of"]
         owner = group.assigned.get(partition)
         if owner is not None and owner[0] not in group.removed:
-            self.report(IN_USE, f"group {event.key}'s offset of {partition} expired at {seconds(event.time_us)}, "
-                         f"though the partition is assigned to member {owner[0]}", event)
+            self.report(IN_USE, f"The offset of group {event.key} for {partition} expired at {seconds(event.time_us)}, "
+                        f"although the partition is assigned to member {owner[0]}", event)

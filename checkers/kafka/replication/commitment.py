@@ -1,30 +1,36 @@
-"""Rules about what is done with records before they are committed: nobody is told of them.
+"""Checks that clients learn nothing of a record before it is committed.
 
-*AnsweredOnceCommitted.* A produce with acks=all is answered ok when the leader's high watermark has passed its last
-record, and a commit of offsets when some replica's has passed its own. Example: broker 1 answers "p1-7" at offset 9 of
-orders-0 with ok while its high watermark is 9; it dies, and nobody else has the record.
+Each rule is checked immediately, even if no record is lost later. Examples of violations:
 
-*OnlyCommittedRead.* A consumer is shown records below a high watermark only. Example: a poll returns offset 9 of
-orders-0, and no replica's high watermark was ever above 9; the next leader writes another record there.
+*AnsweredOnceCommitted.* Broker 1 acknowledges "p1-7" at offset 9 of orders-0 while its high watermark is 9. If it dies
+now, no other replica has the record. For an offset commit, the high watermark of any replica counts.
 
-*OnlyCommittedOffsetsFetched.* A fetch of offsets with requireStable is answered with committed ones only (KIP-447).
-Example: a group's commit of offset 7 of orders-0 waits for its replicas, and a fetch is answered 7 already; the
-coordinator dies, and its successor answers 5.
+*OnlyCommittedRead.* A poll returns offset 9 of orders-0, but no replica's high watermark was ever above 9. The next
+leader may write another record there.
 
-*HighWatermarkWithinLog.* A replica's high watermark lies within its log. Example: a follower whose log ends at 9 takes
-its leader's high watermark of 12 for its own; elected, it calls the next three records committed as it writes them.
+*OnlyCommittedOffsetsFetched.* A commit of offset 7 still waits for replication, but an offset fetch already returns 7.
+The coordinator dies, and the next one returns 5.
 
-Each is judged at the moment at which it happens, whether or not a record is lost later.
+*HighWatermarkWithinLog.* A follower whose log ends at 9 copies the leader's high watermark of 12. If it is elected, it
+treats the next three records as committed as soon as it writes them.
 """
 
 from typing import Any
 
-from fencepost.checkers.core.observations import ACKS_ALL
-from fencepost.checkers.core.rule import (
-    Rule,
+from fencepost.checkers.core.observations import (
+    ACKS_ALL,
+    KAFKA,
+    OFFSET_FETCHES,
+    LogAppend,
+    LogPosition,
+    OffsetCommit,
+    OffsetCommitAccepted,
+    OffsetFetch,
+    ProduceAnswered,
+    records_read,
 )
+from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.offsets.committed_offsets import KAFKA
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
@@ -45,108 +51,110 @@ WITHIN = Rule(
     "TLA+", assumes=())
 
 
-_FETCHES = ("fetch-offsets", "final-offsets")
 
 
 class Commitment(BaseChecker):
-    """Checks the rules above in constant time per event."""
+    """Takes constant time per event."""
 
     name = "commitment"
     rules = (ANSWERED, READ, FETCHED, WITHIN)
     needs = frozenset({"log-opened", "leader-start", "high-watermark", "log-append", "log-truncate"})
     consumes = frozenset({
-        *needs, "produce-answered", "poll", "final-read", "commit-offsets", "offset-commit-accepted", *_FETCHES})
+        *needs, "produce-answered", "poll", "final-read", "commit-offsets", "offset-commit-accepted",
+        *OFFSET_FETCHES})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        #: (broker, topic-partition, topic id) -> where its log ends, and its high watermark
+        #: (broker, topic-partition, topic id) -> its log end offset; and -> its high watermark
         self._ends: dict[tuple[int | None, str, str], int] = {}
         self._high_watermarks: dict[tuple[int | None, str, str], int] = {}
-        #: topic-partition -> the highest high watermark that any replica of that name has had
+        #: topic-partition -> the highest high watermark that any replica has had
         self._highest: dict[str, int] = {}
-        #: (group, topic-partition, offset) -> the first record that commits it: (its offset, its partition, event)
+        #: (group, topic-partition, offset) -> the first record of that commit: (its offset, its partition, event)
         self._commits: dict[tuple[str, str, int], tuple[int, str, int]] = {}
-        #: process -> whether its fetch of offsets asks for stable ones
+        #: process -> whether its open offset fetch has requireStable
         self._stable: dict[int, bool] = {}
 
     def feed(self, event: Event) -> None:
         if event.process is not None:
-            if event.f in _FETCHES:
-                self._offsets_fetched(event, event.process)
+            if event.f in OFFSET_FETCHES:
+                self._check_offset_fetch(event, event.process)
+            elif event.type == OK and event.f == "commit-offsets":
+                self._check_offset_commit(event)
             elif event.type == OK:
-                self._completed(event)
-            return
-        if event.f == "offset-commit-accepted":
+                self._check_read(event)
+        elif event.f == "offset-commit-accepted":
             self._commit_accepted(event)
-            return
-        value, key = event.value, event.key or ""
-        replica = (event.node, key, value["topic_id"])
-        if event.f == "produce-answered":
-            self._answered(event, self._high_watermarks.get(replica))
+        elif event.f == "produce-answered":
+            self._check_acknowledgement(event)
         elif event.f == "log-append":
-            self._ends[replica] = value["base_offset"] + len(value["records"])
+            append = LogAppend(event)
+            self._ends[event.node, event.key or "", append.topic_id] = append.base_offset + len(append.records)
         else:
-            if "end_offset" in value:
-                self._ends[replica] = value["end_offset"]
-            if event.f != "log-truncate":
-                self._high_watermarks[replica] = value["high_watermark"]
-                self._highest[key] = max(self._highest.get(key, 0), value["high_watermark"])
-                self._check_within(event, self._ends.get(replica))
+            self._position_changed(event)
 
-    def _check_within(self, event: Event, end_offset: int | None) -> None:
-        high_watermark = event.value["high_watermark"]
+    def _position_changed(self, event: Event) -> None:
+        position, key = LogPosition(event), event.key or ""
+        replica = (event.node, key, position.topic_id)
+        if event.f != "high-watermark":
+            self._ends[replica] = position.end_offset
+        if event.f == "log-truncate":
+            return
+        high_watermark = self._high_watermarks[replica] = position.high_watermark
+        self._highest[key] = max(self._highest.get(key, 0), high_watermark)
+        end_offset = self._ends.get(replica)
         if end_offset is not None and high_watermark > end_offset:
             self.report(
-                WITHIN, f"broker {event.node} had {high_watermark} for its high watermark of {event.key} at "
-                f"{seconds(event.time_us)} ({event.f}), and its log ended at {end_offset}", event)
+                WITHIN, f"Broker {event.node} had the high watermark {high_watermark} for {key} at "
+                f"{seconds(event.time_us)} ({event.f}), but its log ended at offset {end_offset}", event)
 
-    def _answered(self, event: Event, high_watermark: int | None) -> None:
-        value = event.value
-        if event.error is not None or value.get("acks", ACKS_ALL) != ACKS_ALL or high_watermark is None:
+    def _check_acknowledgement(self, event: Event) -> None:
+        response = ProduceAnswered(event)
+        high_watermark = self._high_watermarks.get((event.node, event.key or "", response.topic_id))
+        if event.error is not None or response.acks != ACKS_ALL or high_watermark is None:
             return
-        if value["end_offset"] > high_watermark:
+        if response.end_offset > high_watermark:
             self.report(
-                ANSWERED, f"broker {event.node} answered the produce of {value['records'][0]} at offset "
-                f"{value['base_offset']} of {event.key} with ok at {seconds(event.time_us)}, while its high watermark "
-                f"was {high_watermark}", event)
+                ANSWERED, f"Broker {event.node} acknowledged {response.records[0]} at offset {response.base_offset} of "
+                f"{event.key} at {seconds(event.time_us)}, but its high watermark was only {high_watermark}", event)
 
-    def _completed(self, event: Event) -> None:
-        value = event.value or {}
-        if event.f == "commit-offsets":
-            key, offset = value.get("partition"), value.get("record_offset", -1)
-            if key is not None and offset >= self._highest.get(key, 0):
-                self.report(
-                    ANSWERED, f"a commit of offsets of group {event.key} was answered ok at {seconds(event.time_us)}, "
-                    f"with its record at offset {offset} of {key}, where no high watermark was above "
-                    f"{self._highest.get(key, 0)} yet", event, (), None, key)
-            return
-        shown = {event.key or "": value["records"]} if event.f == "final-read" else value["records"]
-        for key, records in shown.items():
+    def _check_offset_commit(self, event: Event) -> None:
+        commit = OffsetCommit(event)
+        key = commit.partition
+        if key is not None and commit.record_offset >= self._highest.get(key, 0):
+            self.report(
+                ANSWERED, f"An offset commit of group {event.key} was acknowledged at {seconds(event.time_us)}. Its "
+                f"record is at offset {commit.record_offset} of {key}, {self._not_committed(key)}", event, key=key)
+
+    def _check_read(self, event: Event) -> None:
+        for key, records in records_read(event).items():
             last = records[-1][0] if records else -1
             if last >= self._highest.get(key, 0):
                 self.report(
-                    READ, f"a consumer was shown {records[-1][1]} at offset {last} of {key} at "
-                    f"{seconds(event.time_us)}, where no high watermark was above {self._highest.get(key, 0)} yet",
-                    event, (), None, key)
+                    READ, f"A consumer read {records[-1][1]} at offset {last} of {key} at {seconds(event.time_us)}, "
+                    f"{self._not_committed(key)}", event, key=key)
 
     def _commit_accepted(self, event: Event) -> None:
-        value = event.value
-        for partition, record_offset in (value.get("record_offsets") or {}).items():
-            what = event.key or "", partition, value["offsets"][partition]
-            record = record_offset, value["partition"], event.index
-            self._commits[what] = min(self._commits.get(what, record), record)
+        commit = OffsetCommitAccepted(event)
+        for partition, record_offset in (commit.record_offsets or {}).items():
+            committed = event.key or "", partition, commit.offsets[partition]
+            record = record_offset, commit.partition, event.index
+            self._commits[committed] = min(self._commits.get(committed, record), record)
 
-    def _offsets_fetched(self, event: Event, process: int) -> None:
-        value = event.value or {}
+    def _check_offset_fetch(self, event: Event, process: int) -> None:
+        fetch = OffsetFetch(event)
         if event.type == INVOKE:
-            self._stable[process] = value.get("require_stable", True)
+            self._stable[process] = fetch.require_stable
             return
         if not self._stable.pop(process, False) or event.type != OK:
             return
-        for partition, offset in (value.get("stores") or {}).get(KAFKA, value["offsets"]).items():
+        for partition, offset in fetch.offsets_in(KAFKA).items():
             record_offset, key, accepted = self._commits.get((event.key or "", partition, offset), (-1, "", 0))
             if record_offset >= self._highest.get(key, 0):
                 self.report(
-                    FETCHED, f"a fetch with requireStable was answered offset {offset} of {partition} for group "
-                    f"{event.key} at {seconds(event.time_us)}. Its commit is at offset {record_offset} of {key}, where "
-                    f"no high watermark was above {self._highest.get(key, 0)} yet", event, (accepted,), None, key)
+                    FETCHED, f"An offset fetch with requireStable returned offset {offset} of {partition} for group "
+                    f"{event.key} at {seconds(event.time_us)}. That commit is at offset {record_offset} of {key}, "
+                    f"{self._not_committed(key)}", event, (accepted,), key=key)
+
+    def _not_committed(self, key: str) -> str:
+        return f"but no replica's high watermark had been above {self._highest.get(key, 0)}"

@@ -1,34 +1,28 @@
-"""Rules about committed records: no later leader is without one, and no acknowledged one is gone in the end.
+"""Checks that committed and acknowledged records are not lost.
 
-*LeaderCompleteness.* A leader begins its epoch with every committed record of earlier epochs. Example: "p1-7" at offset
-9 is below the high watermark of leader 1 of epoch 3, ISR {1, 2}. Broker 2 begins epoch 4 with a log that ends at 9.
+*LeaderCompleteness*, *NoCommittedRecordLostGlobally.* Example: "p1-7" at offset 9 is below the high watermark of broker
+1 in epoch 3, with the ISR {1, 2}. Broker 2 starts epoch 4 with a log that ends at 9. The second rule is also violated
+if no other replica has the record any more.
 
-*NoCommittedRecordLostGlobally.* When a leader begins without a committed record, some replica still holds it.
+*NoAckedRecordLost.* Each record acknowledged with acks=all must be at its offset in the newest leader's log, and in a
+final read that reaches that offset. A final read that ends earlier proves nothing, because a new leader's high
+watermark may lag.
 
-*NoAckedRecordLost.* A record whose produce with acks=all was answered ok is, at the end, in the newest leader's log at
-its offset, and a final read that reaches that offset shows it there. A final read that stops short proves nothing, for
-a new leader's high watermark may trail; the leader's log decides then.
+*TopicLastsUntilDeleted.* Example: a broker sends a deletion again after a timeout. The first copy is delayed until
+"orders" has been deleted and recreated, and it deletes the new topic.
 
-*TopicLastsUntilDeleted.* A topic is removed only if somebody has asked for that, in KRaft mode. Example: a broker sends
-a deletion again after a time-out. The first copy lies unread until "orders" was deleted and created anew, and deletes
-the new one.
-
-What excuses a loss is decided in `excuses`. A setting that permits it is the finding, and is named. Records of a topic
-that was removed are owed only if nobody asked for the deletion: an operation not answered `fail` that named the topic
-while this topic id bore the name.
+The records of a removed topic are not required if a client requested the deletion. That request must not have failed,
+and must have named the topic while it had this topic id. `state.loss_causes` finds the cause of any other loss. If a
+setting permits the loss, the violation names the setting.
 """
 
 from collections.abc import Iterable
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.rule import (
-    INTACT_RECORDS,
-    KRAFT,
-    Rule,
-)
+from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.state.ledger import Ledger, Loss
+from fencepost.checkers.state.ledger import Ledger, RecordLoss
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.partition_ledger import Acknowledgement, PartitionLedger
 from fencepost.checkers.state.shared import SharedState
@@ -51,7 +45,7 @@ LASTS = Rule(
 
 
 class CommittedRecords(BaseChecker):
-    """Checks the rules above. It is the first to feed the ledger, and reports the losses that the ledger judged."""
+    """Reports the losses that the ledger has found, and checks the final state."""
 
     name = "committed-records"
     rules = (COMPLETENESS, NOWHERE, ACKED, LASTS)
@@ -62,9 +56,9 @@ class CommittedRecords(BaseChecker):
         super().__init__(header, state)
         self._last: Event | None = None
         self._reported: dict[tuple[str, int, str], None] = {}
-        #: topics that were removed though nobody had asked for it, by their ids; not judged with ZooKeeper, where a new
-        #: controller finishes a deletion by its name
-        self._unasked: dict[str, None] | None = {} if header.get("mode") in LASTS.modes else None
+        #: The ids of the topics reported as removed without a request. None if ZooKeeper is used: there, a new
+        #: controller finishes a deletion by topic name.
+        self._removed_without_request: dict[str, None] | None = {} if header.get("mode") in LASTS.modes else None
 
     def feed(self, event: Event) -> None:
         self._last = event
@@ -75,7 +69,7 @@ class CommittedRecords(BaseChecker):
             self._final_read(event)
 
     def finish(self) -> Result:
-        """Judge what is left: acknowledged records that the newest leaders do not hold, and deleted topics."""
+        """Check the remaining losses, the newest leaders' logs and the removed topics."""
         if self._last is not None and self.is_applicable:
             self.state.ledger.settle_all(self._last)
             for loss in self.state.ledger.drain():
@@ -84,52 +78,53 @@ class CommittedRecords(BaseChecker):
                 self._finish_partition(partition, self._last)
         return super().finish()
 
-    # --- losses that the ledger judged ----------------------------------------------------------------------------
+    # --- losses that the ledger found -----------------------------------------------------------------------------
 
-    def _report(self, loss: Loss) -> None:
+    def _report(self, loss: RecordLoss) -> None:
         start, partition = loss.start, loss.partition
-        words = (
-            f"broker {start.node} began to lead {partition.key} in epoch {start.epoch} at "
-            f"{seconds(start.event.time_us)} without {_some(map(repr, loss.entries))}, committed under earlier epochs")
+        message = (
+            f"Broker {start.node} became the leader of {partition.key} in epoch {start.epoch} at "
+            f"{seconds(start.event.time_us)} without these committed records: {_first_few(map(repr, loss.entries))}")
         others = (start.event.index, *loss.committed_by)
-        self.report(COMPLETENESS, words, loss.event, others, start.node, partition.key, cause=loss.cause)
+        self.report(COMPLETENESS, message, loss.event, others, start.node, partition.key, cause=loss.cause)
         if loss.nowhere and not self.state.policy.tolerates(loss.cause):
-            self.report(NOWHERE, f"{words}; no replica holds {_some(map(repr, loss.nowhere))} any more", loss.event,
-                        others, start.node, partition.key, cause=loss.cause)
+            self.report(NOWHERE, f"{message}. No replica has {_first_few(map(repr, loss.nowhere))} any more",
+                        loss.event, others, start.node, partition.key, cause=loss.cause)
 
-    # --- the end --------------------------------------------------------------------------------------------------
+    # --- the final state ------------------------------------------------------------------------------------------
 
     def _final_read(self, event: Event) -> None:
         value = event.value
         partition = self.state.ledger.partitions.get(identity(event.key or "", value.get("topic_id") or ""))
         if partition is None or not value.get("records"):
             return
-        shown = dict(value["records"])
-        end, start = max(shown), value.get("log_start_offset") or 0
+        records = dict(value["records"])
+        end, start = max(records), value.get("log_start_offset") or 0
         for acknowledged in partition.acknowledged.values():
             offset = acknowledged.offset
-            if start <= offset <= end and shown.get(offset) != acknowledged.record:
-                seen = f"{shown[offset]} is there" if offset in shown else "there is nothing at that offset"
-                self._lost(partition, acknowledged, event, f"the final read of {event.key} reached offset {end}, but "
-                           f"{seen}")
+            if start <= offset <= end and records.get(offset) != acknowledged.record:
+                found = records.get(offset, "no record")
+                self._lost(partition, acknowledged, event,
+                           f"The final read of {event.key} reached offset {end}, and found {found} at offset {offset}")
 
     def _finish_partition(self, partition: PartitionLedger, event: Event) -> None:
         removal = self.state.metadata.removed.get(partition.topic_id)
         if removal is not None:
             created = self.state.metadata.created.get(partition.topic_id, 0)
-            asked = self.state.ledger.requests.deletion(partition.topic, partition.topic_id, created, removal)
-            if asked is None and self._unasked is not None and partition.topic_id not in self._unasked:
-                self._unasked[partition.topic_id] = None
-                self.report(LASTS, f"topic {partition.topic} ({partition.topic_id}) was removed at "
-                             f"{seconds(removal.time_us)}, although nobody had asked for the deletion of this topic",
-                             event, (created, removal.event), None, partition.topic)
-            if asked is None and partition.acknowledged:
+            request = self.state.ledger.requests.deletion(partition.topic, partition.topic_id, created, removal)
+            reported = self._removed_without_request
+            if request is None and reported is not None and partition.topic_id not in reported:
+                reported[partition.topic_id] = None
+                self.report(
+                    LASTS, f"Topic {partition.topic} ({partition.topic_id}) was removed at {seconds(removal.time_us)}, "
+                    "but no client had requested its deletion", event, (created, removal.event), None, partition.topic)
+            if request is None and partition.acknowledged:
                 first = next(iter(partition.acknowledged.values()))
-                self.report(ACKED, f"topic {partition.topic} ({partition.topic_id}) was removed at "
-                             f"{seconds(removal.time_us)} with {len(partition.acknowledged)} acknowledged "
-                             f"{'record' if len(partition.acknowledged) == 1 else 'records'} of "
-                             f"{partition.key}, although nobody asked for its deletion", event,
-                             (first.event.index, removal.event), None, partition.key)
+                self.report(
+                    ACKED, f"Topic {partition.topic} ({partition.topic_id}) was removed at {seconds(removal.time_us)} "
+                    f"with {len(partition.acknowledged)} acknowledged "
+                    f"{'record' if len(partition.acknowledged) == 1 else 'records'} in {partition.key}, but no client "
+                    "had requested its deletion", event, (first.event.index, removal.event), None, partition.key)
             return
         newest = partition.newest
         for acknowledged in partition.acknowledged.values() if newest is not None else ():
@@ -139,32 +134,33 @@ class CommittedRecords(BaseChecker):
                 log = partition.replica(newest.node).entries
                 offset = acknowledged.offset
                 if offset >= len(log) or log[offset].record != acknowledged.record:
-                    self._lost(partition, acknowledged, event, "the log of the leader that answered did not hold it")
+                    self._lost(partition, acknowledged, event, "The leader that acknowledged it did not have it")
             elif newest.follows(entry) and not newest.holds(entry) and not partition.replica(newest.node).holds(entry):
-                self._lost(partition, acknowledged, event, f"broker {newest.node}, the newest leader, began epoch "
+                self._lost(partition, acknowledged, event, f"Broker {newest.node}, the newest leader, started epoch "
                            f"{newest.epoch} at {seconds(newest.event.time_us)} without it", newest.event.index)
 
     def _lost(
-        self, partition: PartitionLedger, acknowledged: Acknowledgement, event: Event, words: str, *others: int
+        self, partition: PartitionLedger, acknowledged: Acknowledgement, event: Event, evidence: str, *others: int
     ) -> None:
-        """An acknowledged record is gone: an excused loss is listed already, any other is a violation."""
+        """Report a lost acknowledged record once. An expected loss is skipped, because it is already listed."""
         key = (partition.name, acknowledged.offset, acknowledged.record)
         if key in self._reported:
             return
         self._reported[key] = None
-        loss = None if acknowledged.entry is None else partition.forgiveness(acknowledged.entry)
+        loss = None if acknowledged.entry is None else partition.loss_of(acknowledged.entry)
         if loss is not None and loss.excused:
             return
-        why = f". {loss.words}" if loss is not None and loss.words else ""
+        why = f". {loss.explanation}" if loss is not None and loss.explanation else ""
         lost_by = () if loss is None else (loss.start.event.index,)
         self.report(
-            ACKED, f"{acknowledged.record}, acknowledged with acks=all at offset {acknowledged.offset} of "
-            f"{partition.key} in epoch {acknowledged.epoch} at {seconds(acknowledged.event.time_us)}, is gone: "
-            f"{words}{why}", event, (acknowledged.event.index, *lost_by, *others), None, partition.key)
+            ACKED, f"Record {acknowledged.record} is lost. It was acknowledged with acks=all at offset "
+            f"{acknowledged.offset} of {partition.key} in epoch {acknowledged.epoch} at "
+            f"{seconds(acknowledged.event.time_us)}. {evidence}{why}", event,
+            (acknowledged.event.index, *lost_by, *others), None, partition.key)
 
 
-def _some(things: Iterable[str]) -> str:
-    """The first few of several things, in words."""
+def _first_few(things: Iterable[str]) -> str:
+    """List the first three items, and count the rest."""
     listed = list(things)
     if len(listed) <= 3:
         return ", ".join(listed)

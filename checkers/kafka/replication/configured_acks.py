@@ -1,31 +1,32 @@
-"""Records that producers sent as the user configured them, with less than acks=all, and that are gone.
+"""Checks *NoAckedRecordLost* for producers that the user configured with acks=0 or acks=1.
 
-*NoAckedRecordLost*, once more: with acks=1 a leader answers ok before anybody else has the record, so that its death
-can cost it. Kafka keeps its promise; the setting promises too little, and is the finding. Example: with acks=1 broker 1
-answers "p1-7" at offset 9 of orders-0 and dies before broker 2 has fetched it; broker 2 leads on from offset 9.
+With acks=1, the leader acknowledges a record before any other replica has it, so the leader's crash can lose it. Kafka
+works as documented; the violation names the setting. Example: broker 1 acknowledges "p1-7" at offset 9 of orders-0 and
+dies before broker 2 has fetched it. Broker 2 becomes the leader and continues at offset 9.
 
-Judged only where the user configured the producers: Fencepost's own send some records so to see what becomes of them.
-With acks=0 nothing is acknowledged; a record counts from when a leader has written it.
+With acks=0 there is no acknowledgement, so a record counts once a leader has written it. Fencepost's default producers
+also send some records with these settings. Those records are not checked here.
 """
 
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import ProduceRequest
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.replication.committed_records import ACKED
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
-from fencepost.checkers.state.replica_logs import Entry
+from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 
-#: `acks` as producers are configured -> as a produce has it.
+#: `acks` in the producer's configuration -> `acks` in a `produce` event
 _WEAK = {"0": 0, "1": 1}
 
 
 class ConfiguredAcks(BaseChecker):
-    """Checks the rule above at the end of the history, one finding for each leader that began without such records."""
+    """Checks at the end of the history. Reports one finding for each leader that started without such records."""
 
     name = "configured-acks"
     rules = (ACKED,)
@@ -36,7 +37,7 @@ class ConfiguredAcks(BaseChecker):
         super().__init__(header, state)
         self._acks = header["producer_properties"]["acks"]
         self._open: dict[int, Event] = {}
-        #: (topic-partition, record) -> the answer
+        #: (topic-partition, record) -> the completion of its produce
         self._answered: dict[tuple[str, str], Event] = {}
 
     @classmethod
@@ -50,13 +51,12 @@ class ConfiguredAcks(BaseChecker):
             self._open[event.process] = event
             return
         sent = self._open.pop(event.process, None)
-        if sent is not None and event.type == OK and sent.value["acks"] == _WEAK[self._acks]:
-            for record in sent.value["records"]:
+        if sent is not None and event.type == OK and (request := ProduceRequest(sent)).acks == _WEAK[self._acks]:
+            for record in request.records:
                 self._answered[event.key or "", record] = event
 
     def finish(self) -> Result:
-        """Judge every record that was answered."""
-        lost: dict[tuple[str, int], list[tuple[PartitionLedger, LeaderStart, Entry, Event]]] = {}
+        lost: dict[tuple[str, int], list[tuple[PartitionLedger, LeaderStart, LogEntry, Event]]] = {}
         for (key, record), answer in self._answered.items():
             places = self.state.ledger.written(key, record)
             losses = [self._loss(partition, entry) for partition, entry in places]
@@ -68,21 +68,21 @@ class ConfiguredAcks(BaseChecker):
             self._report(records)
         return super().finish()
 
-    def _loss(self, partition: PartitionLedger, entry: Entry) -> LeaderStart | None:
-        """The leader that began without the entry; None if it is there, is not owed, or was told of as committed."""
+    def _loss(self, partition: PartitionLedger, entry: LogEntry) -> LeaderStart | None:
+        """Return the leader that started without the entry. None if it is present, exempt or already reported."""
         newest = partition.newest
         if newest is None or partition.forked or partition.topic_id in self.state.metadata.removed:
             return None
-        if partition.replica(newest.node).holds(entry) or partition.forgiveness(entry) is not None:
+        if partition.replica(newest.node).holds(entry) or partition.loss_of(entry) is not None:
             return None
         return next((start for start in partition.starts if start.follows(entry) and not start.holds(entry)), None)
 
-    def _report(self, records: list[tuple[PartitionLedger, LeaderStart, Entry, Event]]) -> None:
+    def _report(self, records: list[tuple[PartitionLedger, LeaderStart, LogEntry, Event]]) -> None:
         partition, start, entry, answer = records[0]
-        more = f" and {len(records) - 1} more" if len(records) > 1 else ""
+        more = f" It also lacked {len(records) - 1} more of these records." if len(records) > 1 else ""
         self.report(
-            ACKED, f"{entry.record}, sent with acks={self._acks} and "
-            f"written at offset {entry.offset} of {partition.key} in epoch {entry.epoch}{more}: broker {start.node} "
-            f"began to lead in epoch {start.epoch} at {seconds(start.event.time_us)} without it, for no other replica "
-            "had to have it", start.event, (answer.index,), start.node, partition.key,
+            ACKED, f"Record {entry.record} is lost. It was sent with acks={self._acks} and written at offset "
+            f"{entry.offset} of {partition.key} in epoch {entry.epoch}. Broker {start.node} became the leader in epoch "
+            f"{start.epoch} at {seconds(start.event.time_us)} without it, because the write did not wait for "
+            f"replication.{more}", start.event, (answer.index,), start.node, partition.key,
             cause=Cause(setting=f"acks={self._acks}"))

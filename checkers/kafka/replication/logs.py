@@ -1,38 +1,37 @@
-"""Rules about the logs of a partition's replicas (the names are those of the published TLA+ specifications).
+"""Compares the logs of a partition's replicas. The rules are named as in the published TLA+ specifications.
 
-*WeakIsr.* Below a presumed leader's high watermark, its log and that of every member of its own ISR are alike. Example:
-leader 1 says its high watermark is 10 and its ISR {1, 2}; replica 2's log ends at 9. When the high watermark moves,
-members count that a pending change may add or may fail to remove (KIP-497).
+*WeakIsr.* Example: leader 1 has the high watermark 10 and the ISR {1, 2}, but the log of replica 2 ends at 9. When the
+high watermark moves, the members of the maximal ISR are checked too (KIP-497).
 
-*StrongIsr.* The same against the quorum's ISR, where the leader's epoch is the quorum's.
+*StrongIsr* makes the same comparison with the controller's committed ISR, for the leader of the current epoch. It waits
+while that leader knows a newer ISR than the controllers have reported.
 
-*LeaderCandidateCompleteness.* Every member of the quorum's ISR (and every eligible leader replica) holds every
-committed record, for it may be elected. Example: "p1-7" at offset 9 is committed by the ISR {1, 2}; the quorum has
-added 3, whose log ends at 9, and nobody told the leader to count it.
+*LeaderCandidateCompleteness* covers ISR members and eligible leader replicas. Example: the ISR {1, 2} has committed
+"p1-7" at offset 9. The controller has added replica 3, whose log ends at 9, but the leader does not wait for it.
 
-*LogMatching.* Below the lower of two replicas' high watermarks, their logs are alike.
+*MonotonicHighWatermark.* A follower's high watermark may decrease until its first successful fetch in an epoch. A
+truncation can lower it, and the first fetch sets it to the leader's, which may lag.
 
-*MonotonicHighWatermark.* A leader's high watermark does not fall within its epoch, a follower's not after its first
-successful fetch of an epoch (the first one sets it to the leader's, which may trail; a truncation may lower it before).
+Exemptions:
 
-A replica that lost a tail in a fault of its disk is exempt until it has refetched what it lost, or has left the ISR
-that listed it; a broker that registers anew leaves the quorum's, unless it is the last member. So is a replica whose
-deletion was asked for, and in ZooKeeper mode a partition that is forked (`PartitionLedger`). A leader that the quorum
-has replaced may list a replica that was reassigned since: its broker has deleted that log, and begins anew if it gets
-the replica back. Records whose loss has been judged are owed by nobody. The logs are compared where a rule can break:
-when a high watermark or an ISR changes, when a leader starts, and when a log shrinks. A leader that knows a newer ISR
-than the quorum's reports have shown waits.
+- A replica that lost records in a disk fault, until it has fetched them again or has left the ISR. A broker that
+  registers again leaves the controller's committed ISR, unless it is the last member.
+- A replica whose deletion was requested, and a forked partition (see `PartitionLedger`).
+- A replica that was reassigned and is still listed by a replaced leader. Its broker has deleted the log, and starts
+  with an empty one if the replica is assigned to it again.
+- Records whose loss is already recorded.
+
+The logs are compared when a high watermark or an ISR changes, when a leader starts, and when a log shrinks.
 """
 
+from enum import Enum, auto
 from typing import Any
 
-from fencepost.checkers.core.rule import (
-    INTACT_RECORDS,
-    Rule,
-)
+from fencepost.checkers.core.observations import HighWatermark, OptionalEpochs
+from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
-from fencepost.checkers.state.replica_logs import Entry, ReplicaLog, first_difference
+from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog, first_difference
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
@@ -58,20 +57,28 @@ MONOTONIC = Rule(
 
 
 
-class _HighWatermark:
-    """The last high watermark of a replica in an epoch; `fetched`: 0 nothing seen, 1 wrote, 2 must not fall."""
+class _Phase(Enum):
+    """How far a replica is in its epoch. A follower's high watermark may decrease until it is MONOTONIC."""
 
-    __slots__ = ("epoch", "event", "fetched", "value")
+    STARTED = auto()
+    APPENDED = auto()
+    MONOTONIC = auto()
 
-    def __init__(self, epoch: int, value: int, event: int, fetched: int) -> None:
+
+class _LastHighWatermark:
+    """The last high watermark of a replica in an epoch."""
+
+    __slots__ = ("epoch", "event", "phase", "value")
+
+    def __init__(self, epoch: int, value: int, event: int, phase: _Phase) -> None:
         self.epoch = epoch
         self.value = value
         self.event = event
-        self.fetched = fetched
+        self.phase = phase
 
 
 class Replication(BaseChecker):
-    """Checks the rules above. Comparing two logs takes one step, so an event costs the number of replicas."""
+    """Two logs are compared in constant time, so the cost of an event grows with the number of replicas."""
 
     name = "replication"
     rules = (WEAK, STRONG, CANDIDATES, MATCHING, MONOTONIC)
@@ -83,7 +90,7 @@ class Replication(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._high_watermarks: dict[tuple[str, int], _HighWatermark] = {}
+        self._high_watermarks: dict[tuple[str, int], _LastHighWatermark] = {}
         self._reported: dict[tuple[Rule, str, int, int, int], None] = {}
         self._handlers = {
             "high-watermark": self._high_watermark, "leader-start": self._leader_start,
@@ -101,10 +108,11 @@ class Replication(BaseChecker):
 
     def _high_watermark(self, event: Event, node: int) -> None:
         partition = self.state.ledger.of(event)
-        self._monotonic(partition, event, node)
+        moved = HighWatermark(event)
+        self._monotonic(partition, event, node, moved)
         self._matching(partition, partition.replica(node), event)
         leader = partition.leaders.get(node)
-        if event.value.get("role") == "leader" and leader is not None:
+        if moved.role == "leader" and leader is not None:
             self._check_leader(partition, leader, event)
             for member in leader.maximal:
                 if member not in leader.isr:
@@ -115,11 +123,11 @@ class Replication(BaseChecker):
         partition = self.state.ledger.of(event)
         leader = partition.leaders[node]
         if partition.starts[-1].resumed:
-            # Its high watermark is its checkpoint's, and its followers take that over in the same epoch.
+            # The leader restarts from its checkpointed high watermark. Followers copy it within the same epoch.
             for replica in partition.replicas:
                 self._high_watermarks.pop((partition.name, replica), None)
-        self._high_watermarks[(partition.name, node)] = _HighWatermark(
-            leader.epoch, leader.high_watermark, event.index, 2)
+        self._high_watermarks[(partition.name, node)] = _LastHighWatermark(
+            leader.epoch, leader.high_watermark, event.index, _Phase.MONOTONIC)
         self._check_leader(partition, leader, event)
         self._check_candidates(partition, event)
 
@@ -135,8 +143,8 @@ class Replication(BaseChecker):
 
     def _log_append(self, event: Event, node: int) -> None:
         last = self._high_watermarks.get((self.state.ledger.of(event).name, node))
-        if last is not None and last.fetched == 0:
-            last.fetched = 1
+        if last is not None and last.phase is _Phase.STARTED:
+            last.phase = _Phase.APPENDED
 
     def _shrunk(self, event: Event, node: int) -> None:
         partition = self.state.ledger.of(event)
@@ -166,21 +174,23 @@ class Replication(BaseChecker):
 
     # --- high watermarks ------------------------------------------------------------------------------------------
 
-    def _monotonic(self, partition: PartitionLedger, event: Event, node: int) -> None:
-        value, epoch = event.value["high_watermark"], (event.epochs or {}).get("leader_epoch", -1)
-        leads = event.value.get("role") == "leader"
+    def _monotonic(self, partition: PartitionLedger, event: Event, node: int, moved: HighWatermark) -> None:
+        value, epoch = moved.high_watermark, OptionalEpochs(event).leader_epoch
+        leads = moved.role == "leader"
         key = (partition.name, node)
         last = self._high_watermarks.get(key)
         if last is None or last.epoch != epoch:
-            self._high_watermarks[key] = _HighWatermark(epoch, value, event.index, 2 if leads else 0)
+            phase = _Phase.MONOTONIC if leads else _Phase.STARTED
+            self._high_watermarks[key] = _LastHighWatermark(epoch, value, event.index, phase)
             return
-        if last.fetched == 2 and value < last.value and not partition.forked:
-            role = "leader" if leads else "follower"
+        if last.phase is _Phase.MONOTONIC and value < last.value and not partition.forked:
+            role = "the leader" if leads else "a follower"
             self.report(
-                MONOTONIC, f"the high watermark of broker {node}, {role} of {partition.key} in epoch {epoch}, fell "
-                f"from {last.value} to {value} at {seconds(event.time_us)}", event, (last.event,), node, partition.key)
-        if last.fetched == 1:
-            last.fetched = 2
+                MONOTONIC, f"The high watermark of broker {node}, {role} of {partition.key} in epoch {epoch}, "
+                f"decreased from {last.value} to {value} at {seconds(event.time_us)}", event, (last.event,), node,
+                partition.key)
+        if last.phase is _Phase.APPENDED:
+            last.phase = _Phase.MONOTONIC
         last.value, last.event = value, event.index
 
     def _matching(self, partition: PartitionLedger, log: ReplicaLog, event: Event) -> None:
@@ -196,8 +206,9 @@ class Replication(BaseChecker):
                 continue
             if self._is_new(MATCHING, partition, log.node, other.node, mine.epoch):
                 self.report(
-                    MATCHING, f"below the high watermarks of both ({log.high_watermark} and {other.high_watermark}), "
-                    f"replica {log.node} of {partition.key} holds {mine}, and replica {other.node} holds {theirs}",
+                    MATCHING, f"Two replicas of {partition.key} differ below their high watermarks "
+                    f"({log.high_watermark} and {other.high_watermark}). Replica {log.node} has {mine}, but replica "
+                    f"{other.node} has {theirs}",
                     event, (), log.node, partition.key)
 
     # --- in-sync replicas -----------------------------------------------------------------------------------------
@@ -208,7 +219,7 @@ class Replication(BaseChecker):
         self._check_strong(partition, event)
 
     def _check_strong(self, partition: PartitionLedger, event: Event) -> None:
-        """Against the quorum's ISR, each leader of the quorum's epoch."""
+        """Compare the leader of the current epoch with each member of the controller's committed ISR."""
         state = self.state.metadata.partitions.get(partition.name)
         if state is None:
             return
@@ -224,7 +235,7 @@ class Replication(BaseChecker):
         self, rule: Rule, partition: PartitionLedger, leader: LeaderView, member: int, event: Event,
         pending: bool = False,
     ) -> None:
-        """Whether a member's log is the leader's, below the leader's high watermark."""
+        """Check that a member has the leader's log up to the leader's high watermark."""
         if member == leader.node or (rule == WEAK and not pending and member not in leader.isr):
             return
         if self.state.ledger.is_exempt(partition, partition.replica(member)):
@@ -244,15 +255,15 @@ class Replication(BaseChecker):
             return
         if not self._is_new(rule, partition, leader.node, member, leader.epoch):
             return
-        whose = "its own ISR" if rule == WEAK else "the quorum's ISR"
-        what = f"whose log ends at {theirs.end}" if held is None else f"which holds {held} there"
+        isr = "the leader's ISR" if rule == WEAK else "the controller's committed ISR"
+        difference = f"its log ends at offset {theirs.end}" if held is None else f"it has {held}"
         self.report(
-            rule, f"broker {leader.node} leads {partition.key} in epoch {leader.epoch}, and {entry} is below its high "
-            f"watermark {leader.high_watermark}, but {whose} lists replica {member}, {what} (at "
-            f"{seconds(event.time_us)})", event, (leader.event,), leader.node, partition.key)
+            rule, f"Broker {leader.node} leads {partition.key} in epoch {leader.epoch} and has {entry} below its high "
+            f"watermark {leader.high_watermark}. Replica {member} is in {isr} at {seconds(event.time_us)}, but "
+            f"{difference}", event, (leader.event,), leader.node, partition.key)
 
     def _is_replaced(self, partition: PartitionLedger, leader: LeaderView) -> bool:
-        """Whether the quorum knows a newer leader epoch."""
+        """Whether the controller has committed a newer leader epoch."""
         state = self.state.metadata.partitions.get(partition.name)
         return state is not None and leader.epoch < state.leader_epoch
 
@@ -260,13 +271,13 @@ class Replication(BaseChecker):
         if not member.outstanding:
             return False
         if rule == WEAK:
-            return member.node in leader.shielded
-        return member.is_shielded_in_quorum()
+            return member.node in leader.exempt
+        return member.is_exempt_in_committed_isr()
 
     def _check_candidates(self, partition: PartitionLedger, event: Event) -> None:
-        """Whoever may be elected holds all that is committed."""
+        """Check that every electable replica has all committed records."""
         state = self.state.metadata.partitions.get(partition.name)
-        if state is None or not (partition.committed or partition.loose):
+        if state is None or not (partition.committed or partition.acknowledged_only):
             return
         members = (*state.isr, *state.eligible_leader_replicas)
         incomplete = [node for node in members if self._lacks(partition, node)]
@@ -275,30 +286,29 @@ class Replication(BaseChecker):
         for node in incomplete:
             missing = [
                 entry for entry in partition.missing(partition.replica(node))
-                if self.state.ledger.is_owed(partition, entry, event)]
+                if self.state.ledger.is_required(partition, entry, event)]
             if missing and self._is_new(CANDIDATES, partition, node, -1, missing[0].offset):
                 self._report_candidate(partition, node, missing, event)
 
-    def _report_candidate(self, partition: PartitionLedger, node: int, missing: list[Entry], event: Event) -> None:
+    def _report_candidate(self, partition: PartitionLedger, node: int, missing: list[LogEntry], event: Event) -> None:
         log, entry = partition.replica(node), missing[0]
         committed = partition.committed_by(entry)
         self.report(
-            CANDIDATES, f"{entry} of {partition.key} is committed, but replica {node}, which the quorum's ISR (or its "
-            f"eligible leader replicas) lists and which may be elected, does not hold it: its log ends at {log.end} "
-            f"({len(missing)} committed {'record is' if len(missing) == 1 else 'records are'} missing at "
-            f"{seconds(event.time_us)})", event,
-            () if committed is None else (committed,), node, partition.key)
+            CANDIDATES, f"Replica {node} of {partition.key} can be elected at {seconds(event.time_us)}, because it is "
+            f"in the controller's committed ISR or is an eligible leader replica. But it lacks {len(missing)} "
+            f"committed {'record' if len(missing) == 1 else 'records'}, starting with {entry}. Its log ends at offset "
+            f"{log.end}", event, () if committed is None else (committed,), node, partition.key)
 
     def _lacks(self, partition: PartitionLedger, node: int) -> bool:
         log = partition.replica(node)
-        return (log.hosted and bool(partition.missing(log)) and not log.is_shielded_in_quorum()
+        return (log.hosted and bool(partition.missing(log)) and not log.is_exempt_in_committed_isr()
                 and not self.state.ledger.is_exempt(partition, log))
 
-    # --- what is reported -----------------------------------------------------------------------------------------
+    # --- reporting each finding once ------------------------------------------------------------------------------
 
-    def _is_settled(self, partition: PartitionLedger, entries: tuple[Entry, ...], event: Event) -> bool:
-        """Whether the loss of one of the differing entries has been judged, or is excused."""
-        return any(not self.state.ledger.is_owed(partition, entry, event) for entry in entries)
+    def _is_settled(self, partition: PartitionLedger, entries: tuple[LogEntry, ...], event: Event) -> bool:
+        """Whether the loss of one of the differing entries is already recorded, or is expected."""
+        return any(not self.state.ledger.is_required(partition, entry, event) for entry in entries)
 
     def _is_new(self, rule: Rule, partition: PartitionLedger, node: int, other: int, epoch: int) -> bool:
         """Whether the finding has not been reported yet."""

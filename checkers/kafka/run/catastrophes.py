@@ -1,6 +1,6 @@
-"""Notes from when on rules were not checked, because a catastrophic fault had destroyed what they assume.
+"""Notes which rules were not checked after a catastrophic fault destroyed what they assume.
 
-Example: two of three controllers come back with empty disks and elect one of them. The third exits, because that
+Example: two of three controllers restart with empty disks and elect one of themselves. The third exits, because the
 leader's log lacks metadata that it knows to be committed. The topics that are gone are an expected loss.
 """
 

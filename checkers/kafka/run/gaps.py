@@ -1,8 +1,8 @@
-"""Whether a run of real servers went as planned.
+"""Checks that a run on real servers went as planned.
 
-The header's `gaps` says what did not, a sentence each, and makes the verdict `unknown`. Examples: the run was
-interrupted; a client did not stop; the command that kills a broker failed. Where `recovery_checked` is false, clients
-may have gone unserved for such a reason, so the rules about recovery report no violation.
+The header's `gaps` has one sentence for each problem, and any of them makes the verdict UNKNOWN. Examples: the run was
+interrupted; a client did not stop; the command that kills a broker failed. If `recovery_checked` is false, such a
+problem may be the reason why requests failed, so the recovery rules report no violation.
 """
 
 from typing import Any
@@ -23,12 +23,11 @@ class RunGaps(BaseChecker):
         return bool(header.get("gaps"))
 
     def finish(self) -> Result:
-        """One gap for each of the header's."""
         for reason in self.header["gaps"]:
             self.gap(reason)
         return super().finish()
 
 
 def is_recovery_checked(header: dict[str, Any]) -> bool:
-    """Whether the servers alone are to blame if clients were not served after the faults."""
+    """Whether requests that still fail after the faults can be blamed on the servers."""
     return bool(header.get("recovery_checked", True))

@@ -1,10 +1,10 @@
-"""Whether clients were served at all.
+"""Checks that at least one client request succeeded.
 
-A run in which no request succeeded shows no mistake of the cluster, but does not show that it works either. So the
-verdict is `unknown`, and says what clients were answered.
+A run in which every request failed shows no violation, but it does not show that the cluster works either. So the
+verdict is UNKNOWN, and the reason names the most frequent error. Example: the cluster's configuration file makes no
+client a super user, and every request fails with TOPIC_AUTHORIZATION_FAILED.
 
-Example: the file of the cluster's configuration names a super user that no client is, and every request ends with
-TOPIC_AUTHORIZATION_FAILED. Operations of a kind of which none succeeded are told in the notes.
+If only some kinds of operation never succeeded, they are listed in the notes.
 """
 
 from typing import Any
@@ -15,9 +15,11 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, OPERATIONS
 
+_NO_RESPONSE = "no response"
+
 
 class ServedClients(BaseChecker):
-    """Counts what clients tried and what succeeded."""
+    """Counts the attempts and the successes of each kind of operation."""
 
     name = "evidence"
     targets = (Target.SIMULATION, Target.REAL_KAFKA, Target.REAL_ZOOKEEPER)
@@ -28,7 +30,7 @@ class ServedClients(BaseChecker):
         super().__init__(header, state)
         self._tried: dict[str, int] = {}
         self._done: dict[str, int] = {}
-        #: kind -> error -> how often
+        #: kind of operation -> error -> count
         self._errors: dict[str, dict[str, int]] = {}
 
     def feed(self, event: Event) -> None:
@@ -40,18 +42,18 @@ class ServedClients(BaseChecker):
             self._done[event.f] = self._done.get(event.f, 0) + 1
         else:
             errors = self._errors.setdefault(event.f, {})
-            errors[event.error or "no answer"] = errors.get(event.error or "no answer", 0) + 1
+            errors[event.error or _NO_RESPONSE] = errors.get(event.error or _NO_RESPONSE, 0) + 1
 
     def finish(self) -> Result:
-        """`unknown` if all was in vain; nothing is said of a history without clients."""
+        """The result is UNKNOWN if no operation succeeded, and not applicable if there were no operations."""
         if not self._tried:
-            self.notes.append("no client did anything")
+            self.notes.append("no client sent a request")
             return self.not_applicable()
         for f, tried in self._tried.items():
             if f not in self._done:
                 errors = self._errors.get(f, {})
-                most = max(errors, key=lambda error: errors[error], default="no answer")
-                self.notes.append(f"none of {tried} {f} succeeded, so nothing is known of what they do; most ended "
+                most = max(errors, key=lambda error: errors[error], default=_NO_RESPONSE)
+                self.notes.append(f"none of {tried} {f} operations succeeded, so they were not tested; most ended "
                                   f"with {most}")
         if not self._done:
             self.gaps += self.notes

@@ -1,7 +1,7 @@
 """The rules about replicas' logs and ISRs: each with a history that breaks it and an innocent twin."""
 
 import pytest
-from replica_story import KEY, Story
+from partition_history import KEY, Story
 
 
 def led(**header: object) -> Story:

@@ -1,7 +1,7 @@
 """ZooKeeper mode: what excuses a loss by a disk fault is what the controllers could know of it."""
 
 import pytest
-from replica_story import Story
+from partition_history import Story
 
 EPOCHS = {1: 0, 2: 1, 3: 2}
 

@@ -1,6 +1,6 @@
 """The quorum's view: how records fold into brokers, partitions and settings."""
 
-from replica_story import KEY, TOPIC, TOPIC_ID, Story
+from partition_history import KEY, TOPIC, TOPIC_ID, Story
 
 from fencepost.checkers.state.metadata_view import MetadataView, PartitionMetadata
 

@@ -5,7 +5,7 @@ from functools import partial
 from typing import Any
 
 import pytest
-from replica_story import KEY, Story
+from partition_history import KEY, Story
 from written_history import WrittenHistory
 
 from fencepost.checkers.suite.checker_set import CheckerSet, run_checkers

@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from replica_story import KEY, Story
+from partition_history import KEY, Story
 from scripted_brokers import ScriptedClient
 
 from fencepost.harness.runs.cluster_under_test import cluster_under_test

@@ -1,7 +1,7 @@
 """What clients were told of a partition's log: one log must explain it all; each rule broken and kept."""
 
 import pytest
-from replica_story import INFO, INVOKE, KEY, OK, TOPIC_ID, Story
+from partition_history import INFO, INVOKE, KEY, OK, TOPIC_ID, Story
 
 RULE = "PartitionLogLinearizable"
 

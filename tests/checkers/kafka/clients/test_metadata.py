@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 from checked_history import result_of
-from replica_story import FAIL, INFO, INVOKE, OK, Story
+from partition_history import FAIL, INFO, INVOKE, OK, Story
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.clients.metadata import ClientMetadata

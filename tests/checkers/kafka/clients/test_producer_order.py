@@ -1,7 +1,7 @@
 """ProducerOrder: what an idempotent producer sent lies in the order in which it sent it."""
 
 import pytest
-from replica_story import INFO, INVOKE, KEY, OK, Story
+from partition_history import INFO, INVOKE, KEY, OK, Story
 
 RULE = "ProducerOrder"
 

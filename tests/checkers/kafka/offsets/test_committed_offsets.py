@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from replica_story import FAIL, INFO, KEY, OK, TOPIC, Story
+from partition_history import FAIL, INFO, KEY, OK, TOPIC, Story
 
 GROUP, HOME = "g", "__consumer_offsets-1"
 

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 from checked_history import result_of
-from replica_story import INFO, KEY, OK, Story
+from partition_history import INFO, KEY, OK, Story
 
 from fencepost.checkers.kafka.offsets import owners
 

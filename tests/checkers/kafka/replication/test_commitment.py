@@ -2,7 +2,7 @@
 
 import pytest
 from checked_history import broken_rules
-from replica_story import KEY, Story
+from partition_history import KEY, Story
 
 from fencepost.checkers.kafka.replication import commitment
 

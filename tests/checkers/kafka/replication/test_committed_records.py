@@ -1,7 +1,7 @@
 """What is committed, what a loss is, and what excuses one: each rule and excuse once with and once without effect."""
 
 import pytest
-from replica_story import FAIL, INFO, KEY, OK, TOPIC, TOPIC_ID, Story
+from partition_history import FAIL, INFO, KEY, OK, TOPIC, TOPIC_ID, Story
 
 
 def committed(**header: object) -> Story:

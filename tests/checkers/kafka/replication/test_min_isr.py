@@ -1,7 +1,7 @@
 """min.insync.replicas: broken at the moment when a leader goes on with fewer members, and kept by its innocent twin."""
 
 import pytest
-from replica_story import INVOKE, KEY, OK, Story
+from partition_history import INVOKE, KEY, OK, Story
 
 ACKS, HIGH_WATERMARK = "AcksAllNeedsMinIsr", "HighWatermarkNeedsMinIsr"
 
