@@ -1,4 +1,4 @@
-"""Hand-written histories of one partition, as short as a story: who writes what, who leads, what the quorum decides."""
+"""Builds short histories of one partition for tests: appends, leaders and the controller's decisions."""
 
 from typing import Any
 
@@ -10,10 +10,10 @@ from fencepost.histories.event import FAIL, INFO, INVOKE, OBSERVE, OK, Event
 TOPIC, TOPIC_ID, KEY = "orders", "orders@1f", "orders-0"
 
 
-class Story:
-    """Events in the order in which they are told; every event is a millisecond after the one before.
+class PartitionHistory:
+    """Records events in the order of the calls, one millisecond apart.
 
-    It begins with brokers 1, 2 and 3 registered and unfenced, and orders-0 on all of them, led by 1 in epoch 0.
+    At the start, brokers 1, 2 and 3 are registered and unfenced. All of them host orders-0, and 1 leads in epoch 0.
     """
 
     def __init__(self, isr: tuple[int, ...] = (1, 2, 3), replicas: tuple[int, ...] = (1, 2, 3), **header: Any) -> None:
@@ -116,7 +116,7 @@ class Story:
         for node in nodes:
             self.writes(node, epoch, *records)
 
-    def cuts(self, node: int, end: int, epoch: int) -> None:
+    def truncates(self, node: int, end: int, epoch: int) -> None:
         self.about("log-truncate", node, {
             "end_offset": end, "old_end_offset": self.ends[node], "high_watermark": 0}, leader_epoch=epoch)
         self.ends[node] = end
@@ -129,7 +129,7 @@ class Story:
             "high_watermark": high_watermark, "role": "leader", "isr": list(isr),
             "maximal_isr": list(maximal or isr), "min_isr": self.min_isr}, leader_epoch=epoch)
 
-    def hears(self, node: int, epoch: int, high_watermark: int) -> None:
+    def follower_reaches(self, node: int, epoch: int, high_watermark: int) -> None:
         """A follower's high watermark moves."""
         self.about("high-watermark", node, {"high_watermark": high_watermark, "role": "follower"}, leader_epoch=epoch)
 
@@ -189,12 +189,12 @@ class Story:
         return {rule: count for result in results for rule, count in result.counts.items()}
 
     def reasons(self) -> list[str]:
-        """Why losses were excused."""
+        """The reasons of the expected losses."""
         return [excuse.reason for result in self.results() for excuse in result.excused]
 
-    def words(self, rule: str) -> str:
+    def message(self, rule: str) -> str:
         """What the first violation of the rule says."""
         return next(found.message for result in self.results() for found in result.violations if found.rule == rule)
 
 
-__all__ = ["FAIL", "INFO", "KEY", "OK", "TOPIC", "TOPIC_ID", "Story"]
+__all__ = ["FAIL", "INFO", "KEY", "OK", "TOPIC", "TOPIC_ID", "PartitionHistory"]

@@ -1,4 +1,4 @@
-"""Every contract asks the budget often on its way, and answers `unknown` wherever it ends."""
+"""Every check consults its budget often, and returns `unknown` whenever the budget runs out."""
 
 from collections.abc import Iterator
 from functools import partial
@@ -17,8 +17,8 @@ from fencepost.histories.pairing import Call
 _SIZE = 6_000
 
 
-class Looks:
-    """A budget that ends at the look with this number, and counts them."""
+class CountingBudget:
+    """A budget that counts its calls, and runs out at the given call."""
 
     memory_bytes: int | None = None
 
@@ -42,7 +42,7 @@ def registers() -> list[Call]:
 
 
 def transactions(f: str) -> list[Call]:
-    """Each writes one key, and reads what the one before wrote."""
+    """Each transaction writes one key, and reads the write of the previous one."""
     history = ClientHistory()
     for number in range(_SIZE):
         before = [number - 1] if f == "append" else number - 1
@@ -70,27 +70,27 @@ def cases() -> Iterator[tuple[str, Any]]:
 
 
 @pytest.mark.parametrize(("name", "history"), [pytest.param(*case, id=case[0]) for case in cases()])
-def test_a_contract_looks_at_the_budget_often_and_is_undecided_wherever_it_ends(name: str, history: Any) -> None:
+def test_a_check_consults_the_budget_often_and_is_unknown_whenever_it_runs_out(name: str, history: Any) -> None:
     calls, analyse = history(), ANOMALY_MODELS[name].analyse
     if name == "rw-register":
         analyse = partial(analyse, implied_keys=True)
-    unlimited = Looks()
+    unlimited = CountingBudget()
     assert analyse(calls, budget=unlimited).verdict == "valid"
     assert unlimited.seen >= 3 * _SIZE / 1_024, "some long loop never looks"
     for last in count(1, max(1, unlimited.seen // 2)):
         if last > unlimited.seen:
             break
-        report = analyse(calls, budget=Looks(last))
+        report = analyse(calls, budget=CountingBudget(last))
         assert report.verdict == "unknown"
         assert "the limit of looks" in report.words()
 
 
 def test_a_verdict_stands_though_the_budget_ends_before_further_options_are_tried() -> None:
     calls, analyse = transactions("w"), ANOMALY_MODELS["rw-register"].analyse
-    unlimited = Looks()
+    unlimited = CountingBudget()
     usual = analyse(calls, budget=unlimited).notes
-    report = analyse(calls, budget=Looks(unlimited.seen))
+    report = analyse(calls, budget=CountingBudget(unlimited.seen))
     assert report.verdict == "valid"
     assert report.notes == [
-        "whether further options would make it invalid is open: not everything was looked at within the limit of looks",
+        "further options might make it invalid; that search did not finish within the limit of looks",
         *usual]

@@ -1,11 +1,11 @@
-"""Faults beyond what the protocol promises to survive: what holds even so is judged, and nothing else."""
+"""After a catastrophic fault, only the rules that must still hold are checked."""
 
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
 import pytest
-from partition_history import KEY, Story
+from partition_history import KEY, PartitionHistory
 from written_history import WrittenHistory
 
 from fencepost.checkers.suite.checker_set import CheckerSet, run_checkers
@@ -26,35 +26,37 @@ RECORDS_LOST = ("orders-0/t", {"from_offset": 0, "end_offset": 9})
 
 
 def destroyed(kind: str = "wiped-disk", *files: tuple[str, dict[str, Any]], **more: Any) -> list[Event]:
-    """Node 3 is struck at the very beginning, and has lost these files."""
+    """A fault hits node 3 at the very start, and destroys these files."""
     value = {"fault": 0, "nodes": [3], "beyond": True, **more}
     return [Event(0, 0, FAULT, kind, None, 3, None, value, None, None),
             *(Event(0, 0, OBSERVE, "disk-lost", None, 3, key, lost, None, None) for key, lost in files)]
 
 
 def broken(header: dict[str, Any], events: Sequence[Event], before: list[Event]) -> set[str]:
-    """The rules that are broken in a history that begins so."""
+    """Return the rules that are violated in a history with this start."""
     results = run_checkers({**header, "beyond": [before[0].f]}, [*before, *events])
     return {violation.rule for result in results for violation in result.violations}
 
 
-def of_the_quorum(tell: Callable[[WrittenHistory], Any]) -> tuple[dict[str, Any], Sequence[Event]]:
+def quorum_history(build: Callable[[WrittenHistory], Any]) -> tuple[dict[str, Any], Sequence[Event]]:
     history = WrittenHistory()
-    tell(history)
+    build(history)
     return history.header, history.recorder.events
 
 
-def of_replicas(tell: Callable[[Story], Any], isr: tuple[int, ...] = (1, 2, 3)) -> tuple[dict[str, Any], list[Event]]:
+def replica_history(
+    build: Callable[[PartitionHistory], Any], isr: tuple[int, ...] = (1, 2, 3)
+) -> tuple[dict[str, Any], list[Event]]:
     """Broker 1 leads orders-0 in epoch 1 and holds r0 and r1, of which r0 is committed."""
-    story = Story()
-    story.commit(story.change(isr, 1))
-    story.leads(1, 1, isr)
-    story.writes(1, 1, "r0", "r1", role="leader")
-    tell(story)
-    return story.header, story.events
+    history = PartitionHistory()
+    history.commit(history.change(isr, 1))
+    history.leads(1, 1, isr)
+    history.writes(1, 1, "r0", "r1", role="leader")
+    build(history)
+    return history.header, history.events
 
 
-def of_an_ensemble(*epochs: tuple[int, str, int, int]) -> tuple[dict[str, Any], Sequence[Event]]:
+def ensemble_history(*epochs: tuple[int, str, int, int]) -> tuple[dict[str, Any], Sequence[Event]]:
     """Servers that enter a state: (server, state, epoch, accepted epoch)."""
     recorder = Recorder()
     for node, state, epoch, accepted in epochs:
@@ -74,50 +76,50 @@ def _falls_back(history: WrittenHistory) -> None:
     history.state(2, "unattached", 4)
 
 
-def _cuts_what_is_committed(history: WrittenHistory) -> None:
+def _truncates_committed_records(history: WrittenHistory) -> None:
     history.append(2, 1, (0, 1, "a"), (1, 1, "b"))
     history.observe("raft-truncate", 2, {"end_offset": 1, "old_end_offset": 2, "high_watermark": 2}, leader_epoch=2)
 
 
-def _fetches_what_is_not_committed(story: Story) -> None:
+def _fetches_what_is_not_committed(history: PartitionHistory) -> None:
     value = {"topic_id": "o", "log_start_offset": 0, "end_offset": 40, "high_watermark": 31}
-    story.observe("log-opened", 1, OFFSETS, value)
-    story.observe("offset-commit-accepted", 1, "billing", {
+    history.observe("log-opened", 1, OFFSETS, value)
+    history.observe("offset-commit-accepted", 1, "billing", {
         "offsets": {KEY: 7}, "record_offsets": {KEY: 31}, "partition": OFFSETS})
     asked = {"partitions": [KEY], "require_stable": True}
-    story.asks("fetch-offsets", "billing", asked, result={"offsets": {KEY: 7}})
+    history.asks("fetch-offsets", "billing", asked, result={"offsets": {KEY: 7}})
 
 
 STAYING = {
-    "ElectionSafety": of_the_quorum(lambda history: [history.state(node, "leader", 5) for node in (1, 2)]),
-    "SingleLeader": of_the_quorum(
+    "ElectionSafety": quorum_history(lambda history: [history.state(node, "leader", 5) for node in (1, 2)]),
+    "SingleLeader": quorum_history(
         lambda history: [history.state(node, "follower", 5, leader=3 - node) for node in (1, 2)]),
-    "VoteOncePerEpoch": of_the_quorum(_votes_twice),
-    "MonotonicEpoch": of_the_quorum(_falls_back),
-    "NoTruncationBelowHighWatermark": of_the_quorum(_cuts_what_is_committed),
-    "SnapshotDurable": of_the_quorum(lambda history: history.observe(
+    "VoteOncePerEpoch": quorum_history(_votes_twice),
+    "MonotonicEpoch": quorum_history(_falls_back),
+    "NoTruncationBelowHighWatermark": quorum_history(_truncates_committed_records),
+    "SnapshotDurable": quorum_history(lambda history: history.observe(
         "disk-lost", 2, {"lost": "Snapshot", "kept": "None"}, key="__cluster_metadata-0/10-1.checkpoint")),
-    "EpochFencing": of_the_quorum(lambda history: history.observe(
+    "EpochFencing": quorum_history(lambda history: history.observe(
         "request-accepted", 11, {"topic_id": "t", "request": "Fetch", "from": 12, "local_leader_epoch": 3},
         key="orders-0", leader_epoch=1)),
-    "AnsweredOnceCommitted": of_replicas(lambda story: story.answers(1, 1, 0, "r0", "r1")),
-    "OnlyCommittedRead": of_replicas(
-        lambda story: story.asks("poll", None, {"group": None}, result={"records": {KEY: [[0, "r0"], [1, "r1"]]}})),
-    "OnlyCommittedOffsetsFetched": of_replicas(_fetches_what_is_not_committed),
-    "HighWatermarkWithinLog": of_replicas(lambda story: story.hears(2, 1, 9)),
-    "AcksAllNeedsMinIsr": of_replicas(lambda story: story.answers(1, 1, 0, "r0"), (1,)),
-    "HighWatermarkNeedsMinIsr": of_replicas(lambda story: story.reaches(1, 1, 1, (1,)), (1,)),
-    "ZkOneLeaderPerEpoch": of_an_ensemble((1, "leading", 5, 5), (2, "leading", 5, 5)),
-    "ZkMonotonicEpoch": of_an_ensemble((2, "looking", 4, 5), (2, "looking", 4, 4)),
+    "AnsweredOnceCommitted": replica_history(lambda history: history.answers(1, 1, 0, "r0", "r1")),
+    "OnlyCommittedRead": replica_history(
+        lambda history: history.asks("poll", None, {"group": None}, result={"records": {KEY: [[0, "r0"], [1, "r1"]]}})),
+    "OnlyCommittedOffsetsFetched": replica_history(_fetches_what_is_not_committed),
+    "HighWatermarkWithinLog": replica_history(lambda history: history.follower_reaches(2, 1, 9)),
+    "AcksAllNeedsMinIsr": replica_history(lambda history: history.answers(1, 1, 0, "r0"), (1,)),
+    "HighWatermarkNeedsMinIsr": replica_history(lambda history: history.reaches(1, 1, 1, (1,)), (1,)),
+    "ZkOneLeaderPerEpoch": ensemble_history((1, "leading", 5, 5), (2, "leading", 5, 5)),
+    "ZkMonotonicEpoch": ensemble_history((2, "looking", 4, 5), (2, "looking", 4, 4)),
 }
 
 
-def test_each_rule_that_stays_is_here() -> None:
+def test_every_rule_without_assumptions_has_a_case_here() -> None:
     assert set(STAYING) == {rule.name for rule in RULES if not rule.assumes}
 
 
 @pytest.mark.parametrize("rule", STAYING)
-def test_what_a_node_can_keep_by_itself_is_judged_whatever_was_destroyed(rule: str) -> None:
+def test_rules_without_assumptions_are_checked_after_any_catastrophe(rule: str) -> None:
     assert rule in broken(*STAYING[rule], destroyed("wiped-disk", METADATA_LOST, RECORDS_LOST))
 
 
@@ -126,7 +128,7 @@ def test_what_a_node_can_keep_by_itself_is_judged_whatever_was_destroyed(rule: s
     (destroyed("power-loss", ("__cluster_metadata-0", {"from_offset": 8, "end_offset": 9})), True),
     (destroyed("wiped-disk", METADATA_LOST, beyond=False), True),
 ])
-def test_what_the_quorum_had_committed_is_owed_until_it_loses_what_was_synced(
+def test_committed_metadata_is_required_until_the_quorum_loses_synced_data(
     before: list[Event], is_judged: bool
 ) -> None:
     """Topic "orders" is created twice."""
@@ -137,13 +139,13 @@ def test_what_the_quorum_had_committed_is_owed_until_it_loses_what_was_synced(
     assert ("TopicIdConsistency" in broken(history.header, history.recorder.events, before)) is is_judged
 
 
-def test_acknowledged_records_are_owed_until_replicas_lose_them_and_the_report_says_so() -> None:
-    def lose(story: Story) -> None:
-        story.everyone_writes(1, "r2")
-        story.reaches(1, 1, 3, (1, 2, 3))
-        story.leads(2, 2, (2, 3))
+def test_acknowledged_records_are_required_until_replicas_lose_them_and_the_report_says_so() -> None:
+    def lose(history: PartitionHistory) -> None:
+        history.everyone_writes(1, "r2")
+        history.reaches(1, 1, 3, (1, 2, 3))
+        history.leads(2, 2, (2, 3))
 
-    header, events = of_replicas(lose)
+    header, events = replica_history(lose)
     assert "LeaderCompleteness" in broken(header, events, destroyed("clock-jump"))
     before = destroyed("power-loss", RECORDS_LOST)
     assert "LeaderCompleteness" not in broken(header, events, before)
@@ -157,7 +159,7 @@ def test_acknowledged_records_are_owed_until_replicas_lose_them_and_the_report_s
 
 
 @pytest.mark.parametrize(("selection", "mode"), [("beyond", "kraft"), ("beyond", "zk"), ("all,beyond", "kraft")])
-def test_such_faults_are_drawn_for_who_asks(selection: str, mode: str) -> None:
+def test_catastrophic_faults_are_generated_on_request(selection: str, mode: str) -> None:
     result = run(RunSpec(seed=1, mode=mode, draw_from=selection, duration_us=8_000_000))
     assert result.verdict == "valid"
     faults = result.spec.faults or []
@@ -167,7 +169,7 @@ def test_such_faults_are_drawn_for_who_asks(selection: str, mode: str) -> None:
     assert result.header["beyond"]
 
 
-def test_nobody_else_gets_them() -> None:
+def test_catastrophic_faults_are_not_generated_by_default() -> None:
     rhythm = FaultTiming(2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0",))
     drawn = {
         selection: [fault for seed in range(40)

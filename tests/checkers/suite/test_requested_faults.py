@@ -1,4 +1,4 @@
-"""Faults that somebody asked for: they strike whatever they destroy, and what could not be done is told."""
+"""Requested faults are injected whatever they destroy. A fault that cannot be injected is reported."""
 
 import json
 from pathlib import Path
@@ -25,7 +25,7 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 
 def inject(*faults: dict[str, Any]) -> list[tuple[str | None, list[int]]]:
-    """Why each fault was skipped, or None, and whom it struck."""
+    """Return why each fault was skipped (or None), and which nodes it hit."""
     cluster = FakeCluster()
     read = [fault_from_data({"at_us": 1_000, "duration_us": 5_000, **fault}, "fault") for fault in faults]
     Injector(cluster, read, lambda index: Stream(1, f"fault {index}")).start()
@@ -33,7 +33,7 @@ def inject(*faults: dict[str, Any]) -> list[tuple[str | None, list[int]]]:
     return [(event.error, event.value["nodes"]) for event in cluster.recorder.events]
 
 
-def test_every_disk_may_be_wiped_by_who_asks_for_it(fencepost: Command, tmp_path: Path) -> None:
+def test_every_disk_may_be_wiped_on_request(fencepost: Command, tmp_path: Path) -> None:
     path = tmp_path / "faults.json"
     options = ("--schedule", path, "--duration", "4s", "--store", tmp_path / "store", "--json")
     path.write_text(json.dumps(_DISKS))
@@ -51,12 +51,12 @@ def test_every_disk_may_be_wiped_by_who_asks_for_it(fencepost: Command, tmp_path
     assert ["last copy" in skip["why"] or "down" in skip["why"] for skip in report["skipped"]] == [True, True]
 
 
-def test_a_stored_schedule_and_a_drawn_fault_stay_protected() -> None:
+def test_a_stored_schedule_and_a_generated_fault_stay_protected() -> None:
     assert asked([{"kind": "kill"}, {"kind": "kill", "draws": 3}, {"kind": "kill", "asked": False}]) == [
         {"asked": True, "kind": "kill"}, {"kind": "kill", "draws": 3}, {"kind": "kill", "asked": False}]
 
 
-def test_who_is_asked_for_by_a_role_is_one_that_is_up() -> None:
+def test_a_role_selects_a_node_that_is_up() -> None:
     follower = {"kind": "kill", "target": {"role": "follower", "partition": "orders-0"}}
     struck = inject({**follower, "asked": True}, {**follower, "asked": True}, {**follower, "asked": True})
     assert sorted(nodes for _, nodes in struck[:2]) == [[2], [3]]
@@ -65,29 +65,29 @@ def test_who_is_asked_for_by_a_role_is_one_that_is_up() -> None:
     assert all(error is not None for _, (error, _) in unasked), "the same draws give the same node"
 
 
-def test_a_majority_may_stay_away_if_asked() -> None:
+def test_a_majority_may_stay_down_on_request() -> None:
     kills = [{"kind": "kill", "target": {"role": "node", "id": node}, "remains": True, "duration_us": 0}
              for node in (1, 2)]
     assert [error for error, _ in inject(*kills)] == [None, "a majority of the brokers is to be left"]
     assert [error for error, _ in inject(*({**kill, "asked": True} for kill in kills))] == [None, None]
 
 
-def judged(recorder: Recorder, **header: Any) -> Result | None:
-    """What the checker of asked faults says."""
+def checked(recorder: Recorder, **header: Any) -> Result | None:
+    """Run the checker of requested faults."""
     results = run_checkers({"mode": "kraft", **header}, recorder.events)
     return next((result for result in results if result.checker == "asked-faults"), None)
 
 
-def test_what_could_not_be_done_is_not_valid() -> None:
+def test_a_run_with_a_skipped_fault_is_not_valid() -> None:
     recorder = Recorder()
     recorder.fault(1_000_000, "kill", 1, {"fault": 0, "nodes": [1], "duration_us": 1, "asked": True})
-    done = judged(recorder, asked=["kill"])
+    done = checked(recorder, asked=["kill"])
     assert done is not None
     assert done.verdict == "valid"
     recorder.fault(2_000_000, "kill", None, {"fault": 1, "nodes": [], "asked": True}, "node 1 is down already")
-    result = judged(recorder, asked=["kill"])
+    result = checked(recorder, asked=["kill"])
     assert result is not None
     assert result.verdict == "unknown"
     assert result.notes == [
         "a fault of the schedule was not injected (fault 1, kill at 2.000 s), so the run did not test the schedule"]
-    assert judged(recorder) is None, "nobody asked"
+    assert checked(recorder) is None, "nobody asked"

@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from partition_history import KEY, Story
+from partition_history import KEY, PartitionHistory
 from scripted_brokers import ScriptedClient
 
 from fencepost.harness.runs.cluster_under_test import cluster_under_test
@@ -74,10 +74,10 @@ def test_a_leaders_death_can_lose_records_that_needed_only_its_ack(acks: str, ve
 # --- the verdict ------------------------------------------------------------------------------------------------------
 
 
-def leader_loss(acks: str | None, *holders: int, committed: bool = False) -> Story:
+def leader_loss(acks: str | None, *holders: int, committed: bool = False) -> PartitionHistory:
     """Leader 1 acknowledges r0 with acks=1 and dies. The `holders` have r0, and broker 2 becomes the leader."""
     header: dict[str, Any] = {} if acks is None else {"producer_properties": {"acks": acks}}
-    history = Story(**header)
+    history = PartitionHistory(**header)
     history.leads(1, 0, (1, 2, 3))
     history.everyone_writes(0, "r0", nodes=(1, *holders))
     history.asks("produce", KEY, {"records": ["r0"], "acks": 1}, result={"records": ["r0"], "base_offset": 0})
@@ -92,7 +92,7 @@ def leader_loss(acks: str | None, *holders: int, committed: bool = False) -> Sto
 def test_a_record_that_only_the_dead_leader_had_is_lost_by_the_setting() -> None:
     lost = leader_loss("1")
     assert lost.rules() == {"NoAckedRecordLost": 1}
-    assert "The setting acks=1 permits this loss" in lost.words("NoAckedRecordLost")
+    assert "The setting acks=1 permits this loss" in lost.message("NoAckedRecordLost")
 
 
 def test_a_record_on_the_next_leader_is_not_lost() -> None:
@@ -105,5 +105,5 @@ def test_no_violation_for_acks_that_the_user_did_not_configure() -> None:
 
 
 def test_a_loss_that_another_rule_reports_is_not_reported_twice() -> None:
-    assert "acks=1" not in leader_loss("1", committed=True).words("LeaderCompleteness")
+    assert "acks=1" not in leader_loss("1", committed=True).message("LeaderCompleteness")
     assert "NoAckedRecordLost" not in leader_loss("1", committed=True).rules()

@@ -1,4 +1,4 @@
-"""DenialEnforced: fires on what was served against a denial that every broker had applied, and on nothing else."""
+"""DenialEnforced is violated only if a request succeeds against a denial that every broker had applied."""
 
 from typing import Any
 
@@ -50,7 +50,7 @@ def test_what_is_refused_or_not_denied_is_no_violation(request_: dict[str, Any])
     assert rules(served(denied(), **request_)) == []
 
 
-def test_a_denial_binds_once_every_broker_has_applied_it() -> None:
+def test_a_denial_is_in_force_once_every_broker_has_applied_it() -> None:
     history = denied(brokers=(11, 12))
     assert rules(served(history)) == []
     history.client("invoke", "produce", "clicks-0", PRODUCE, 1)
@@ -61,7 +61,7 @@ def test_a_denial_binds_once_every_broker_has_applied_it() -> None:
 
 
 @pytest.mark.parametrize(("answer", "again"), [("ok", ["DenialEnforced"]), ("fail", ["DenialEnforced"]), ("info", [])])
-def test_a_denial_binds_until_somebody_asks_to_delete_it(answer: str, again: list[str]) -> None:
+def test_a_denial_is_in_force_until_its_deletion_is_requested(answer: str, again: list[str]) -> None:
     history = denied()
     history.client("invoke", "delete-acl", "topic:clicks", DENIAL, 0)
     assert rules(served(history)) == []
@@ -92,11 +92,11 @@ def test_which_rights_a_request_needs(
     assert len(rules(served(history, *request_))) == expected
 
 
-def test_a_history_that_does_not_say_who_its_clients_are_is_not_judged() -> None:
+def test_a_history_without_principals_is_not_checked() -> None:
     assert results_of({"brokers": [11]}, [], access.DenialEnforced) == []
 
 
 @pytest.mark.parametrize(("authorizer", "checkers"), [("", 0), ("StandardAuthorizer", 1)])
-def test_brokers_without_an_authorizer_are_asked_for_nothing(authorizer: str, checkers: int) -> None:
+def test_brokers_without_an_authorizer_are_not_checked(authorizer: str, checkers: int) -> None:
     header = {"principals": ["User:client0"], "properties": {"authorizer.class.name": authorizer}}
     assert len(results_of(header, [], access.DenialEnforced)) == checkers

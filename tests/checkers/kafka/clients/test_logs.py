@@ -1,13 +1,13 @@
-"""What clients were told of a partition's log: one log must explain it all; each rule broken and kept."""
+"""The clients' results for a partition must fit one log. Each rule is tested with and without a violation."""
 
 import pytest
-from partition_history import INFO, INVOKE, KEY, OK, TOPIC_ID, Story
+from partition_history import INFO, INVOKE, KEY, OK, TOPIC_ID, PartitionHistory
 
 RULE = "PartitionLogLinearizable"
 
 
-class Logs(Story):
-    """A story in which broker 1 leads orders-0 in epoch 0 with everybody, and clients produce and poll."""
+class Logs(PartitionHistory):
+    """Broker 1 leads orders-0 in epoch 0 with a full ISR, and clients produce and poll."""
 
     def __init__(self, **header: object) -> None:
         super().__init__(**header)
@@ -24,12 +24,12 @@ class Logs(Story):
         self.completes("produce", KEY, answer, value, process, leader_epoch=0)
 
     def commits(self, *records: str) -> None:
-        """Everybody writes them, and the high watermark passes them."""
+        """All replicas append the records, and the high watermark passes them."""
         self.everyone_writes(0, *records)
         self.reaches(1, 0, self.ends[1], (1, 2, 3))
 
     def produces(self, record: str, offset: int | None = None, process: int = 1, acks: int = -1) -> None:
-        """A whole produce; the answer gives the offset, by default the record's own."""
+        """A complete produce. By default the response has the record's true offset."""
         self.begins(record, process, acks)
         self.commits(record)
         self.ends_produce(record, self.ends[1] - 1 if offset is None else offset, process, acks=acks)
@@ -47,158 +47,158 @@ class Logs(Story):
 
 
 def test_what_is_acknowledged_and_polled_in_order_is_one_log() -> None:
-    story = Logs()
-    story.produces("a")
-    story.produces("b")
-    story.polls((0, "a"), (1, "b"))
-    assert (story.found(), story.notes()) == ({}, [])
+    history = Logs()
+    history.produces("a")
+    history.produces("b")
+    history.polls((0, "a"), (1, "b"))
+    assert (history.found(), history.notes()) == ({}, [])
 
 
-def test_a_later_produce_does_not_lie_before_an_earlier_one() -> None:
-    """Both are acknowledged at offsets where they lie, but "a" was acknowledged before "b" was begun."""
-    story = Logs()
-    story.begins("a")
-    story.commits("b", "a")
-    story.ends_produce("a", 1)
-    story.begins("b", 2)
-    story.ends_produce("b", 0, 2)
-    assert story.found() == {RULE: 1}
-    assert "no log explains what clients saw of orders-0" in story.words(RULE)
-    assert all(word in story.words(RULE) for word in ("'a'", "'b'"))
+def test_a_later_produce_does_not_come_before_an_earlier_one() -> None:
+    """Both records are acknowledged at their true offsets, but "a" was acknowledged before "b" was sent."""
+    history = Logs()
+    history.begins("a")
+    history.commits("b", "a")
+    history.ends_produce("a", 1)
+    history.begins("b", 2)
+    history.ends_produce("b", 0, 2)
+    assert history.found() == {RULE: 1}
+    assert "The operations on orders-0 do not fit one append-only log" in history.message(RULE)
+    assert all(word in history.message(RULE) for word in ("'a'", "'b'"))
 
 
-def test_produces_at_the_same_time_may_lie_in_either_order() -> None:
-    story = Logs()
-    story.begins("a")
-    story.begins("b", 2)
-    story.commits("b", "a")
-    story.ends_produce("a", 1)
-    story.ends_produce("b", 0, 2)
-    assert story.found() == {}
+def test_produces_at_the_same_time_may_be_in_either_order() -> None:
+    history = Logs()
+    history.begins("a")
+    history.begins("b", 2)
+    history.commits("b", "a")
+    history.ends_produce("a", 1)
+    history.ends_produce("b", 0, 2)
+    assert history.found() == {}
 
 
-def test_a_record_that_was_shown_before_lies_before_what_is_produced_after() -> None:
-    """Nobody knows the outcome of "a", but it was shown at offset 1 before "b", at offset 0, was begun."""
-    story = Logs()
-    story.begins("a")
-    story.commits("b", "a")
-    story.ends_produce("a", None, answer=INFO)
-    story.polls((1, "a"))
-    story.begins("b", 3)
-    story.ends_produce("b", 0, 3)
-    assert story.found() == {RULE: 1}
+def test_a_record_that_was_read_precedes_the_records_produced_later() -> None:
+    """"a" is indeterminate, but it was read at offset 1 before "b", at offset 0, was sent."""
+    history = Logs()
+    history.begins("a")
+    history.commits("b", "a")
+    history.ends_produce("a", None, answer=INFO)
+    history.polls((1, "a"))
+    history.begins("b", 3)
+    history.ends_produce("b", 0, 3)
+    assert history.found() == {RULE: 1}
 
 
-def test_an_acknowledged_record_lies_where_its_answer_says() -> None:
-    story = Logs()
-    story.produces("a")
-    story.begins("b")
-    story.answers(1, 0, 0, "b")
-    story.ends_produce("b", 0)
-    assert story.found() == {RULE: 1}
+def test_an_acknowledged_record_is_where_its_answer_says() -> None:
+    history = Logs()
+    history.produces("a")
+    history.begins("b")
+    history.answers(1, 0, 0, "b")
+    history.ends_produce("b", 0)
+    assert history.found() == {RULE: 1}
 
 
 @pytest.mark.parametrize("answer", [OK, INFO])
-def test_what_promised_nothing_is_resolved_by_the_clusters_log(answer: str) -> None:
-    story = Logs()
-    story.produces("a")
-    story.begins("b", acks=1)
-    story.commits("b")
-    story.ends_produce("b", 1, answer=answer, acks=1)
-    assert story.found() == {}
-    assert story.notes() == ["1 records of produces that promised nothing (info, acks=0, acks=1) were resolved by the "
-                             "cluster's own log: they were appended"]
+def test_the_clusters_log_resolves_a_produce_without_a_guarantee(answer: str) -> None:
+    history = Logs()
+    history.produces("a")
+    history.begins("b", acks=1)
+    history.commits("b")
+    history.ends_produce("b", 1, answer=answer, acks=1)
+    assert history.found() == {}
+    assert history.notes() == ["1 records without an acks=all acknowledgement (indeterminate, acks=0 or acks=1) were "
+                             "found in the cluster's log, and count as appended"]
 
 
-def test_an_acknowledgement_with_fewer_acks_is_owed_nothing() -> None:
-    story = Logs()
-    story.produces("a")
-    story.begins("b", acks=1)
-    story.writes(1, 0, "b", role="leader")
-    story.ends_produce("b", 1, acks=1)
-    story.cuts(1, 1, 0)
-    story.produces("c")
-    assert story.found() == {}
+def test_an_acknowledgement_without_acks_all_guarantees_nothing() -> None:
+    history = Logs()
+    history.produces("a")
+    history.begins("b", acks=1)
+    history.writes(1, 0, "b", role="leader")
+    history.ends_produce("b", 1, acks=1)
+    history.truncates(1, 1, 0)
+    history.produces("c")
+    assert history.found() == {}
 
 
 def test_an_empty_poll_proves_nothing() -> None:
-    story = Logs()
-    story.produces("a")
-    story.asks("poll", None, {"group": "g"}, OK, {"group": "g", "records": {KEY: []}}, 2)
-    story.asks("poll", None, {"group": "g"}, OK, {"group": "g", "records": {}}, 2)
-    assert story.found() == {}
+    history = Logs()
+    history.produces("a")
+    history.asks("poll", None, {"group": "g"}, OK, {"group": "g", "records": {KEY: []}}, 2)
+    history.asks("poll", None, {"group": "g"}, OK, {"group": "g", "records": {}}, 2)
+    assert history.found() == {}
 
 
 def test_one_poll_leaves_nothing_out() -> None:
-    story = Logs()
+    history = Logs()
     for record in "abc":
-        story.produces(record)
-    story.polls((0, "a"), (1, "b"), (2, "c"))
-    story.polls((0, "a"), (2, "c"), process=3)
-    assert story.found() == {"int-poll-skip": 1}
+        history.produces(record)
+    history.polls((0, "a"), (1, "b"), (2, "c"))
+    history.polls((0, "a"), (2, "c"), process=3)
+    assert history.found() == {"int-poll-skip": 1}
 
 
 def test_one_poll_does_not_go_back() -> None:
-    story = Logs()
-    story.produces("a")
-    story.produces("b")
-    story.polls((1, "b"), (0, "a"))
-    assert story.found() == {"int-nonmonotonic-poll": 1}
+    history = Logs()
+    history.produces("a")
+    history.produces("b")
+    history.polls((1, "b"), (0, "a"))
+    assert history.found() == {"int-nonmonotonic-poll": 1}
 
 
-def test_from_poll_to_poll_the_group_may_move() -> None:
-    story = Logs()
+def test_the_group_may_rebalance_between_polls() -> None:
+    history = Logs()
     for record in "abc":
-        story.produces(record)
-    story.polls((0, "a"))
-    story.polls((2, "c"))
-    story.polls((0, "a"), (1, "b"))
-    assert story.found() == {}
+        history.produces(record)
+    history.polls((0, "a"))
+    history.polls((2, "c"))
+    history.polls((0, "a"), (1, "b"))
+    assert history.found() == {}
 
 
 @pytest.mark.parametrize(("idempotent", "found"), [(True, {"duplicate": 1}), (False, {})])
-def test_what_an_idempotent_producer_sent_lies_at_one_offset(idempotent: bool, found: dict[str, int]) -> None:
-    story = Logs()
-    story.begins("a", idempotent=idempotent)
-    story.commits("a", "a")
-    story.ends_produce("a", 1)
-    story.polls((0, "a"), (1, "a"))
-    assert story.found() == found
+def test_what_an_idempotent_producer_sent_is_at_one_offset(idempotent: bool, found: dict[str, int]) -> None:
+    history = Logs()
+    history.begins("a", idempotent=idempotent)
+    history.commits("a", "a")
+    history.ends_produce("a", 1)
+    history.polls((0, "a"), (1, "a"))
+    assert history.found() == found
 
 
 def test_a_final_read_is_evidence_too() -> None:
-    story = Logs()
-    story.produces("a")
-    story.produces("b")
-    story.produces("c")
-    story.polls((1, "b"))
-    story.asks("final-read", KEY, {}, OK, {
+    history = Logs()
+    history.produces("a")
+    history.produces("b")
+    history.produces("c")
+    history.polls((1, "b"))
+    history.asks("final-read", KEY, {}, OK, {
         "records": [[0, "a"], [2, "c"]], "log_start_offset": 0, "topic_id": TOPIC_ID}, 3)
-    assert story.found() == {"int-poll-skip": 1}
+    assert history.found() == {"int-poll-skip": 1}
 
 
-def test_a_retry_that_lies_in_a_deleted_topic_as_well_was_read_where_it_is_committed() -> None:
-    """Before the topic was created anew, "a" was written at offset 0 by a broker that did not know of its end."""
-    story = Logs()
+def test_a_retry_that_is_in_a_deleted_topic_as_well_was_read_where_it_is_committed() -> None:
+    """Before the topic was recreated, a broker that had missed the deletion wrote "a" at offset 0."""
+    history = Logs()
     for node, record in ((1, "x"), (3, "x"), (2, "a")):
         for f, facts in (
             ("log-opened", {"log_start_offset": 0, "end_offset": 0, "high_watermark": 0}),
             ("log-append", {"base_offset": 0, "records": [record], "role": "follower"}),
         ):
-            story.observe(f, node, value={"topic_id": "orders@0e", **facts}, leader_epoch=0)
-    story.begins("x", 3)
-    story.observe("leader-start", 1, value={
+            history.observe(f, node, value={"topic_id": "orders@0e", **facts}, leader_epoch=0)
+    history.begins("x", 3)
+    history.observe("leader-start", 1, value={
         "topic_id": "orders@0e", "isr": [1, 3], "replicas": [1, 2, 3], "epoch_start_offset": 0, "high_watermark": 0,
         "end_offset": 1, "min_isr": 2}, leader_epoch=1, partition_epoch=1)
-    story.observe("high-watermark", 1, value={
+    history.observe("high-watermark", 1, value={
         "topic_id": "orders@0e", "high_watermark": 1, "role": "leader", "isr": [1, 3], "maximal_isr": [1, 3],
         "min_isr": 2}, leader_epoch=1)
-    story.produces("a")
-    story.polls((0, "a"))
-    assert story.found() == {}
+    history.produces("a")
+    history.polls((0, "a"))
+    assert history.found() == {}
 
 
 def test_a_history_without_its_observations_does_not_concern_it() -> None:
-    story = Logs(observations=["log-append"])
-    story.produces("a")
-    assert next(result.verdict for result in story.results() if result.checker == "client-logs") == "not-applicable"
+    history = Logs(observations=["log-append"])
+    history.produces("a")
+    assert next(result.verdict for result in history.results() if result.checker == "client-logs") == "not-applicable"

@@ -1,10 +1,10 @@
-"""Clients' writes of the metadata take effect between request and answer, one after the other; broken and kept."""
+"""The clients' metadata writes take effect in one order, each between its request and its response."""
 
 from typing import Any
 
 import pytest
 from checked_history import result_of
-from partition_history import FAIL, INFO, INVOKE, OK, Story
+from partition_history import FAIL, INFO, INVOKE, OK, PartitionHistory
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.clients.metadata import ClientMetadata
@@ -12,8 +12,8 @@ from fencepost.checkers.kafka.clients.metadata import ClientMetadata
 RULE = "MetadataWritesLinearizable"
 
 
-class Writes(Story):
-    """A story of topics that clients create, delete and configure; the quorum commits when told to."""
+class Writes(PartitionHistory):
+    """Clients create, delete and configure topics. The test decides when the quorum commits."""
 
     def created(self, name: str, number: int = 1) -> None:
         """The record is committed."""
@@ -53,155 +53,155 @@ class Writes(Story):
 
 
 def test_writes_one_after_the_other() -> None:
-    story = Writes()
-    story.creates("a")
-    story.deletes("a")
-    story.creates("a", 2)
-    story.begins("alter-config", "a", name="retention.ms", value="5")
-    story.altered("a", "5")
-    story.completes("alter-config", "a", OK, {}, 1)
-    assert (story.found(), story.result().notes) == ({}, [])
+    history = Writes()
+    history.creates("a")
+    history.deletes("a")
+    history.creates("a", 2)
+    history.begins("alter-config", "a", name="retention.ms", value="5")
+    history.altered("a", "5")
+    history.completes("alter-config", "a", OK, {}, 1)
+    assert (history.found(), history.result().notes) == ({}, [])
 
 
-def test_a_later_write_is_committed_behind_an_earlier_one() -> None:
+def test_a_later_write_is_committed_after_an_earlier_one() -> None:
     """The alteration began after the creation was answered, and is committed before it."""
-    story = Writes()
-    story.begins("create-topic", "b")
-    story.altered("a", "5")
-    story.created("b")
-    story.completes("create-topic", "b", OK, {"topic_id": "b@1"}, 1)
-    story.begins("alter-config", "a", 2, name="retention.ms", value="5")
-    story.completes("alter-config", "a", OK, {}, 2)
-    assert story.found() == {RULE: 1}
-    (violation,) = story.result().violations
-    assert "do not explain the order in which they were committed" in violation.message
+    history = Writes()
+    history.begins("create-topic", "b")
+    history.altered("a", "5")
+    history.created("b")
+    history.completes("create-topic", "b", OK, {"topic_id": "b@1"}, 1)
+    history.begins("alter-config", "a", 2, name="retention.ms", value="5")
+    history.completes("alter-config", "a", OK, {}, 2)
+    assert history.found() == {RULE: 1}
+    (violation,) = history.result().violations
+    assert "are not consistent with the order in which they were committed" in violation.message
 
 
 def test_writes_at_the_same_time_are_committed_in_either_order() -> None:
-    story = Writes()
-    story.begins("create-topic", "b")
-    story.begins("alter-config", "a", 2, name="retention.ms", value="5")
-    story.altered("a", "5")
-    story.created("b")
-    story.completes("create-topic", "b", OK, {"topic_id": "b@1"}, 1)
-    story.completes("alter-config", "a", OK, {}, 2)
-    assert story.found() == {}
+    history = Writes()
+    history.begins("create-topic", "b")
+    history.begins("alter-config", "a", 2, name="retention.ms", value="5")
+    history.altered("a", "5")
+    history.created("b")
+    history.completes("create-topic", "b", OK, {"topic_id": "b@1"}, 1)
+    history.completes("alter-config", "a", OK, {}, 2)
+    assert history.found() == {}
 
 
-def test_a_name_is_borne_by_one_topic_at_a_time() -> None:
-    story = Writes()
-    story.creates("a")
-    story.creates("a", 2)
-    assert story.found() == {RULE: 1}
-    assert "created as a@2 while a@1 bears the name" in story.result().violations[0].message
+def test_a_name_belongs_to_one_topic_at_a_time() -> None:
+    history = Writes()
+    history.creates("a")
+    history.creates("a", 2)
+    assert history.found() == {RULE: 1}
+    assert "a@2 was created while a@1 had the name" in history.result().violations[0].message
 
 
 @pytest.mark.parametrize("answer", [OK, INFO])
 def test_a_deletion_makes_the_name_free(answer: str) -> None:
-    story = Writes()
-    story.creates("a")
-    story.deletes("a", answer=answer)
-    story.creates("a", 2)
-    assert story.found() == {}
+    history = Writes()
+    history.creates("a")
+    history.deletes("a", answer=answer)
+    history.creates("a", 2)
+    assert history.found() == {}
 
 
 @pytest.mark.parametrize(("deleted", "broken"), [(True, {}), (False, {RULE: 1})])
 def test_a_creation_that_was_sent_again_may_make_two_topics(deleted: bool, broken: dict[str, int]) -> None:
-    """Somebody deleted the first one before the second copy came, and the answer tells of the second one."""
-    story = Writes()
-    story.begins("create-topic", "a")
-    story.created("a")
+    """The first topic was deleted before the retry arrived, and the response has the second topic's id."""
+    history = Writes()
+    history.begins("create-topic", "a")
+    history.created("a")
     if deleted:
-        story.deletes("a", process=2)
-    story.created("a", 2)
-    story.ends_topic("create-topic", "a", 2, OK, 1)
-    assert story.found() == broken
+        history.deletes("a", process=2)
+    history.created("a", 2)
+    history.ends_topic("create-topic", "a", 2, OK, 1)
+    assert history.found() == broken
 
 
-def test_what_a_client_does_not_know_is_resolved_by_the_clusters_log() -> None:
-    story = Writes()
-    story.creates("a", answer=INFO)
-    story.begins("create-topic", "b", 2)
-    story.completes("create-topic", "b", INFO, None, 2)
-    story.deletes("a", process=3)
-    assert story.found() == {}
-    assert story.result().notes == [
-        "2 writes of which their clients know nothing were resolved by the cluster's own log: 1 records are their work"]
+def test_the_clusters_log_resolves_an_indeterminate_write() -> None:
+    history = Writes()
+    history.creates("a", answer=INFO)
+    history.begins("create-topic", "b", 2)
+    history.completes("create-topic", "b", INFO, None, 2)
+    history.deletes("a", process=3)
+    assert history.found() == {}
+    assert history.result().notes == [
+        "2 indeterminate writes were looked up in the cluster's metadata log: 1 records come from them"]
 
 
 def test_a_write_that_was_refused_did_nothing() -> None:
-    """The second creation failed, so that the record of a second topic is nobody's."""
-    story = Writes()
-    story.creates("a")
-    story.creates("a", 2, FAIL)
-    assert story.found() == {}
+    """The second creation failed, so the record of a second topic comes from no client."""
+    history = Writes()
+    history.creates("a")
+    history.creates("a", 2, FAIL)
+    assert history.found() == {}
 
 
 def test_topics_that_no_client_created_are_left_out() -> None:
-    story = Writes()
-    story.created("__consumer_offsets")
-    story.creates("a")
-    assert story.found() == {}
+    history = Writes()
+    history.created("__consumer_offsets")
+    history.creates("a")
+    assert history.found() == {}
 
 
-def test_what_was_committed_before_a_write_began_is_not_its_work() -> None:
-    """A deletion by name that a new controller finishes, of a topic created anew meanwhile; then somebody asks."""
-    story = Writes()
-    story.creates("a")
-    story.removed("a")
-    story.begins("delete-topic", "a")
-    story.completes("delete-topic", "a", INFO, None, 1)
-    assert story.found() == {}
+def test_a_record_committed_before_a_write_started_does_not_come_from_it() -> None:
+    """A new controller finishes a deletion by name after the topic was recreated. Then a client requests one."""
+    history = Writes()
+    history.creates("a")
+    history.removed("a")
+    history.begins("delete-topic", "a")
+    history.completes("delete-topic", "a", INFO, None, 1)
+    assert history.found() == {}
 
 
 def test_a_deletion_that_no_client_asked_for_makes_the_name_free() -> None:
-    story = Writes()
-    story.creates("a")
-    story.removed("a")
-    story.creates("a", 2)
-    assert story.found() == {}
+    history = Writes()
+    history.creates("a")
+    history.removed("a")
+    history.creates("a", 2)
+    assert history.found() == {}
     without = Writes()
     without.creates("a")
     without.creates("a", 2)
     assert without.found() == {RULE: 1}
 
 
-def test_writes_that_cannot_be_told_apart_are_left_out() -> None:
+def test_indistinguishable_writes_are_left_out() -> None:
     """Two clients set the same value; the record may be either's."""
-    story = Writes()
+    history = Writes()
     for process in (1, 2):
-        story.begins("alter-config", "a", process, name="retention.ms", value="5")
-        story.altered("a", "5")
-        story.completes("alter-config", "a", OK, {}, process)
-    assert story.found() == {}
+        history.begins("alter-config", "a", process, name="retention.ms", value="5")
+        history.altered("a", "5")
+        history.completes("alter-config", "a", OK, {}, process)
+    assert history.found() == {}
 
 
-def test_a_quorum_that_contradicts_itself_is_not_judged() -> None:
-    story = Writes()
-    story.creates("a")
-    story.creates("a", 2)
-    story.observe("metadata-applied", 102, None, {
+def test_a_quorum_that_contradicts_itself_is_not_checked() -> None:
+    history = Writes()
+    history.creates("a")
+    history.creates("a", 2)
+    history.observe("metadata-applied", 102, None, {
         "end_offset": 1, "digest": "0", "role": "controller", "records": [[0, "NoOpRecord", {}]]}, leader_epoch=1)
-    assert story.found() == {}
+    assert history.found() == {}
 
 
 def test_a_value_may_be_set_again_by_a_write_without_an_answer() -> None:
-    story = Writes()
-    story.creates("orders")
+    history = Writes()
+    history.creates("orders")
     for value, answer in (("1", OK), ("2", OK), ("1", INFO)):
-        story.begins("alter-config", "orders", name="retention.ms", value=value)
-        story.altered("orders", value)
-        story.add(answer, "alter-config", process=1, key="orders", value={})
-    assert story.result().verdict == "valid"
+        history.begins("alter-config", "orders", name="retention.ms", value=value)
+        history.altered("orders", value)
+        history.add(answer, "alter-config", process=1, key="orders", value={})
+    assert history.result().verdict == "valid"
 
 
-@pytest.mark.parametrize(("told", "verdict"), [({"repeated": True}, "valid"), ({}, "invalid")])
-def test_only_a_write_that_was_repeated_may_take_effect_again(told: dict[str, bool], verdict: str) -> None:
-    story = Writes()
-    story.creates("orders")
+@pytest.mark.parametrize(("details", "verdict"), [({"repeated": True}, "valid"), ({}, "invalid")])
+def test_only_a_write_that_was_repeated_may_take_effect_again(details: dict[str, bool], verdict: str) -> None:
+    history = Writes()
+    history.creates("orders")
     for value in "12":
-        story.begins("alter-config", "orders", name="retention.ms", value=value)
-        story.altered("orders", value)
-        story.add(OK, "alter-config", process=1, key="orders", value=told)
-    story.altered("orders", "1")
-    assert story.result().verdict == verdict
+        history.begins("alter-config", "orders", name="retention.ms", value=value)
+        history.altered("orders", value)
+        history.add(OK, "alter-config", process=1, key="orders", value=details)
+    history.altered("orders", "1")
+    assert history.result().verdict == verdict

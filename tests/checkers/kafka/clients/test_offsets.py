@@ -1,10 +1,10 @@
-"""What one coordinator told its clients of committed offsets: a register, and its generations; each broken and kept."""
+"""Within one coordinator epoch, offsets and generations are linearizable. Tested with and without a violation."""
 
 from typing import Any
 
 import pytest
 from checked_history import result_of
-from partition_history import FAIL, INFO, INVOKE, KEY, OK, TOPIC, Story
+from partition_history import FAIL, INFO, INVOKE, KEY, OK, TOPIC, PartitionHistory
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.clients.offsets import ClientOffsets
@@ -13,8 +13,8 @@ GROUP, HOME = "g", "__consumer_offsets-1"
 OFFSETS, GENERATIONS = "CommittedOffsetLinearizable", "CommitGenerationLinearizable"
 
 
-class Coordinated(Story):
-    """A story of the group that __consumer_offsets-1 coordinates, in epoch 4 unless told otherwise."""
+class Coordinated(PartitionHistory):
+    """A history of the group in __consumer_offsets-1. The default coordinator epoch is 4."""
 
     record = 0
 
@@ -61,147 +61,147 @@ class Coordinated(Story):
 
 @pytest.mark.parametrize(("offset", "found"), [(7, {}), (5, {OFFSETS: 1}), (-1, {OFFSETS: 1}), (9, {OFFSETS: 1})])
 def test_a_fetch_returns_the_latest_commit(offset: int, found: dict[str, int]) -> None:
-    story = Coordinated()
-    story.commits(5)
-    story.commits(7)
-    story.fetches(offset)
-    assert story.found() == found
+    history = Coordinated()
+    history.commits(5)
+    history.commits(7)
+    history.fetches(offset)
+    assert history.found() == found
 
 
 def test_the_violation_says_what_was_answered() -> None:
-    story = Coordinated()
-    story.commits(7)
-    story.fetches(5)
-    (violation,) = story.result().violations
-    assert "the coordinator of g answered about orders-0 at coordinator epoch 4 is no register" in violation.message
+    history = Coordinated()
+    history.commits(7)
+    history.fetches(5)
+    (violation,) = history.result().violations
+    assert "fetches of orders-0 in group g are not linearizable in coordinator epoch 4" in violation.message
     assert "fetched 5 but 7 is committed" in violation.message
-    assert {story.events[index].f for index in violation.events} >= {"fetch-offsets"}
+    assert {history.events[index].f for index in violation.events} >= {"fetch-offsets"}
 
 
-def test_what_was_loaded_is_told_by_the_first_answer_and_then_stays() -> None:
-    story = Coordinated()
-    story.fetches(30)
-    story.fetches(30)
-    assert story.found() == {}
-    story.fetches(31)
-    assert story.found() == {OFFSETS: 1}
+def test_the_first_fetch_shows_the_loaded_offset_which_then_stays() -> None:
+    history = Coordinated()
+    history.fetches(30)
+    history.fetches(30)
+    assert history.found() == {}
+    history.fetches(31)
+    assert history.found() == {OFFSETS: 1}
 
 
 @pytest.mark.parametrize("shown_before", [True, False])
 def test_an_unstable_fetch_proves_nothing_until_something_shows_that_all_is_committed(shown_before: bool) -> None:
-    story = Coordinated()
+    history = Coordinated()
     if shown_before:
-        story.fetches(30)
-    story.fetches(25, stable=False)
-    story.fetches(30)
-    assert story.found() == ({OFFSETS: 1} if shown_before else {})
+        history.fetches(30)
+    history.fetches(25, stable=False)
+    history.fetches(30)
+    assert history.found() == ({OFFSETS: 1} if shown_before else {})
 
 
 def test_coordinators_of_different_epochs_need_not_agree() -> None:
     """`committed-offsets` says what must hold between them."""
-    story = Coordinated()
-    story.commits(7)
-    story.fetches(5, epoch=3)
-    story.fetches(7, epoch=5)
-    assert story.found() == {}
+    history = Coordinated()
+    history.commits(7)
+    history.fetches(5, epoch=3)
+    history.fetches(7, epoch=5)
+    assert history.found() == {}
 
 
-def test_a_commit_under_way_may_or_may_not_be_seen() -> None:
-    story = Coordinated()
-    story.commits(5)
-    story.begins(7)
-    story.accepts(7)
-    story.fetches(5)
-    story.fetches(7)
-    story.answered(7)
-    assert story.found() == {}
+def test_a_commit_in_progress_may_or_may_not_be_seen() -> None:
+    history = Coordinated()
+    history.commits(5)
+    history.begins(7)
+    history.accepts(7)
+    history.fetches(5)
+    history.fetches(7)
+    history.answered(7)
+    assert history.found() == {}
 
 
 @pytest.mark.parametrize("seen", [[5, 5], [5, 7], [7, 7]])
 def test_an_accepted_commit_of_unknown_outcome_may_become_visible_once(seen: list[int]) -> None:
-    story = Coordinated()
-    story.commits(5)
-    story.commits(7, answer=INFO)
+    history = Coordinated()
+    history.commits(5)
+    history.commits(7, answer=INFO)
     for offset in seen:
-        story.fetches(offset)
-    assert story.found() == {}
-    assert story.result().notes == [
-        "1 commits of which their clients know nothing were resolved by the coordinators' own word: 1 were accepted "
+        history.fetches(offset)
+    assert history.found() == {}
+    assert history.result().notes == [
+        "1 indeterminate commits were looked up in the coordinators' events: 1 were accepted "
         "and may have become visible, the others were not"]
 
 
 def test_a_visible_commit_does_not_vanish() -> None:
-    story = Coordinated()
-    story.commits(5)
-    story.commits(7, answer=INFO)
-    story.fetches(7)
-    story.fetches(5)
-    assert story.found() == {OFFSETS: 1}
+    history = Coordinated()
+    history.commits(5)
+    history.commits(7, answer=INFO)
+    history.fetches(7)
+    history.fetches(5)
+    assert history.found() == {OFFSETS: 1}
 
 
 def test_a_commit_that_was_never_accepted_is_not_visible() -> None:
-    story = Coordinated()
-    story.commits(5)
-    story.begins(7)
-    story.completes("commit-offsets", GROUP, INFO, None, 1)
-    story.fetches(7)
-    assert story.found() == {OFFSETS: 1}
+    history = Coordinated()
+    history.commits(5)
+    history.begins(7)
+    history.completes("commit-offsets", GROUP, INFO, None, 1)
+    history.fetches(7)
+    assert history.found() == {OFFSETS: 1}
 
 
 @pytest.mark.parametrize(("answer", "found"), [(OK, {}), (INFO, {}), (FAIL, {OFFSETS: 1})])
-def test_the_offsets_of_a_topic_that_somebody_asked_to_delete_may_vanish(
+def test_offsets_may_vanish_after_a_request_to_delete_their_topic(
     answer: str, found: dict[str, int]
 ) -> None:
-    story = Coordinated()
-    story.commits(7)
-    story.asks("delete-topic", TOPIC, {}, answer, None, 5)
-    story.fetches(-1)
-    assert story.found() == found
+    history = Coordinated()
+    history.commits(7)
+    history.asks("delete-topic", TOPIC, {}, answer, None, 5)
+    history.fetches(-1)
+    assert history.found() == found
 
 
 def test_a_commit_of_an_earlier_generation_is_not_accepted() -> None:
-    story = Coordinated()
-    story.generation(3)
-    story.commits(5, generation=3)
-    story.generation(4)
-    story.commits(7, generation=3)
-    assert story.found() == {GENERATIONS: 1}
+    history = Coordinated()
+    history.generation(3)
+    history.commits(5, generation=3)
+    history.generation(4)
+    history.commits(7, generation=3)
+    assert history.found() == {GENERATIONS: 1}
     assert "a commit of generation 3 was accepted though the group is in generation 4" in (
-        story.result().violations[0].message)
+        history.result().violations[0].message)
 
 
 def test_a_commit_may_be_answered_when_its_generation_is_over() -> None:
-    story = Coordinated()
-    story.generation(3)
-    story.begins(5)
-    story.accepts(5, generation=3)
-    story.generation(4)
-    story.answered(5)
-    story.commits(7, generation=4)
-    assert story.found() == {}
+    history = Coordinated()
+    history.generation(3)
+    history.begins(5)
+    history.accepts(5, generation=3)
+    history.generation(4)
+    history.answered(5)
+    history.commits(7, generation=4)
+    assert history.found() == {}
 
 
 def test_a_coordinator_may_have_loaded_any_generation() -> None:
-    story = Coordinated()
-    story.commits(5, generation=3)
-    story.generation(4)
-    story.commits(7, generation=4)
-    assert story.found() == {}
+    history = Coordinated()
+    history.commits(5, generation=3)
+    history.generation(4)
+    history.commits(7, generation=4)
+    assert history.found() == {}
 
 
 @pytest.mark.parametrize(("loads", "found"), [(1, {OFFSETS: 1}), (2, {})])
-def test_an_epoch_that_was_loaded_twice_is_not_judged(loads: int, found: dict[str, int]) -> None:
-    story = Coordinated()
+def test_an_epoch_that_was_loaded_twice_is_not_checked(loads: int, found: dict[str, int]) -> None:
+    history = Coordinated()
     for _ in range(loads):
-        story.loads()
-    story.commits(7)
-    story.fetches(5)
-    assert story.found() == found
+        history.loads()
+    history.commits(7)
+    history.fetches(5)
+    assert history.found() == found
 
 
 def test_each_offset_is_a_register_of_its_own() -> None:
-    story = Coordinated()
-    story.commits(7)
+    history = Coordinated()
+    history.commits(7)
     value: dict[str, Any] = {"offsets": {"orders-1": 3}}
-    story.asks("fetch-offsets", GROUP, {"partitions": ["orders-1"]}, OK, value, 2, coordinator_epoch=4)
-    assert story.found() == {}
+    history.asks("fetch-offsets", GROUP, {"partitions": ["orders-1"]}, OK, value, 2, coordinator_epoch=4)
+    assert history.found() == {}

@@ -1,4 +1,4 @@
-"""No verdict without evidence: what nobody was served, or nobody saw, is not valid without a word."""
+"""A verdict needs evidence: a run in which no request succeeded, or nothing was observed, is not valid."""
 
 import pytest
 from written_history import WrittenHistory
@@ -8,7 +8,7 @@ from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
 
 
-def judged(history: WrittenHistory) -> dict[str, Result]:
+def checked(history: WrittenHistory) -> dict[str, Result]:
     return {result.checker: result for result in run_checkers(history.header, history.recorder.events)}
 
 
@@ -20,23 +20,23 @@ def test_a_run_in_which_every_request_was_refused_is_unknown(answers: tuple[str,
         history.client("invoke", "describe-config", "orders", {})
         error = None if answer == "ok" else "TOPIC_AUTHORIZATION_FAILED"
         history.client(answer, "describe-config", "orders", {"entries": {}, "node": 11, "offset": 0}, error=error)
-    results = judged(history)
+    results = checked(history)
     assert results["evidence"].verdict == conclude({}, [], list(results.values())).verdict \
         == verdict
     if verdict == UNKNOWN:
         assert results["evidence"].notes == [
-            "none of 2 describe-config succeeded, so nothing is known of what they do; most ended with "
+            "none of 2 describe-config operations succeeded, so they were not tested; most ended with "
             "TOPIC_AUTHORIZATION_FAILED"]
 
 
-def test_a_rule_that_saw_nothing_to_judge_says_so() -> None:
+def test_a_rule_that_had_nothing_to_check_says_so() -> None:
     history = WrittenHistory()
     history.state(1, "leader", 5)
-    results = judged(history)
+    results = checked(history)
     assert results["raft-elections"].verdict == VALID
     assert results["raft-snapshots"].verdict == NOT_APPLICABLE
     assert any("nothing to check: the history has no " in note for note in results["raft-snapshots"].notes)
 
 
 def test_a_history_in_which_nothing_happened_is_unknown() -> None:
-    assert conclude({}, [], list(judged(WrittenHistory()).values())).verdict == UNKNOWN
+    assert conclude({}, [], list(checked(WrittenHistory()).values())).verdict == UNKNOWN
