@@ -46,7 +46,7 @@ Within an operation, polls of logs in its `rebalance-log` may do so too.""",
     "list-append": """\
 A value is a list of `["append", key, element]` and `["r", key, list]` (aliases: `a`, `read`, `get`).
 nonmonotonic-read, fractured-read and causality-violation are looked for only if no other anomaly counts, and at most
-ten cases are reported.""",
+ten cases are reported. incompatible-order, garbage-read and misordered-appends are reported once per key.""",
     "rw-register": """\
 A value is a list of `["w", key, value]` (aliases: `write`, `put`, `set`) and `["r", key, value]`. Null is the initial
 state.""",

@@ -40,6 +40,8 @@ def render() -> str:
         "value in parentheses is that of `--profile campaign`, Fencepost's own cluster, which lowers its replication "
         f"if there are fewer brokers. \"never\" is {NEVER}.",
         "Names that start with `fencepost.` are constants in Kafka's code, or behaviour that differs between versions. "
+        "`fencepost.log.directories` is the number of `log.dirs`, and `fencepost.metadata.log.directory` the index of "
+        "the one with the metadata log (-1: a separate `metadata.log.dir`). "
         "Other names in a file are accepted and listed as not modelled. With [your own files]"
         "(../how-to/own-configuration.md), all times except `metadata.max.idle.interval.ms` are divided by 10.",
         *sections,
@@ -47,9 +49,7 @@ def render() -> str:
         "`--topic-config` applies " + ", ".join(f"`{name}`" for name in TOPIC_PROPERTIES) + ". Kafka's other topic "
         "properties are accepted and listed as not modelled.",
         "## Offset storage",
-        "`--consumer-property` sets the properties of consumers before Kafka 0.9, in ZooKeeper mode only. "
-        "`offsets.storage=zookeeper` keeps groups and offsets in ZooKeeper. `dual.commit.enabled=true` keeps groups "
-        "in ZooKeeper, and offsets in both stores. The default, `offsets.storage=kafka` alone, selects the current "
-        "consumer. Up to 0.8.2 the default was `zookeeper`, and `kafka` enabled dual commit by default. See "
-        "[what each store guarantees](../explanation/where-offsets-are-kept.md).",
+        "`--consumer-property` sets the properties of consumers before Kafka 0.9, in ZooKeeper mode only. They select "
+        "[where offsets are kept](../explanation/where-offsets-are-kept.md). Up to 0.8.2, `offsets.storage` was "
+        "`zookeeper` by default, and `kafka` enabled dual commit by default.",
     )

@@ -24,7 +24,9 @@ _HEADER = """\
 - `api_timeout_us`: the clients' read timeout.
 - `scheduled_faults`: the number of faults. A valid run injects at least one.
 - `requested_faults`: the positions of the faults that a valid run must inject.
-- `asked`, `beyond`: the kinds with that [flag](schedules.md#faults), if any."""
+- `asked`, `beyond`: the kinds with that [flag](schedules.md#faults), if any.
+- `gaps`: on real clusters, what went wrong with the run itself; any entry prevents VALID. If `recovery_checked` is
+  false, the recovery rules report no violation."""
 
 
 def render() -> str:
@@ -52,8 +54,7 @@ def render() -> str:
         "## Observations",
         "End offsets are exclusive; after a truncation `end_offset` is the new end. A partition is named "
         "`topic-index`, and `topic_id` distinguishes topics of the same name. A zxid is `epoch << 32 | counter`. "
-        "`error` is set if a request was refused. Some fields are set only in some cases; the "
-        "[definitions](../../histories/vocabulary/observations.py) say when.",
+        "`error` is set if a request was refused.",
         *(f"### {title}\n\n{_bullets((name, _describe(one)) for name, one in section.items())}"
           for title, section in SECTIONS.items()),
     )
@@ -65,5 +66,6 @@ def _bullets(items: Iterable[tuple[str, str]]) -> str:
 
 def _describe(observation: Observation) -> str:
     key, value, epochs = observation.key, observation.value, observation.epochs
-    parts = (observation.meaning, key and f"Key: {key}.", value and f"{{{value}}}", epochs and f"({epochs})")
+    parts = (observation.meaning, key and f"Key: {key}.", value and f"{{{value}}}", epochs and f"({epochs})",
+             observation.details)
     return " ".join(filter(None, parts))

@@ -20,5 +20,5 @@ def table(heads: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
         "| " + " | ".join(" ".join(str(cell).split()).replace("|", "\\|") for cell in line) + " |" for line in lines)
 
 
-def names_in_code(rules: tuple[str, ...]) -> str:
-    return ", ".join(f"`{rule}`" for rule in rules)
+def names_in_code(names: Iterable[str]) -> str:
+    return ", ".join(f"`{name}`" for name in names)

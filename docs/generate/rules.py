@@ -18,7 +18,8 @@ def render() -> str:
     """The page about the rules."""
     subjects: dict[str, list[Rule]] = {}
     for rule in RULES:
-        first = next(checker for checker in CHECKERS if rule in checker.rules)
+        checkers = [checker for checker in CHECKERS if rule in checker.rules]
+        first = next((checker for checker in checkers if Target.SIMULATION in checker.targets), checkers[0])
         subjects.setdefault(first.__module__.rpartition(".")[0], []).append(rule)
     index, sections, names = [], [], []
     for package, rules in subjects.items():
@@ -34,10 +35,13 @@ def render() -> str:
         index.append(f"- **{title}:** {', '.join(links)}")
     return page(
         "Rules",
-        "Each rule has its source in brackets. It is checked in every simulated mode unless it is marked *KRaft* or "
-        "*ZK*; both include migrations. *Real*: also checked on real Kafka. *Local*: holds even after a catastrophic "
-        "fault. "
-        "*TLA+* is Kafka's TLA+ specifications, *manual* its documentation, *guide* ZooKeeper's Programmer's Guide.",
+        "A violation is reported under its rule's name. Three names are used twice: for the metadata quorum and for "
+        "partitions. The parentheses after each rule give its source and its scope:",
+        "- *TLA+* is Kafka's TLA+ specifications, *manual* its documentation, *guide* ZooKeeper's Programmer's Guide.\n"
+        "- A rule is checked in every simulated mode unless it is marked *KRaft* or *ZK*. Both include migrations.\n"
+        "- *real*: it is also checked on real Kafka.\n"
+        "- *local*: it must hold even after a [catastrophic fault](schedules.md#beyond-what-is-promised).",
+        "## Index",
         "\n".join(index), *sections, "## Expected losses",
         "A finding is a violation unless these steps, in this order, decide otherwise:",
         "\n".join(f"{number}. {step.__doc__}" for number, step in enumerate(STEPS, 1)),

@@ -1,7 +1,7 @@
 """Generates `schedules.md`."""
 
-from docs.generate.markdown import page
-from fencepost.nemesis.core.failpoints import POINTS
+from docs.generate.markdown import names_in_code, page
+from fencepost.nemesis.core.failpoints import OFTEN, POINTS
 from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.core.modes import MODE_WORDS
 from fencepost.nemesis.core.targets import ROLE_NEEDS, ROLES
@@ -27,7 +27,7 @@ Any fault can have these fields. Other fields are refused unless its kind takes 
 
 - `kind`: see [below](#kinds).
 - `at_us`: the time since the start of the run, in microseconds.
-- `at_point`: a [point](#points), instead of `at_us`.
+- `at_point`: a [failpoint](#failpoints), instead of `at_us`.
 - `duration_us`: the fault is undone after this time, or at the heal, when all faults end.
 - `target`: see [Targets](#targets).
 - `name`: a unique name, by which later faults refer to the node that this one hit.
@@ -40,8 +40,9 @@ A fault with `remains` has no duration and outlasts the heal; the other nodes mu
 Unless `asked`, it is skipped if it would leave no majority of the controllers, brokers or ZooKeeper servers."""
 
 _KINDS = """\
-The fields are in parentheses, optional ones in brackets. An instant kind needs no duration. "Opt-in" kinds are
-generated only if `--faults` names them. Kinds, roles and points of another mode are refused; a migration has all of
+The fields are in parentheses, optional ones in brackets. "The end" is the end of the fault. An instant kind needs no
+duration. "Opt-in" kinds are
+generated only if `--faults` names them. Kinds, roles and failpoints of another mode are refused; a migration has all of
 them. `fencepost faults` prints the real event that each kind stands for."""
 
 _TARGETS = """\
@@ -52,8 +53,8 @@ A network fault on a rack spares the links inside it. After a fault on a rack, `
 with the highest id."""
 
 _POINTS = """\
-A point is a failpoint in the simulated protocol. `fencepost faults points` prints the meaning and the modes of each.
-The fault is injected right after a node reaches the point, before anything else happens.
+A failpoint is a named step in the simulated protocol. `fencepost faults points` prints the meaning and the modes of
+each. The fault is injected right after a node reaches the failpoint, before anything else happens.
 `at_point` has these fields:
 
 - `point`: its name.
@@ -70,10 +71,10 @@ _AFTER_BEYOND = """\
 From then on, violations of rules that depend on what was destroyed are
 [expected losses](rules.md#expected-losses):
 
-- Synced metadata: only rules that each node can keep by itself still apply. For example, a node votes once per epoch,
+- If synced metadata is lost, only the rules marked *local* still apply. For example, a node votes once per epoch,
   rejects old epochs, acknowledges only committed writes, and stops rather than truncate committed data.
-- A partition's records, synced or not: the rules about committed records and offsets no longer apply.
-- The time: the rules with time limits no longer apply.
+- If a partition's records are lost, synced or not, the rules about committed records and offsets no longer apply.
+- If clocks jump by days, the rules with time limits no longer apply.
 
 A fault that destroys nothing durable, such as a power loss of the quorum, changes nothing. `fencepost run` prints which
 rules were suspended, from when, and why."""
@@ -89,8 +90,11 @@ def render() -> str:
     beyond = [f"- {_effect(sequence)}" for sequence in dict.fromkeys(BEYOND_SEQUENCES)]
     return page(
         "Schedules", _FILE, "## Faults", _FAULTS, "## Kinds", _KINDS, *planes, "## Fields", "\n".join(fields),
-        "## Targets", "\n".join(roles), _TARGETS, "## Points", _POINTS,
-        "The points are " + ", ".join(f"`{name}`" for name in POINTS) + ".",
+        "## Targets", "\n".join(roles), _TARGETS, "## Failpoints", _POINTS,
+        "These are reached constantly, so choose the moment with `count` or `from_us`: "
+        + names_in_code(name for name, point in POINTS.items() if point.often == OFTEN) + ".",
+        "These are reached occasionally: "
+        + names_in_code(name for name, point in POINTS.items() if point.often != OFTEN) + ".",
         "## Beyond what is promised", _BEYOND, "\n".join(beyond), _AFTER_BEYOND)
 
 

@@ -11,7 +11,7 @@ class Observation(NamedTuple):
     """The definition of one observation.
 
     value, epochs: the fields of the event's `value` and `epochs`. key: what the event's key is.
-    details: further notes on the fields. The reference links here for them.
+    details: further notes on the fields, for the reference.
     """
 
     meaning: str
@@ -38,8 +38,7 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             "the log at a bad checksum. failure: as in `disk-failed`."),
         "disk-failed": Observation(
             "A write failed, and the process ends.", value="failure: full/broken", key="file",
-            details="The key is the file, as in `disk-lost`, or `log directory`. Kafka and ZooKeeper stop on an "
-            "IOException too."),
+            details="The key is as in `disk-lost`, or `log directory`."),
     },
     "Real clusters": {
         "leader-seen": Observation(
@@ -71,7 +70,7 @@ SECTIONS: dict[str, dict[str, Observation]] = {
         "raft-high-watermark": Observation(
             "A voter's high watermark moved.", value="high_watermark, state, synced_end_offset",
             epochs="leader_epoch",
-            details="Voters only. synced_end_offset is the end of the voter's durable log."),
+            details="synced_end_offset is the end of the voter's durable log."),
         "raft-fetch": Observation(
             "The leader served a voter's fetch.", value="replica", epochs="leader_epoch",
             details="A valid fetch or a snapshot chunk. At most one event for each voter in half a fetch timeout."),
@@ -86,9 +85,8 @@ SECTIONS: dict[str, dict[str, Observation]] = {
         "raft-voters": Observation(
             "In a dynamic quorum, a controller began to use these voters.",
             value="voters: [[id,directory,address]], offset, own", epochs="leader_epoch",
-            details="Written at its start and after appends and truncations, in a dynamic quorum only. offset is that "
-            "of the voters' record, or -1 if there is none yet. own is the node's current id, directory and "
-            "address."),
+            details="Written at its start and after appends and truncations. offset is that of the voters' record, "
+            "or -1 if there is none yet. own is the node's current id, directory and address."),
         "raft-fatal": Observation("An impossible state ended the process.", value="reason", epochs="leader_epoch"),
     },
     "Controller": {
@@ -112,7 +110,7 @@ SECTIONS: dict[str, dict[str, Observation]] = {
         "alter-partition": Observation(
             "The controller answered an ISR proposal.", value="topic_id, broker, isr, broker_epochs, unchanged",
             epochs="leader_epoch, partition_epoch, broker_epoch, each also as current_*", key="partition",
-            details="broker is the sender. `error` is set for a refusal. unchanged is true if the partition already "
+            details="broker is the sender. unchanged is true if the partition already "
             "had that state. The current_* epochs are the controller's before the request."),
         "broker-registration": Observation(
             "The controller answered a registration.",
@@ -182,7 +180,7 @@ SECTIONS: dict[str, dict[str, Observation]] = {
         "high-watermark": Observation(
             "A replica's high watermark moved.", value="topic_id, high_watermark, role, isr, maximal_isr, min_isr",
             epochs="leader_epoch", key="partition",
-            details="Only leaders have the last three. isr is the committed ISR."),
+            details="Only leaders have isr, maximal_isr and min_isr. isr is the committed ISR."),
         "isr-proposed": Observation(
             "A leader proposed an ISR.", value="topic_id, isr, maximal_isr, broker_epochs",
             epochs="leader_epoch, partition_epoch", key="partition"),
@@ -196,13 +194,13 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             key="partition or group",
             details="The epochs are the request's; local_* are the broker's. changed is set if a controller's request "
             "with old epochs was obeyed: [[partition or controller, before, after]], where each state is "
-            "[leader, leader epoch], [controller] or null. The last three describe a static member that was "
-            "replaced."),
+            "[leader, leader epoch], [controller] or null. member, instance and current_member_of_instance "
+            "describe a static member that was replaced."),
         "request-fenced": Observation(
             "A broker refused a request because of its epochs or member.",
             value="topic_id, request, from, member, instance, current_member_of_instance", key="partition or group",
-            details="The epochs are the request's, and `error` is the response. The last three are set if that is not "
-            "FENCED_INSTANCE_ID."),
+            details="The epochs are the request's, and `error` is the response. The member fields are set if a replaced "
+            "static member got another error than FENCED_INSTANCE_ID."),
         "produce-answered": Observation(
             "A broker acknowledged acks=all.", value="topic_id, base_offset, end_offset, acks, records",
             epochs="leader_epoch", key="partition"),
@@ -281,8 +279,8 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             details="zxid is the server's last, and last_zxid_seen the client's."),
         "zk-answered": Observation(
             "A client got a response.", value="session, xid, operation, path, zxid, watch, mzxid, pzxid, owner",
-            details="`error` is ZooKeeper's code. watch is true for a read with a watch. The last three come from the "
-            "stat, if there is one."),
+            details="`error` is ZooKeeper's code. watch is true for a read with a watch. mzxid, pzxid and owner "
+            "come from the stat, if there is one."),
         "zk-watch": Observation("A watch fired.", value="session, type: created/deleted/changed/child, path"),
         "zk-fatal": Observation("An impossible state ended the server.", value="reason", epochs="current_epoch"),
     },

@@ -32,7 +32,7 @@ ROLES = {
     "coordinator": "the leader of that partition of __consumer_offsets",
     "node": "the node with that id",
     "rack": "all servers of the rack (`broker.rack`) at once",
-    "here": "the node that reached the fault's point",
+    "here": "the node that reached the fault's failpoint",
     "previous": "the node that the last fault with a target hit",
     "struck": "the node that the named fault hit",
 }
