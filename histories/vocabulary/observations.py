@@ -199,8 +199,8 @@ SECTIONS: dict[str, dict[str, Observation]] = {
         "request-fenced": Observation(
             "A broker refused a request because of its epochs or member.",
             value="topic_id, request, from, member, instance, current_member_of_instance", key="partition or group",
-            details="The epochs are the request's, and `error` is the response. The member fields are set if a replaced "
-            "static member got another error than FENCED_INSTANCE_ID."),
+            details="The epochs are the request's, and `error` is the response. The member fields are set if a "
+            "replaced static member got another error than FENCED_INSTANCE_ID."),
         "produce-answered": Observation(
             "A broker acknowledged acks=all.", value="topic_id, base_offset, end_offset, acks, records",
             epochs="leader_epoch", key="partition"),

@@ -1,9 +1,17 @@
 """Recovery.
 
-A node is healthy if it runs and no fault affects it or its links. The time limits follow from the configuration
-(`recovery_us` in the header), and start again after each fault that affects the nodes involved, and after a change of
-controller. "After the faults" means at the end of the recovery period, or as soon as all servers agree; a run that
-stops earlier is not checked. One successful request is enough. A permanent refusal, such as a denial, counts as a
-response, and a client's first error about a stale leader or generation is ignored. Topics that are being deleted are
-exempt.
+A node is *healthy* if it runs and no fault affects it or its links. Topics that are being deleted are exempt.
+
+The `BoundedTime` rules apply during the faults, while a majority of the quorum or ensemble is healthy. Their time
+limits follow from the configuration (`recovery_us` in the header). A limit restarts after a fault on the nodes
+involved, after a change of controller, and when an unhealthy leader is replaced. Broken connections and ZooKeeper's own
+failover get extra time. A failed log directory exempts only its own replicas.
+
+"After the faults" means at the end of the recovery period, or as soon as all servers agree. A run that stops earlier is
+not checked. One successful request is enough, and a permanent refusal, such as a denial, counts as one. These are not
+failures:
+
+- a client's first error about a stale leader or generation;
+- a request that is still open at the end, within its timeout;
+- a request that began before its topic existed.
 """
