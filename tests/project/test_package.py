@@ -97,7 +97,7 @@ def _build(kind, checkout):
 def test_the_history_page_has_every_field():
     page = history_format.render()
     for field in Event._fields:
-        assert f"| `{field}` |" in page
+        assert f"\n- `{field}`: " in page
 
 
 def test_the_generated_pages_are_current():
