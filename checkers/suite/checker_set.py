@@ -73,7 +73,7 @@ class _Group:
         self, header: dict[str, Any], mode: str | None, kinds: Iterable[type[BaseChecker]], policy: Policy,
         event_view: EventView | None = None, suffix: str = "",
     ) -> None:
-        self._sight = event_view
+        self._event_view = event_view
         self._suffix = suffix
         self._state = SharedState(header, policy)
         self._kinds = [kind for kind in kinds if kind.is_wanted(header)]
@@ -85,7 +85,7 @@ class _Group:
         self._counts: dict[str, int] = {}
 
     def feed(self, recorded: Event) -> None:
-        event = recorded if self._sight is None else self._sight(recorded)
+        event = recorded if self._event_view is None else self._event_view(recorded)
         if event is None:
             return
         name, is_fault = event.f, event.type == FAULT

@@ -1,4 +1,4 @@
-"""Histories written by hand, and what the checkers of the control plane say of them."""
+"""Builds small example histories, and runs the checkers of the control plane on them."""
 
 from typing import Any
 
@@ -10,14 +10,14 @@ from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
 
 FETCH_TIMEOUT_US = 200_000
-#: Those that look at replicas of partitions are left out: these histories do not show any.
+#: The checkers of partition replicas are left out, because these histories have no replicas.
 CONTROL_PLANE = [checker for checker in CHECKERS
                  if checker.__module__.split(".")[3] in ("quorum", "metadata", "recovery")
                  or checker.name in ("zk-write-fencing", "eligible-members")]
 
 
 class WrittenHistory:
-    """Events in order; each is 1 ms after the one before unless `at_us` says when. `voters` are 1..n."""
+    """Each event is 1 ms after the one before, unless `at_us` gives its time. The voters are 1 to `voters`."""
 
     def __init__(self, voters: int = 3, **header: Any) -> None:
         self.recorder = Recorder()
@@ -32,12 +32,10 @@ class WrittenHistory:
         self, f: str, node: int, value: Any = None, key: str | None = None, error: str | None = None,
         at_us: int | None = None, **epochs: int,
     ) -> Event:
-        """Add an observation."""
         self.recorder.observe(self._tick(at_us), f, node, key, value, error, epochs or None)
         return self.recorder.events[-1]
 
     def fault(self, f: str, value: Any, at_us: int | None = None, node: int | None = None) -> Event:
-        """Add what the nemesis did."""
         self.recorder.fault(self._tick(at_us), f, node, value)
         return self.recorder.events[-1]
 
@@ -71,18 +69,17 @@ class WrittenHistory:
         return self.observe("raft-append", node, value, leader_epoch=epoch)
 
     def high_watermark(self, node: int, end: int, epoch: int, state: str, synced: int | None = None) -> Event:
-        """A voter's high watermark changes; it has synced everything unless `synced` says how far."""
+        """A voter's high watermark changes. synced: its synced end offset; by default it has synced everything."""
         value = {"high_watermark": end, "state": state, "synced_end_offset": 1_000 if synced is None else synced}
         return self.observe("raft-high-watermark", node, value, leader_epoch=epoch)
 
     def lose_power(self, node: int, file: str, **lost: Any) -> None:
-        """A host loses power and what was not synced of a file, and starts again."""
+        """A host loses power and the unsynced part of a file, and restarts."""
         self.observe("node-stopped", node, {"how": "power-loss"})
         self.observe("disk-lost", node, lost, key=file)
         self.start(node)
 
     def start(self, node: int) -> None:
-        """A process starts."""
         self.observe("node-started", node, incarnation=1)
 
     # --- the controllers ----------------------------------------------------------------------------------------------
@@ -104,10 +101,10 @@ class WrittenHistory:
             self.observe("raft-append", voter, value, leader_epoch=1)
         self.high_watermark(1, end, 1, "leader")
 
-    # --- judging ------------------------------------------------------------------------------------------------------
+    # --- checking -----------------------------------------------------------------------------------------------------
 
     def results(self) -> list[Result]:
-        """What each checker says."""
+        """Return the result of each checker. Fail if one is UNKNOWN."""
         results = results_of(self.header, self.recorder.events, *CONTROL_PLANE)
         failed = [note for result in results for note in result.notes if result.verdict == "unknown"]
         assert not failed, failed
@@ -123,5 +120,5 @@ class WrittenHistory:
         return sorted({violation.rule for violation in self.violations()})
 
     def excuses(self) -> list[str]:
-        """The reasons of what was excused, sorted."""
+        """The reasons of the expected losses, sorted."""
         return sorted({excuse.reason for result in self.results() for excuse in result.excused})

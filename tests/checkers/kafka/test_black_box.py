@@ -1,4 +1,4 @@
-"""What clients alone can prove of a real cluster: each rule broken and kept."""
+"""The rules for real clusters, which use only what clients see. Each has a violating history and a valid one."""
 
 from typing import Any
 
@@ -10,8 +10,8 @@ KEY = "orders-0"
 SECOND_US = 1_000_000
 
 
-class Outside:
-    """A history without any observation of the cluster's own; each event is a second after the one before."""
+class ClientHistory:
+    """A history without internal observations. Each event is one second after the one before."""
 
     def __init__(self, **header: Any) -> None:
         self.recorder = Recorder()
@@ -66,241 +66,242 @@ class Outside:
         return found
 
 
-def test_what_was_acknowledged_and_read_in_the_end_is_valid() -> None:
-    story = Outside()
-    story.produce("a", 0)
-    story.produce("b", 1)
-    story.poll((0, "a"), (1, "b"))
-    story.final("a", "b")
-    assert story.broken() == {}
-    assert story.results()["read-logs"].verdict == "valid"
+def test_acknowledged_records_that_the_final_read_returns_are_valid() -> None:
+    history = ClientHistory()
+    history.produce("a", 0)
+    history.produce("b", 1)
+    history.poll((0, "a"), (1, "b"))
+    history.final("a", "b")
+    assert history.broken() == {}
+    assert history.results()["read-logs"].verdict == "valid"
 
 
 def test_an_acknowledged_record_with_another_in_its_place_is_lost() -> None:
-    story = Outside()
-    story.leads(1, 3)
-    story.produce("a", 0)
-    story.produce("b", 1)
-    story.leads(2, 4)
-    story.produce("c", 1)
-    story.final("a", "c")
-    message = story.broken()["NoAckedRecordLost"]
+    history = ClientHistory()
+    history.leads(1, 3)
+    history.produce("a", 0)
+    history.produce("b", 1)
+    history.leads(2, 4)
+    history.produce("c", 1)
+    history.final("a", "c")
+    message = history.broken()["NoAckedRecordLost"]
     assert "b, acknowledged with acks=all at offset 1 of orders-0" in message
     assert "has c at that offset" in message
     assert "Broker 2 became the leader in epoch 4" in message
-    assert list(story.broken()) == ["NoAckedRecordLost"]
+    assert list(history.broken()) == ["NoAckedRecordLost"]
 
 
 def test_a_log_that_ends_early_proves_a_loss_only_with_a_later_record() -> None:
-    """A new leader's high watermark may trail: then the end is not shown yet."""
-    story = Outside()
-    story.produce("a", 0)
-    story.produce("b", 1)
-    story.final("a")
-    assert story.broken() == {}
-    story.produce("c", 0)
-    story.final("c")
-    assert "2 records of orders-0 are lost in all" in story.broken()["NoAckedRecordLost"]
+    """A new leader's high watermark may lag, and then hides the end of the log."""
+    history = ClientHistory()
+    history.produce("a", 0)
+    history.produce("b", 1)
+    history.final("a")
+    assert history.broken() == {}
+    history.produce("c", 0)
+    history.final("c")
+    assert "2 records of orders-0 are lost in all" in history.broken()["NoAckedRecordLost"]
 
 
 def test_acks_1_counts_where_the_user_configured_it_and_is_named() -> None:
     for header, rules in (({}, []), ({"producer_properties": {"acks": "1"}}, ["NoAckedRecordLost"])):
-        story = Outside(**header)
-        story.produce("a", 0, acks=1, idempotent=False)
-        story.produce("b", 0, acks=1, idempotent=False)
-        story.final("b")
-        assert list(story.broken()) == rules
-    assert story.broken()["NoAckedRecordLost"].startswith("The setting acks=1 permits this loss.")
+        history = ClientHistory(**header)
+        history.produce("a", 0, acks=1, idempotent=False)
+        history.produce("b", 0, acks=1, idempotent=False)
+        history.final("b")
+        assert list(history.broken()) == rules
+    assert history.broken()["NoAckedRecordLost"].startswith("The setting acks=1 permits this loss.")
 
 
 def test_a_setting_that_permits_unclean_elections_is_named() -> None:
-    story = Outside(topic_config={"unclean.leader.election.enable": "true"})
-    story.produce("a", 0)
-    story.produce("b", 0)
-    story.final("b")
-    assert "unclean.leader.election.enable=true permits" in story.broken()["NoAckedRecordLost"]
+    history = ClientHistory(topic_config={"unclean.leader.election.enable": "true"})
+    history.produce("a", 0)
+    history.produce("b", 0)
+    history.final("b")
+    assert "unclean.leader.election.enable=true permits" in history.broken()["NoAckedRecordLost"]
 
 
-def test_who_asked_for_an_unclean_election_asked_for_its_losses() -> None:
-    story = Outside()
-    story.produce("a", 0)
-    story.ask("elect-leader", KEY, {"election_type": "unclean"}, {})
-    story.produce("b", 0)
-    story.final("b")
-    result = story.results()["read-logs"]
+def test_losses_after_a_requested_unclean_election_are_expected() -> None:
+    history = ClientHistory()
+    history.produce("a", 0)
+    history.ask("elect-leader", KEY, {"election_type": "unclean"}, {})
+    history.produce("b", 0)
+    history.final("b")
+    result = history.results()["read-logs"]
     assert (result.verdict, [excuse.reason for excuse in result.excused]) == ("valid", ["unclean-election-asked-for"])
 
 
-def test_records_of_which_nobody_knows_and_deleted_topics_are_owed_nothing() -> None:
-    story = Outside()
-    story.produce("a", None, type_=INFO)
-    story.produce("b", 0)
-    story.final("b")
-    assert story.broken() == {}
-    story.ask("delete-topic", "orders", {}, {})
-    story.final("z")
-    assert story.broken() == {}
+def test_indeterminate_records_and_deleted_topics_may_be_missing() -> None:
+    history = ClientHistory()
+    history.produce("a", None, type_=INFO)
+    history.produce("b", 0)
+    history.final("b")
+    assert history.broken() == {}
+    history.ask("delete-topic", "orders", {}, {})
+    history.final("z")
+    assert history.broken() == {}
 
 
 def test_without_a_final_read_nothing_is_known_of_acknowledged_records() -> None:
-    story = Outside()
-    story.produce("a", 0)
-    story.ask("final-read", KEY, {}, {}, type_=FAIL, error="TIMED_OUT")
-    result = story.results()["read-logs"]
+    history = ClientHistory()
+    history.produce("a", 0)
+    history.ask("final-read", KEY, {}, {}, type_=FAIL, error="TIMED_OUT")
+    result = history.results()["read-logs"]
     assert result.verdict == "unknown"
     assert "orders-0" in result.notes[0]
 
 
 def test_a_later_produce_does_not_lie_before_an_earlier_one() -> None:
-    story = Outside()
-    story.produce("a", 1)
-    story.produce("b", 0)
-    story.final("b", "a")
-    assert "'b'" in story.broken()["PartitionLogLinearizable"]
+    history = ClientHistory()
+    history.produce("a", 1)
+    history.produce("b", 0)
+    history.final("b", "a")
+    assert "'b'" in history.broken()["PartitionLogLinearizable"]
 
 
 def test_a_poll_that_contradicts_the_log_is_found() -> None:
-    story = Outside()
-    story.produce("a", 0)
-    story.produce("b", 1)
-    story.poll((0, "b"))
-    story.final("a", "b")
-    assert "PartitionLogLinearizable" in story.broken()
+    history = ClientHistory()
+    history.produce("a", 0)
+    history.produce("b", 1)
+    history.poll((0, "b"))
+    history.final("a", "b")
+    assert "PartitionLogLinearizable" in history.broken()
 
 
-def test_a_poll_leaves_nothing_out_and_an_idempotent_record_lies_once() -> None:
-    story = Outside()
+def test_a_poll_skips_nothing_and_an_idempotent_record_is_stored_once() -> None:
+    history = ClientHistory()
     for offset, record in enumerate("abc"):
-        story.produce(record, offset)
-    story.poll((0, "a"), (2, "c"))
-    story.final("a", "b", "c")
-    assert "int-poll-skip" in story.broken()
-    story = Outside()
-    story.produce("a", 0)
-    story.final("a", "a")
-    assert "duplicate" in story.broken()
+        history.produce(record, offset)
+    history.poll((0, "a"), (2, "c"))
+    history.final("a", "b", "c")
+    assert "int-poll-skip" in history.broken()
+    history = ClientHistory()
+    history.produce("a", 0)
+    history.final("a", "a")
+    assert "duplicate" in history.broken()
 
 
 def test_the_last_committed_offset_is_read_in_the_end() -> None:
-    story = Outside()
+    history = ClientHistory()
     for offset, type_ in ((5, OK), (7, OK), (9, INFO)):
-        story.ask("commit-offsets", "g", {"offsets": {KEY: offset}}, {}, type_=type_)
+        history.ask("commit-offsets", "g", {"offsets": {KEY: offset}}, {}, type_=type_)
     for read, rules in ((7, []), (9, []), (5, ["CommittedOffsetReadable"]), (-1, ["CommittedOffsetReadable"])):
-        story.ask("final-offsets", "g", {}, {"offsets": {KEY: read}})
-        assert list(story.broken()) == rules, read
+        history.ask("final-offsets", "g", {}, {"offsets": {KEY: read}})
+        assert list(history.broken()) == rules, read
 
 
 def test_acknowledged_settings_and_topics_are_there_in_the_end() -> None:
-    story = Outside()
-    story.ask("create-topic", "orders", {}, {"topic_id": "t"})
-    story.ask("alter-config", "orders", {"name": "retention.ms", "value": "5"}, {})
+    history = ClientHistory()
+    history.ask("create-topic", "orders", {}, {"topic_id": "t"})
+    history.ask("alter-config", "orders", {"name": "retention.ms", "value": "5"}, {})
     for _ in range(6):
-        story.poll()
-    story.ask("describe-topics", None, {}, {"topics": {"orders": "t"}})
-    story.ask("describe-config", "orders", {}, {"entries": {"retention.ms": "5"}})
-    assert story.broken() == {}
-    story.ask("describe-config", "orders", {}, {"entries": {"retention.ms": "4"}})
-    assert "retention.ms of topic orders is 4. But it was set to 5" in story.broken()["AcknowledgedMetadataWrite"]
-    story.ask("describe-topics", None, {}, {"topics": {}})
-    assert story.results()["kept-writes"].counts == {"AcknowledgedMetadataWrite": 2}
+        history.poll()
+    history.ask("describe-topics", None, {}, {"topics": {"orders": "t"}})
+    history.ask("describe-config", "orders", {}, {"entries": {"retention.ms": "5"}})
+    assert history.broken() == {}
+    history.ask("describe-config", "orders", {}, {"entries": {"retention.ms": "4"}})
+    assert "retention.ms of topic orders is 4. But it was set to 5" in history.broken()["AcknowledgedMetadataWrite"]
+    history.ask("describe-topics", None, {}, {"topics": {}})
+    assert history.results()["kept-writes"].counts == {"AcknowledgedMetadataWrite": 2}
     assert "it was created, with an acknowledgement at 1.000 s, and no client is known to have deleted it since" in (
-        str(story.results()["kept-writes"].violations))
+        str(history.results()["kept-writes"].violations))
 
 
-def test_what_a_broker_tells_of_leaders_does_not_go_back_until_it_is_started_anew() -> None:
-    story = Outside(observations=["leader-seen", "node-started"])
-    story.leads(1, 3, told_by=3)
-    story.leads(2, 4, told_by=3)
-    story.leads(1, 3, told_by=2)
-    story.recorder.observe(story.now_us, "node-started", 3, None, {}, None, None)
-    story.leads(1, 3, told_by=3)
-    story.leads(2, 4, told_by=3)
-    assert story.broken() == {}
-    story.leads(1, 3, told_by=3)
-    message = story.broken()["MetadataGoesForward"]
+def test_a_broker_reports_no_older_leader_epoch_until_it_restarts() -> None:
+    history = ClientHistory(observations=["leader-seen", "node-started"])
+    history.leads(1, 3, told_by=3)
+    history.leads(2, 4, told_by=3)
+    history.leads(1, 3, told_by=2)
+    history.recorder.observe(history.now_us, "node-started", 3, None, {}, None, None)
+    history.leads(1, 3, told_by=3)
+    history.leads(2, 4, told_by=3)
+    assert history.broken() == {}
+    history.leads(1, 3, told_by=3)
+    message = history.broken()["MetadataGoesForward"]
     assert "broker 3 reported 1 as the leader of orders-0 in epoch 3. At 5.000 s it had reported 2" in message
 
 
-def test_an_epoch_has_one_leader_whoever_is_asked() -> None:
-    story = Outside()
-    story.leads(1, 3, told_by=1)
-    story.leads(1, 3, told_by=2)
-    story.leads(2, 4, told_by=2)
-    assert story.broken() == {}
-    story.leads(3, 4, told_by=3)
-    assert "broker 3 reported 3 as the leader of orders-0 in epoch 4" in story.broken()["AtMostOneLeaderPerLeaderEpoch"]
+def test_all_brokers_report_the_same_leader_of_an_epoch() -> None:
+    history = ClientHistory()
+    history.leads(1, 3, told_by=1)
+    history.leads(1, 3, told_by=2)
+    history.leads(2, 4, told_by=2)
+    assert history.broken() == {}
+    history.leads(3, 4, told_by=3)
+    assert "broker 3 reported 3 as the leader of orders-0 in epoch 4" in (
+        history.broken()["AtMostOneLeaderPerLeaderEpoch"])
 
 
-def test_a_service_that_stays_away_after_the_heal_is_a_finding_once_it_was_asked_for_long_enough() -> None:
-    story = Outside()
-    story.heals()
-    story.produce("a", None, type_=INFO)
-    assert story.broken() == {}
+def test_a_service_that_fails_for_the_whole_recovery_period_is_a_violation() -> None:
+    history = ClientHistory()
+    history.heals()
+    history.produce("a", None, type_=INFO)
+    assert history.broken() == {}
     for number in range(6):
-        story.produce(f"b{number}", None, type_=INFO)
-    assert "No acks=all produce to orders-0 succeeded" in story.broken()["EventuallyWriteAcked"]
-    story.produce("c", 0)
-    story.final("c")
-    assert story.broken() == {}
+        history.produce(f"b{number}", None, type_=INFO)
+    assert "No acks=all produce to orders-0 succeeded" in history.broken()["EventuallyWriteAcked"]
+    history.produce("c", 0)
+    history.final("c")
+    assert history.broken() == {}
 
 
 def test_a_request_under_an_old_epoch_is_refused() -> None:
-    story = Outside()
+    history = ClientHistory()
     for error, rules in (("STALE_BROKER_EPOCH", []), (None, ["EpochFencing"])):
-        story.recorder.observe(
-            story.now_us, "stale-request", 101, None, {"request": "BrokerHeartbeat"}, error, {"broker_epoch": 0})
-        assert list(story.broken()) == rules
+        history.recorder.observe(
+            history.now_us, "stale-request", 101, None, {"request": "BrokerHeartbeat"}, error, {"broker_epoch": 0})
+        assert list(history.broken()) == rules
 
 
-def test_simulated_clusters_are_judged_by_the_other_rules() -> None:
-    story = Outside(target=None)
-    story.produce("a", 0)
-    assert not {"read-logs", "kept-writes", "told-leaders", "services"}.intersection(story.results())
+def test_simulated_clusters_are_checked_by_the_other_rules() -> None:
+    history = ClientHistory(target=None)
+    history.produce("a", 0)
+    assert not {"read-logs", "kept-writes", "told-leaders", "services"}.intersection(history.results())
 
 
-def test_a_refused_record_must_not_be_read_and_one_in_doubt_may_be() -> None:
+def test_a_refused_record_must_not_be_read_and_an_indeterminate_one_may_be() -> None:
     for type_, rules in ((INFO, []), (FAIL, ["RefusedRecordAbsent"])):
-        story = Outside()
-        story.produce("a", None, type_=type_)
-        story.final("a")
-        assert list(story.broken()) == rules
+        history = ClientHistory()
+        history.produce("a", None, type_=type_)
+        history.final("a")
+        assert list(history.broken()) == rules
 
 
 def test_records_below_the_log_start_are_counted_and_the_order_of_the_others_is_still_checked() -> None:
     for rest, rules in (("cd", []), ("dc", ["PartitionLogLinearizable"])):
-        story = Outside()
+        history = ClientHistory()
         for offset, record in enumerate("abcd"):
-            story.produce(record, offset)
-        story.final(*rest, start=2)
-        assert list(story.broken()) == rules
-        (gap,) = story.results()["read-logs"].gaps
+            history.produce(record, offset)
+        history.final(*rest, start=2)
+        assert list(history.broken()) == rules
+        (gap,) = history.results()["read-logs"].gaps
         assert gap.startswith("acknowledged records are missing below the log start offset")
         assert gap.endswith(": 2 of orders-0")
 
 
 def test_a_deleted_setting_may_have_any_value_and_one_that_is_not_listed_is_unknown() -> None:
-    story = Outside()
+    history = ClientHistory()
     for value in ("3", None):
-        story.ask("alter-config", "orders", {"name": "min.insync.replicas", "value": value}, {})
+        history.ask("alter-config", "orders", {"name": "min.insync.replicas", "value": value}, {})
     for _ in range(6):
-        story.poll()
+        history.poll()
     for entries, verdict in (({"min.insync.replicas": "2"}, "valid"), ({}, "unknown")):
-        story.ask("describe-config", "orders", {}, {"entries": entries})
-        assert story.results()["kept-writes"].verdict == verdict
+        history.ask("describe-config", "orders", {}, {"entries": entries})
+        assert history.results()["kept-writes"].verdict == verdict
 
 
 def test_a_missing_right_or_a_run_that_went_wrong_is_no_failure_to_recover() -> None:
     gave_up = {"gaps": ["client 0 was given up"], "recovery_checked": False}
     for header, error, checker in (({}, "TOPIC_AUTHORIZATION_FAILED", "refusals"), (gave_up, "TIMED_OUT", "run")):
-        story = Outside(**header)
-        story.heals()
+        history = ClientHistory(**header)
+        history.heals()
         for _ in range(7):
-            story.ask("final-read", KEY, {}, {}, type_=FAIL, error=error)
-        assert (story.broken(), story.results()[checker].verdict) == ({}, "unknown")
+            history.ask("final-read", KEY, {}, {}, type_=FAIL, error=error)
+        assert (history.broken(), history.results()[checker].verdict) == ({}, "unknown")
 
 
 def test_a_right_that_was_missing_only_for_a_while_is_no_gap() -> None:
-    story = Outside()
-    story.ask("final-read", KEY, {}, {}, type_=FAIL, error="TOPIC_AUTHORIZATION_FAILED")
-    story.final()
-    assert story.results()["refusals"].verdict == "valid"
+    history = ClientHistory()
+    history.ask("final-read", KEY, {}, {}, type_=FAIL, error="TOPIC_AUTHORIZATION_FAILED")
+    history.final()
+    assert history.results()["refusals"].verdict == "valid"

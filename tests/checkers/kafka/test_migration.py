@@ -1,4 +1,4 @@
-"""Rules about a migration: each fires on a history that breaks it, and on no similar innocent one."""
+"""The rules about a migration, each with a violating history and a similar valid one."""
 
 from typing import Any
 
@@ -93,7 +93,7 @@ def history() -> MigrationHistory:
     ((TOPIC, PARTITION, producer_ids(1000)), ["MetadataArrivesWhole"]),
     ((("TopicRecord", {"name": "orders", "topic_id": "orders@2"}), PARTITION, setting("1"), producer_ids(1000)),
      ["MetadataArrivesWhole"])])
-def test_all_that_zookeeper_held_comes_over(
+def test_all_metadata_of_zookeeper_is_migrated(
     history: MigrationHistory, taken: tuple[tuple[str, dict[str, Any]], ...], rules: list[str]
 ) -> None:
     history.in_zookeeper(TOPIC, PARTITION, setting("1"), producer_ids(1000))
@@ -102,7 +102,7 @@ def test_all_that_zookeeper_held_comes_over(
     assert history.rules() == rules
 
 
-def test_what_zookeeper_was_told_after_the_claim_need_not_come_over(history: MigrationHistory) -> None:
+def test_writes_to_zookeeper_after_the_claim_need_not_be_migrated(history: MigrationHistory) -> None:
     history.in_zookeeper(TOPIC, PARTITION)
     history.claim()
     history.in_zookeeper(setting("1"))
@@ -110,7 +110,7 @@ def test_what_zookeeper_was_told_after_the_claim_need_not_come_over(history: Mig
     assert history.rules() == []
 
 
-def test_the_quorum_decides_nothing_before(history: MigrationHistory) -> None:
+def test_the_quorum_commits_no_metadata_before_the_handover(history: MigrationHistory) -> None:
     history.in_quorum(PRE_MIGRATION)
     assert history.rules() == []
     history.in_quorum(TOPIC)
@@ -136,14 +136,14 @@ def test_zookeeper_goes_neither_back_nor_ahead(history: MigrationHistory, late: 
 
 
 @pytest.mark.parametrize(("offset", "rules"), [(4, []), (5, ["WrittenUpToOffset"])])
-def test_what_is_said_to_be_in_zookeeper_is_there(history: MigrationHistory, offset: int, rules: list[str]) -> None:
+def test_zookeeper_is_complete_up_to_its_offset(history: MigrationHistory, offset: int, rules: list[str]) -> None:
     history.migrated().in_quorum(setting("2"), setting("3"))
     history.in_zookeeper(setting("2"))
     history.written_up_to(offset)
     assert history.rules() == rules
 
 
-def test_what_is_new_is_there_as_well(history: MigrationHistory) -> None:
+def test_zookeeper_has_new_entries_up_to_the_recorded_offset(history: MigrationHistory) -> None:
     history.in_zookeeper(TOPIC, PARTITION)
     history.claim()
     history.in_quorum(TOPIC, PARTITION, MIGRATION)
@@ -153,10 +153,10 @@ def test_what_is_new_is_there_as_well(history: MigrationHistory) -> None:
 
 
 @pytest.mark.parametrize(("last", "rules"), [("2", ["RolledBackWhole"]), ("3", [])])
-def test_zookeeper_has_everything_when_the_operator_goes_back(
+def test_zookeeper_has_everything_at_a_rollback(
     history: MigrationHistory, last: str, rules: list[str]
 ) -> None:
-    """After that it is free to change."""
+    """After the rollback, ZooKeeper's metadata may change freely."""
     history.migrated().in_quorum(setting("2"), setting("3"))
     history.in_zookeeper(setting(last))
     history.observe("migration-step", None, {"step": "delete-znodes", "node": 101})
@@ -164,8 +164,8 @@ def test_zookeeper_has_everything_when_the_operator_goes_back(
     assert history.rules() == rules
 
 
-def test_the_line_goes_on_with_what_zookeeper_holds(history: MigrationHistory) -> None:
-    """Also where that is not what the quorum had."""
+def test_the_merged_log_continues_with_zookeepers_metadata_after_a_rollback(history: MigrationHistory) -> None:
+    """This holds even where it differs from the quorum's metadata."""
     history.in_zookeeper(("RegisterBrokerRecord", {"broker_id": 1}))
     history.in_quorum(*(("RegisterBrokerRecord", {"broker_id": broker}) for broker in (1, 2)))
     history.migrated().in_quorum(setting("2"))
@@ -197,50 +197,50 @@ def test_a_new_controller_writes_soon(history: MigrationHistory, last: str, rule
 
 
 @pytest.mark.parametrize(("next_step", "rules"), [(None, []), ("hybrid", ["MigrationEventuallyCompletes"])])
-def test_the_operator_gets_to_the_end(history: MigrationHistory, next_step: str | None, rules: list[str]) -> None:
+def test_the_migration_completes(history: MigrationHistory, next_step: str | None, rules: list[str]) -> None:
     history.end(next_step)
     assert history.rules() == rules
 
 
-def test_who_does_not_run_cannot_be_restarted(history: MigrationHistory) -> None:
+def test_a_node_that_is_down_explains_an_incomplete_migration(history: MigrationHistory) -> None:
     history.observe("node-stopped", 1, {"how": "kill"})
     history.end("hybrid")
     assert history.rules() == []
 
 
 @pytest.mark.parametrize(("next_step", "rules"), [(None, []), ("zookeeper", ["RollBackEventuallyCompletes"])])
-def test_the_operator_gets_back(history: MigrationHistory, next_step: str | None, rules: list[str]) -> None:
-    """The controllers are gone, which excuses nothing; a broker that does not run would."""
+def test_the_rollback_completes(history: MigrationHistory, next_step: str | None, rules: list[str]) -> None:
+    """Stopped controllers do not explain an incomplete rollback. A stopped broker would."""
     history.observe("node-stopped", 101, {"how": "kill"})
     history.end(next_step, rolls_back=True)
     assert history.rules() == rules
 
 
-def test_a_broker_that_does_not_run_cannot_go_back(history: MigrationHistory) -> None:
+def test_a_broker_that_is_down_explains_an_incomplete_rollback(history: MigrationHistory) -> None:
     history.observe("node-stopped", 1, {"how": "kill"})
     history.end("zookeeper", rolls_back=True)
     assert history.rules() == []
 
 
 @pytest.mark.parametrize(("step", "rules"), [("hybrid", []), ("zookeeper", ["RolledBackForGood"])])
-def test_the_quorum_stays_out_on_the_way_back(history: MigrationHistory, step: str, rules: list[str]) -> None:
+def test_no_handover_during_a_rollback(history: MigrationHistory, step: str, rules: list[str]) -> None:
     history.observe("migration-step", None, {"step": step, "node": 1})
     history.migrated()
     assert history.rules() == rules
 
 
-# --- replicas that are none any more ----------------------------------------------------------------------------------
+# --- stray replicas ---------------------------------------------------------------------------------------------------
 
-@pytest.mark.parametrize(("told", "rules"), [
+@pytest.mark.parametrize(("observation", "rules"), [
     (("replica-stopped", 2, {"topic_id": "orders@1", "deleted": True}, "orders-0"), []),
     (("migration-step", None, {"step": "kraft", "node": 2}), []),
     (("node-paused", 2), []),
     (("migration-state", 101, {"state": "INACTIVE"}), []),
     (("node-paused", 1), ["NoStrayReplica"])])
-def test_a_broker_on_zookeeper_is_told_what_to_delete(
-    history: MigrationHistory, told: tuple[Any, ...], rules: list[str]
+def test_a_broker_on_zookeeper_deletes_its_stray_replicas(
+    history: MigrationHistory, observation: tuple[Any, ...], rules: list[str]
 ) -> None:
-    """Broker 2 was a replica; unless it has deleted that, starts in KRaft mode, or cannot be told."""
+    """Broker 2 has a stray replica, unless it has deleted it, starts in KRaft mode, or cannot get the request."""
     for node in (201, 101, 102, 103, 1, 2):
         history.observe("node-started", node)
     history.migrated()
@@ -252,13 +252,13 @@ def test_a_broker_on_zookeeper_is_told_what_to_delete(
     reassigned = dict.fromkeys(("isr", "adding_replicas", "removing_replicas", "leader_recovery_state"))
     history.in_quorum(("PartitionChangeRecord", {
         "topic_id": "orders@1", "partition": 0, "leader": -2, **reassigned, "replicas": [1]}))
-    history.observe(*told)
+    history.observe(*observation)
     for _ in range(3):
         history.in_quorum()
     assert history.rules() == rules
 
 
-def test_a_broker_keeps_what_it_is_a_replica_of(history: MigrationHistory) -> None:
+def test_a_broker_keeps_its_assigned_replicas(history: MigrationHistory) -> None:
     for node in (201, 101, 102, 103, 1, 2):
         history.observe("node-started", node)
     history.migrated()

@@ -1,4 +1,4 @@
-"""AclEnforced: fires on decisions against the applied ACLs, and on no others."""
+"""AclEnforced reports decisions that contradict the applied ACLs, and no others."""
 
 import pytest
 from written_history import WrittenHistory
@@ -67,7 +67,7 @@ def test_a_decision_may_come_before_any_controller_has_shown_the_records():
     assert history.rules() == ["AclEnforced"]
 
 
-def test_a_decision_at_an_offset_with_nothing_but_empty_records_before_it():
+def test_a_decision_at_an_offset_after_only_noop_records():
     history = with_acls(record(ALLOW), record(DENY))
     decided(history, False, 90)
     assert history.rules() == []
@@ -92,5 +92,5 @@ def test_resources_without_acls_are_left_to_the_setting():
         ([("User:client2", "CREATE", "ALLOW", "topic", "orders")], "DESCRIBE", False),
     ],
 )
-def test_what_acls_say(acls, operation, allowed):
+def test_decide_evaluates_the_acls_of_a_resource(acls, operation, allowed):
     assert decide(acls, "User:client2", operation)[0] is allowed

@@ -1,4 +1,4 @@
-"""The rules about brokers that come and go, on small histories written by hand."""
+"""The rules about unfencing, fencing and controlled shutdown, on small example histories."""
 
 import pytest
 from written_history import WrittenHistory
@@ -18,8 +18,8 @@ def test_brokers_have_applied_what_they_must_know(state: str, reported: list[lis
 
 
 @pytest.mark.parametrize("leads", [None, [], ["orders-0"], ["orders-0", "orders-1"]])
-def test_who_shuts_down_leads_nothing(leads: list[str] | None) -> None:
-    """Histories of earlier versions do not say."""
+def test_a_broker_shuts_down_only_when_it_leads_nothing(leads: list[str] | None) -> None:
+    """Histories of earlier versions do not list the leaderships."""
     history = WrittenHistory(observations=["broker-changed"])
     value = {"broker": 3, "state": "SHUTDOWN_NOW", "awaited_offset": 41, "reported": [],
              **({} if leads is None else {"leads": leads})}
@@ -31,7 +31,7 @@ def test_who_shuts_down_leads_nothing(leads: list[str] | None) -> None:
 @pytest.mark.parametrize(("awaited", "meanwhile", "broken"), [
     (41, None, 0), (47, None, 1), (47, "controller-claimed", 0), (47, "RegisterBrokerRecord", 0)])
 def test_a_shutdown_waits_for_one_change(awaited: int, meanwhile: str | None, broken: int) -> None:
-    """Not for what came after, unless another epoch or another incarnation has begun since."""
+    """It must not wait for later changes, unless a new epoch or incarnation has begun."""
     history = WrittenHistory(observations=["broker-changed", "controller-claimed", "metadata-write"])
     leaving = ["BrokerRegistrationChangeRecord", {"broker_id": 3, "in_controlled_shutdown": True}]
     write = {"base_offset": 40, "end_offset": 42, "records": [leaving, ["PartitionChangeRecord", {}]]}
@@ -47,8 +47,8 @@ def test_a_shutdown_waits_for_one_change(awaited: int, meanwhile: str | None, br
 
 
 @pytest.mark.parametrize(("silent_us", "broken"), [(900_000, 0), (899_999, 1), (None, 0)])
-def test_only_who_was_silent_is_fenced_for_it(silent_us: int | None, broken: int) -> None:
-    """Nothing is known of who was not heard since the controller became active."""
+def test_only_a_silent_broker_is_fenced_for_missing_heartbeats(silent_us: int | None, broken: int) -> None:
+    """The silence is unknown if no heartbeat has arrived since the controller became active."""
     history = WrittenHistory(observations=["broker-changed"], timing={"broker_session_timeout_us": 900_000})
     heard = {} if silent_us is None else {"silent_us": silent_us}
     value = {"broker": 3, "state": "FENCED", "awaited_offset": -1, "reported": [], **heard}

@@ -1,4 +1,4 @@
-"""What clients are told of the metadata: each rule fires on a history that breaks it, and on no innocent one."""
+"""The rules about metadata reads and writes, each with a violating history and a valid one."""
 
 from typing import Any
 
@@ -62,7 +62,7 @@ def test_a_read_may_come_before_any_controller_has_shown_the_records():
 
 
 @pytest.mark.parametrize(("process", "guilty"), [(0, True), (6, True), (1, False)])
-def test_a_broker_that_goes_back_for_one_client(process, guilty):
+def test_a_broker_that_answers_one_client_from_an_older_offset(process, guilty):
     history = committed(clients=[1001, 1002, 1003, 1004, 1005, 1006])
     describe_topics(history, {}, 36)
     describe_topics(history, {"orders": "t"}, 34, process)
@@ -83,7 +83,7 @@ def write(history: WrittenHistory, f: str, key: str, invoked: dict[str, Any], ty
         ("create-acl", "topic:orders", {"principal": "User:a", "operation": "READ", "permission": "DENY"}, {}),
     ],
 )
-def test_what_was_acknowledged_is_committed(f, key, invoked, result):
+def test_an_acknowledged_write_that_is_committed(f, key, invoked, result):
     history = committed()
     write(history, f, key, invoked, "ok", result)
     assert history.rules() == []
@@ -99,7 +99,7 @@ def test_what_was_acknowledged_is_committed(f, key, invoked, result):
         ("create-acl", "topic:orders", {"principal": "User:b", "operation": "READ", "permission": "DENY"}, {}),
     ],
 )
-def test_what_was_acknowledged_and_is_not_committed(f, key, invoked, result):
+def test_an_acknowledged_write_that_is_not_committed(f, key, invoked, result):
     history = committed()
     write(history, f, key, invoked, "ok", result)
     assert history.rules() == ["AcknowledgedMetadataWrite"]
@@ -110,7 +110,7 @@ def test_what_was_acknowledged_and_is_not_committed(f, key, invoked, result):
 
 @pytest.mark.parametrize(("topic", "name", "guilty"), [
     ("orders", "min.insync.replicas", False), ("orders", "retention.ms", True), ("clicks", "retention.ms", True)])
-def test_deleting_a_setting_that_there_is_not_writes_nothing(topic, name, guilty):
+def test_deleting_an_absent_setting_needs_no_record(topic, name, guilty):
     history = WrittenHistory()
     history.commit(9)
     history.applied(

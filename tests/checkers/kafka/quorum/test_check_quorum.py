@@ -1,4 +1,4 @@
-"""StaleLeaderBoundedTime and LeaderStability: each fires on a history that breaks it, and on no innocent one."""
+"""StaleLeaderBoundedTime, with violating histories and valid ones."""
 
 import pytest
 from written_history import FETCH_TIMEOUT_US, WrittenHistory
@@ -12,7 +12,7 @@ def fetch(history: WrittenHistory, leader: int, replica: int, at_us: int, epoch:
 
 
 def led_alone_for(duration_us: int, voters: int = 3, **header: object) -> WrittenHistory:
-    """Voter 1 leads epoch 5 from 0 on, is fetched from at once, then by nobody, and gives up in the end."""
+    """Voter 1 leads epoch 5 from time 0, gets fetches only at the start, and finally resigns."""
     history = WrittenHistory(voters, **header)
     history.state(1, "leader", 5, at_us=0)
     for replica in range(2, voters // 2 + 2):
@@ -27,7 +27,7 @@ def test_a_leader_without_fetches():
     assert "has led epoch 5 of the metadata quorum without a majority since 0.000 s" in violation.message
 
 
-def test_a_leader_that_resigns_in_time_is_no_offence():
+def test_a_leader_that_resigns_in_time_is_valid():
     assert led_alone_for(400 * MS).rules() == []
 
 
@@ -54,7 +54,7 @@ def test_four_voters_have_two_windows():
     assert led_alone_for(800 * MS, voters=4).rules() == [RULE]
 
 
-def test_a_sole_voter_owes_nothing():
+def test_a_single_voter_is_exempt():
     assert led_alone_for(10_000 * MS, voters=1).rules() == []
 
 
@@ -83,7 +83,7 @@ def test_fetches_of_an_earlier_leadership_do_not_help():
     assert history.rules() == [RULE]
 
 
-def test_a_pause_begins_the_time_anew():
+def test_a_pause_restarts_the_time_limit():
     history = WrittenHistory()
     history.state(1, "leader", 5, at_us=0)
     history.observe("node-paused", 1, at_us=100 * MS)
@@ -92,7 +92,7 @@ def test_a_pause_begins_the_time_anew():
     assert history.rules() == []
 
 
-def test_after_a_pause_the_leader_owes_again():
+def test_the_time_limit_applies_again_after_a_pause():
     history = WrittenHistory()
     history.state(1, "leader", 5, at_us=0)
     history.observe("node-paused", 1, at_us=100 * MS)
@@ -118,7 +118,7 @@ def test_a_node_whose_clock_was_moved_is_exempt():
     assert history.rules() == []
 
 
-def test_a_clock_that_moved_elsewhere_exempts_nobody_else():
+def test_a_moved_clock_exempts_no_other_node():
     history = WrittenHistory()
     history.state(1, "leader", 5, at_us=0)
     history.fault("clock-jump", {"nodes": [2]}, at_us=100 * MS)
@@ -126,7 +126,7 @@ def test_a_clock_that_moved_elsewhere_exempts_nobody_else():
     assert history.rules() == [RULE]
 
 
-def test_a_leader_that_stops_owes_nothing_afterwards():
+def test_a_stopped_leader_has_no_deadline():
     history = WrittenHistory()
     history.state(1, "leader", 5, at_us=0)
     history.observe("node-stopped", 1, {"how": "kill"}, at_us=100 * MS)
@@ -135,73 +135,6 @@ def test_a_leader_that_stops_owes_nothing_afterwards():
     assert history.rules() == []
 
 
-def test_the_fetch_timeout_is_the_headers():
+def test_the_fetch_timeout_comes_from_the_header():
     timing = {"controller_quorum_fetch_timeout_us": 10 * FETCH_TIMEOUT_US}
     assert led_alone_for(1_000 * MS, timing=timing).rules() == []
-
-
-# --- LeaderStability --------------------------------------------------------------------------------------------------
-
-
-def content_with_leader_1(**header: object) -> WrittenHistory:
-    """Voter 1 leads epoch 4; voter 2 has fetched from it."""
-    history = WrittenHistory(**header)
-    history.state(1, "leader", 4)
-    history.state(2, "follower", 4, leader=1)
-    history.state(3, "follower", 4, leader=1)
-    history.high_watermark(2, 1, 4, "follower")
-    return history
-
-
-def test_a_voter_that_raises_the_epoch_over_a_content_majority():
-    history = content_with_leader_1()
-    history.state(3, "candidate", 5)
-    (violation,) = history.violations("LeaderStability")
-    assert violation.node == 3
-    assert "although voters 1, 2 still supported their leader" in violation.message
-
-
-def test_a_content_majority_that_encouraged_a_candidate():
-    history = content_with_leader_1()
-    history.state(3, "prospective", 4, leader=1)
-    history.state(3, "candidate", 5)
-    assert history.rules() == ["LeaderStability"]
-
-
-def test_a_follower_that_was_not_yet_content_when_asked_may_encourage():
-    history = WrittenHistory()
-    history.state(1, "leader", 4)
-    history.state(2, "follower", 4, leader=1)
-    history.state(3, "prospective", 3)
-    history.append(2, 4, (0, 4, "a"))
-    history.state(3, "candidate", 5)
-    assert history.rules() == []
-
-
-def test_a_follower_that_lost_its_leader_or_restarted_may_encourage():
-    for lose in ("state", "restart"):
-        history = content_with_leader_1()
-        if lose == "state":
-            history.state(2, "prospective", 4, leader=1)
-        else:
-            history.start(2)
-        history.state(3, "prospective", 4)
-        history.state(3, "candidate", 5)
-        assert history.rules() == []
-
-
-def test_a_restarted_candidate_is_no_offence():
-    history = WrittenHistory()
-    history.state(3, "candidate", 5)
-    history.state(1, "leader", 4)
-    history.state(2, "follower", 4, leader=1)
-    history.high_watermark(2, 1, 4, "follower")
-    history.start(3)
-    history.state(3, "candidate", 5)
-    assert history.rules() == []
-
-
-def test_without_prevote_nothing_is_promised():
-    history = content_with_leader_1(properties={"fencepost.raft.prevote": "false"})
-    history.state(3, "candidate", 5)
-    assert history.rules() == []

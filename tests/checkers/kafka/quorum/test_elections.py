@@ -1,4 +1,4 @@
-"""Rules about the quorum's elections: each fires on a history that breaks it, and on no similar innocent one."""
+"""The rules about the quorum's elections, each with a violating history and a similar valid one."""
 
 import pytest
 from written_history import WrittenHistory
@@ -14,7 +14,7 @@ def test_two_leaders_of_one_epoch():
     assert "voter 3 became leader of epoch 5, which voter 1 leads already" in violation.message
 
 
-def test_two_leaders_of_two_epochs_are_no_offence():
+def test_two_leaders_of_two_epochs_are_valid():
     history = WrittenHistory()
     history.state(1, "leader", 5)
     history.state(3, "leader", 6)
@@ -29,7 +29,7 @@ def test_replicas_that_name_two_leaders_of_one_epoch():
     assert history.rules() == ["SingleLeader"]
 
 
-def test_a_replica_that_does_not_know_the_leader_yet_is_no_offence():
+def test_a_replica_that_does_not_know_the_leader_yet_is_valid():
     history = WrittenHistory()
     history.state(1, "follower", 5, leader=2)
     history.state(3, "unattached", 5)
@@ -38,17 +38,17 @@ def test_a_replica_that_does_not_know_the_leader_yet_is_no_offence():
     assert history.rules() == []
 
 
-def test_a_second_vote_in_an_epoch_after_a_power_cut():
+def test_a_second_vote_in_an_epoch_after_a_power_loss():
     history = WrittenHistory()
     history.vote(2, 1, 5)
-    history.lose_power(2, "quorum-state", lost="1 in 5", kept="nobody in 5")
+    history.lose_power(2, "quorum-state", lost="1 in 5", kept="none in 5")
     history.vote(2, 3, 5)
     (violation,) = history.violations("VoteOncePerEpoch")
     assert violation.events == (0, 4)
     assert "granted candidate 3 its vote of epoch 5, which it had given to candidate 1" in violation.message
 
 
-def test_the_same_vote_twice_and_one_in_the_next_epoch_are_no_offence():
+def test_the_same_vote_twice_and_one_in_the_next_epoch_are_valid():
     history = WrittenHistory()
     history.vote(2, 1, 5)
     history.vote(2, 1, 5)
@@ -65,7 +65,7 @@ def test_an_epoch_that_falls_over_a_restart():
     assert history.rules() == ["MonotonicEpoch"]
 
 
-def test_an_epoch_that_stays_over_a_restart_is_no_offence():
+def test_an_epoch_that_stays_over_a_restart_is_valid():
     history = WrittenHistory()
     history.state(2, "candidate", 5)
     history.start(2)
@@ -74,7 +74,7 @@ def test_an_epoch_that_stays_over_a_restart_is_no_offence():
 
 
 @pytest.mark.parametrize("fatal", ["raft-fatal", "controller-fatal"])
-def test_a_replica_or_controller_that_meets_what_cannot_be(fatal):
+def test_a_replica_or_controller_that_exits_in_an_impossible_state(fatal):
     history = WrittenHistory()
     history.observe(fatal, 2, {"reason": "the log would be cut"}, leader_epoch=5)
     assert history.rules() == ["NoIllegalState"]
@@ -98,17 +98,17 @@ def _two_leaders_after_wiping(*wiped: int) -> WrittenHistory:
     return history
 
 
-def test_a_vote_that_a_wiped_disk_forgot_is_excused():
+def test_a_second_vote_after_a_wiped_disk_is_expected():
     history = _two_leaders_after_wiping(2)
     assert history.rules() == []
     assert history.excuses() == ["wiped-disk"]
 
 
-def test_a_wiped_disk_does_not_excuse_the_votes_of_others():
+def test_a_wiped_disk_does_not_explain_the_votes_of_others():
     assert _two_leaders_after_wiping(3).rules() == ["ElectionSafety", "SingleLeader", "VoteOncePerEpoch"]
 
 
-def test_enough_voters_that_remember_leave_no_excuse_for_a_second_leader():
+def test_a_second_leader_is_a_violation_if_enough_voters_remember_their_vote():
     history = WrittenHistory(voters=5)
     for voter in (1, 2, 4, 5):
         history.state(voter, "unattached", 5)
@@ -131,7 +131,7 @@ def test_a_wiped_replica_may_begin_again_at_an_earlier_epoch():
 
 
 @pytest.mark.parametrize("before", [True, False])
-def test_a_wiped_disk_excuses_one_new_vote_and_only_of_what_was_voted_before(before: bool) -> None:
+def test_a_wiped_disk_explains_one_new_vote_and_only_after_an_earlier_vote(before: bool) -> None:
     """Voter 2 votes for 1, and later for 3; its disk was wiped before both, or between them and before it votes for 1
     once more."""
     history = WrittenHistory()
@@ -150,7 +150,7 @@ def test_a_wiped_disk_excuses_one_new_vote_and_only_of_what_was_voted_before(bef
     assert history.rules() == ["VoteOncePerEpoch"]
 
 
-def test_a_wiped_log_does_not_excuse_a_second_vote() -> None:
+def test_a_wiped_log_does_not_explain_a_second_vote() -> None:
     history = WrittenHistory()
     history.state(2, "unattached", 5)
     history.vote(2, 1, 5)
@@ -160,7 +160,7 @@ def test_a_wiped_log_does_not_excuse_a_second_vote() -> None:
 
 
 @pytest.mark.parametrize(("wiped", "excused"), [((), False), ((3,), False), ((1, 2), True)])
-def test_what_cannot_be_is_excused_only_where_committed_metadata_could_be_forgotten(
+def test_an_impossible_state_is_expected_only_if_committed_metadata_could_be_lost(
     wiped: tuple[int, ...], excused: bool
 ) -> None:
     history = WrittenHistory()

@@ -1,4 +1,4 @@
-"""Rules about the quorum's log: each fires on a history that breaks it, and on no similar innocent one."""
+"""The rules about the quorum's log, each with a violating history and a similar valid one."""
 
 import pytest
 from written_history import WrittenHistory
@@ -47,7 +47,7 @@ def test_an_epoch_that_falls_along_a_log():
     assert history.rules() == ["LogMatching"]
 
 
-def test_another_batch_of_a_later_epoch_and_a_log_that_begins_at_a_snapshot_are_no_offence():
+def test_another_batch_of_a_later_epoch_and_a_log_that_begins_at_a_snapshot_are_valid():
     history = WrittenHistory()
     history.append(1, 1, (0, 1, "a"), (1, 1, "b"))
     history.append(2, 1, (0, 1, "a"))
@@ -65,7 +65,7 @@ def test_a_high_watermark_without_a_majority():
     assert "is then held by voter 1, which is not a majority of the 3 voters" in violation.message
 
 
-def test_a_leader_that_counts_what_it_has_not_synced():
+def test_a_leader_that_counts_its_unsynced_batches():
     history = WrittenHistory(voters=1)
     history.state(1, "leader", 1)
     history.append(1, 1, (0, 1, "a"))
@@ -73,7 +73,7 @@ def test_a_leader_that_counts_what_it_has_not_synced():
     assert history.rules() == ["MajorityReachedHighWatermark"]
 
 
-def test_a_majority_without_the_leaders_own_disk_is_no_offence():
+def test_a_majority_without_the_leaders_own_disk_is_valid():
     history = WrittenHistory()
     history.state(1, "leader", 1)
     for voter in (1, 2, 3):
@@ -88,7 +88,7 @@ def test_a_high_watermark_beyond_the_leaders_own_log():
     assert history.rules() == ["MajorityReachedHighWatermark"]
 
 
-def test_a_power_cut_that_takes_what_was_counted():
+def test_a_power_loss_that_removes_a_counted_copy():
     history = committed_by_leader_1()
     history.lose_power(2, "__cluster_metadata-0", from_offset=1, end_offset=2)
     (violation,) = history.violations("MajorityReachedHighWatermark")
@@ -96,13 +96,13 @@ def test_a_power_cut_that_takes_what_was_counted():
     assert "lost power, and with it the unsynced offsets from 1" in violation.message
 
 
-def test_a_power_cut_that_takes_what_a_majority_holds_elsewhere_is_no_offence():
+def test_a_power_loss_is_valid_if_a_majority_still_has_the_batch():
     history = committed_by_leader_1(holders=(1, 2, 3))
     history.lose_power(3, "__cluster_metadata-0", from_offset=1, end_offset=2)
     assert history.rules() == []
 
 
-def test_a_snapshot_stands_for_a_tail_that_was_lost():
+def test_a_snapshot_replaces_a_lost_tail():
     history = committed_by_leader_1()
     history.high_watermark(2, 2, 1, "follower")
     history.observe("raft-snapshot-created", 2, {"end_offset": 2, "epoch": 1, "digest": "x", "log_start_offset": 0})
@@ -113,7 +113,7 @@ def test_a_snapshot_stands_for_a_tail_that_was_lost():
 # --- LeaderCompleteness -----------------------------------------------------------------------------------------------
 
 
-def test_a_leader_without_what_was_committed():
+def test_a_leader_that_lacks_a_committed_batch():
     history = committed_by_leader_1()
     history.append(3, 1, (0, 1, "a"))
     history.state(3, "leader", 2)
@@ -129,7 +129,7 @@ def test_a_leader_with_another_batch_in_place_of_the_committed_one():
     assert history.rules() == ["LeaderCompleteness"]
 
 
-def test_a_leader_that_holds_it_in_its_log_or_below_a_snapshot_is_no_offence():
+def test_a_leader_that_holds_it_in_its_log_or_below_a_snapshot_is_valid():
     history = committed_by_leader_1()
     history.state(2, "leader", 2)
     history.observe("raft-log-start", 3, {"log_start_offset": 2, "earliest_snapshot_end_offset": 2})
@@ -137,7 +137,7 @@ def test_a_leader_that_holds_it_in_its_log_or_below_a_snapshot_is_no_offence():
     assert history.rules() == []
 
 
-def test_a_leader_need_not_hold_what_only_a_later_epoch_committed():
+def test_a_leader_need_not_have_batches_that_only_a_later_epoch_committed():
     history = WrittenHistory()
     history.state(2, "leader", 2)
     for voter in (2, 3):
@@ -158,7 +158,7 @@ def test_a_deposed_leader_that_goes_on_committing():
     assert violation.node == 3
 
 
-def test_a_deposed_leader_that_counts_late_what_its_successor_has_is_no_offence():
+def test_a_deposed_leader_may_commit_batches_that_its_successor_has():
     history = WrittenHistory()
     history.state(1, "leader", 1)
     for voter in (1, 2):
@@ -180,7 +180,7 @@ def test_two_batches_committed_at_one_offset():
     assert history.rules() == ["ConsistentCommittedData"]
 
 
-def test_the_same_batches_committed_at_different_times_are_no_offence():
+def test_the_same_batches_committed_at_different_times_are_valid():
     history = WrittenHistory()
     for voter in (1, 2):
         history.append(voter, 1, (0, 1, "a"), (1, 1, "b"))
@@ -192,7 +192,7 @@ def test_the_same_batches_committed_at_different_times_are_no_offence():
     assert history.rules() == []
 
 
-def test_what_replaces_a_committed_batch_is_compared_again():
+def test_a_batch_that_replaces_a_committed_one_is_compared_again():
     history = WrittenHistory()
     history.append(1, 1, (0, 1, "a"), (1, 1, "b"))
     history.high_watermark(1, 2, 1, "follower")
@@ -225,7 +225,7 @@ def test_a_later_leader_that_has_committed_less():
     assert "leader 2 of epoch 2 has a high watermark of 1" in violation.message
 
 
-def test_a_later_leader_that_has_committed_more_is_no_offence():
+def test_a_later_leader_that_has_committed_more_is_valid():
     history = committed_by_leader_1()
     history.state(2, "leader", 2)
     history.append(2, 2, (2, 2, "c"))
@@ -235,7 +235,7 @@ def test_a_later_leader_that_has_committed_more_is_no_offence():
 
 
 @pytest.mark.parametrize(("high_watermark", "rules"), [(2, ["NoTruncationBelowHighWatermark"]), (1, []), (None, [])])
-def test_cutting_below_the_high_watermark(high_watermark, rules):
+def test_truncating_below_the_high_watermark(high_watermark, rules):
     history = WrittenHistory()
     history.append(2, 1, (0, 1, "a"), (1, 1, "b"))
     value = {"end_offset": 1, "old_end_offset": 2, "high_watermark": high_watermark}
@@ -243,10 +243,10 @@ def test_cutting_below_the_high_watermark(high_watermark, rules):
     assert history.rules() == rules
 
 
-# --- excuses ----------------------------------------------------------------------------------------------------------
+# --- expected losses --------------------------------------------------------------------------------------------------
 
 
-def test_a_loss_is_excused_when_too_few_voters_still_held_it():
+def test_a_loss_is_expected_when_too_few_voters_still_had_the_batch():
     history = committed_by_leader_1()
     history.lose_power(2, "__cluster_metadata-0", from_offset=0, end_offset=2, wiped=True)
     history.state(3, "leader", 2)
@@ -254,14 +254,14 @@ def test_a_loss_is_excused_when_too_few_voters_still_held_it():
     assert history.excuses() == ["quorum-lost-its-disks"]
 
 
-def test_a_loss_is_not_excused_while_enough_voters_held_it():
+def test_a_loss_is_a_violation_while_enough_voters_had_the_batch():
     history = committed_by_leader_1(voters=5, holders=(1, 2, 4, 5))
     history.lose_power(2, "__cluster_metadata-0", from_offset=0, end_offset=2, wiped=True)
     history.state(3, "leader", 2)
     assert history.rules() == ["LeaderCompleteness"]
 
 
-def test_a_wiped_disk_does_not_excuse_what_another_voter_lost_unsynced():
+def test_a_wiped_disk_does_not_explain_the_unsynced_loss_of_another_voter():
     history = committed_by_leader_1(voters=5, holders=(1, 2, 4, 5))
     history.lose_power(2, "__cluster_metadata-0", from_offset=0, end_offset=2, wiped=True)
     history.lose_power(4, "__cluster_metadata-0", from_offset=1, end_offset=2)
@@ -270,7 +270,7 @@ def test_a_wiped_disk_does_not_excuse_what_another_voter_lost_unsynced():
     assert history.rules() == ["LeaderCompleteness", "MajorityReachedHighWatermark"]
 
 
-def test_an_unsynced_loss_alone_excuses_nothing():
+def test_an_unsynced_loss_alone_explains_nothing():
     history = committed_by_leader_1()
     history.lose_power(2, "__cluster_metadata-0", from_offset=0, end_offset=2)
     history.state(3, "leader", 2)

@@ -1,4 +1,4 @@
-"""Rules about snapshots: each fires on a history that breaks it, and on no similar innocent one."""
+"""The rules about snapshots, each with a violating history and a similar valid one."""
 
 import pytest
 from written_history import WrittenHistory
@@ -57,13 +57,13 @@ def test_a_snapshot_is_synced_before_it_gets_its_name(suffix, how, rules):
 
 
 @pytest.mark.parametrize(("end", "rules"), [(10, []), (11, ["SnapshotAtLogStart"])])
-def test_a_snapshot_holds_only_what_is_committed(end, rules):
+def test_a_snapshot_contains_only_committed_records(end, rules):
     history = committed(10)
     created(history, 2, end, "image")
     assert history.rules() == rules
 
 
-def test_a_snapshot_of_a_process_that_knows_nothing_committed():
+def test_a_snapshot_of_a_process_without_a_high_watermark():
     history = committed(10)
     history.start(2)
     created(history, 2, 5, "image")
@@ -92,7 +92,7 @@ def test_an_active_controller_that_loads_a_snapshot():
     assert history.rules() == ["LeaderNeverLoadSnapshot"]
 
 
-def test_loading_before_the_claim_or_after_renouncing_is_no_offence():
+def test_loading_before_the_claim_or_after_renouncing_is_valid():
     history = WrittenHistory()
     loaded(history, 1, 10, "image", "leader")
     claimed(history, 1)
@@ -121,7 +121,7 @@ def test_two_images_in_snapshots_of_one_offset():
     assert violation.node == 2
 
 
-def test_equal_snapshots_are_no_offence():
+def test_equal_snapshots_are_valid():
     history = committed(10)
     created(history, 1, 10, "image")
     loaded(history, 2, 10, "image")
@@ -139,7 +139,7 @@ def test_a_snapshot_against_the_image_at_its_offset(digest, rules):
 
 
 @pytest.mark.parametrize(("digest", "rules"), [("ten", []), ("eleven", ["SnapshotEquivalence"])])
-def test_a_snapshot_at_an_offset_where_only_empty_records_lie(digest, rules):
+def test_a_snapshot_at_an_offset_after_only_control_records(digest, rules):
     history = committed(14)
     wrote(history, 9, 10)
     wrote(history, 13, 14)
@@ -149,7 +149,7 @@ def test_a_snapshot_at_an_offset_where_only_empty_records_lie(digest, rules):
     assert history.rules() == rules
 
 
-def test_records_in_between_that_nobody_was_seen_to_apply_prove_nothing():
+def test_a_snapshot_is_skipped_if_the_image_at_its_offset_is_unknown():
     history = committed(14)
     history.applied(1, 10, "ten")
     wrote(history, 11, 12)

@@ -1,4 +1,4 @@
-"""Recovery in bounded time while faults go on: due where the nodes concerned are let alone."""
+"""The time limits for recovery, which apply while the nodes involved are healthy."""
 
 from typing import Any
 
@@ -18,7 +18,7 @@ BROKERS = (11, 12, 13)
 
 
 def running(**header: Any) -> WrittenHistory:
-    """Voter 1 controls since 1 s; broker 11 leads __consumer_offsets-0, which it has loaded, with everybody."""
+    """Voter 1 is the controller from 1 s. Broker 11 leads and has loaded __consumer_offsets-0, whose ISR is full."""
     history = WrittenHistory(recovery_us=BOUNDS, **header)
     history.observe("controller-claimed", 1, {}, at_us=SECOND, controller_epoch=1)
     history.applied(
@@ -50,17 +50,17 @@ def fault(history: WrittenHistory, kind: str, at_us: int, duration_us: int, *nod
     history.fault(kind, {"nodes": list(nodes), "duration_us": duration_us, **more}, at_us=at_us)
 
 
-def judged(history: WrittenHistory) -> Result:
+def checked(history: WrittenHistory) -> Result:
     return result_of(history.header, history.recorder.events, DuringFaults)
 
 
 def found(history: WrittenHistory, until_us: int) -> list[str]:
-    """The rules that are broken when everybody goes on like this; any event will do to see it."""
+    """Return the rules that are violated if nothing else happens. Any event triggers the check."""
     fault(history, "reset", until_us, 0)
-    return list(judged(history).counts)
+    return list(checked(history).counts)
 
 
-def test_nothing_is_missing_where_everything_works() -> None:
+def test_a_working_cluster_has_no_violation() -> None:
     assert found(running(), 60 * SECOND) == []
 
 
@@ -68,14 +68,14 @@ def test_nothing_is_missing_where_everything_works() -> None:
 
 
 @pytest.mark.parametrize(("until_us", "broken"), [(11_900_000, False), (12_100_000, True)])
-def test_a_calm_majority_has_a_controller_in_time(until_us: int, broken: bool) -> None:
-    """Voter 1 dies at 10 s; 2 and 3 are well, and the quorum may take 2 s."""
+def test_a_healthy_majority_has_a_controller_in_time(until_us: int, broken: bool) -> None:
+    """Voter 1 dies at 10 s. Voters 2 and 3 are healthy, and the quorum may take 2 s."""
     history = running()
     fault(history, "kill", 9_999_000, 20 * SECOND, 1)
     history.observe("node-stopped", 1, {"how": "kill"}, at_us=10 * SECOND)
     assert found(history, until_us) == (["ControllerBoundedTime"] if broken else [])
     if broken:
-        (violation,) = judged(history).violations
+        (violation,) = checked(history).violations
         assert "There has been no active controller since 10.000 s" in violation.message
         assert "1 is down; kill at [1]" in violation.message
 
@@ -88,24 +88,24 @@ def test_a_controller_that_claims_in_time_ends_the_wait() -> None:
 
 
 @pytest.mark.parametrize("links", [None, [[2, 3], [3, 2]]])
-def test_a_fault_that_touches_the_majority_stops_the_clock(links: list[list[int]] | None) -> None:
-    """Voter 2 is struck, or cut off from 3, until 15 s: then 2 s for the quorum."""
-    def struck() -> WrittenHistory:
+def test_a_fault_that_affects_the_majority_suspends_the_time_limit(links: list[list[int]] | None) -> None:
+    """A fault affects voter 2, or its link to voter 3, until 15 s. The quorum then has 2 s."""
+    def affected() -> WrittenHistory:
         history = running()
         history.observe("node-stopped", 1, {"how": "kill"}, at_us=10 * SECOND)
         fault(history, "slow-node" if links is None else "link", 11 * SECOND, 4 * SECOND, 2,
               **({} if links is None else {"links": links}))
         return history
 
-    history = struck()
+    history = affected()
     assert found(history, 16_900_000) == []
-    assert any("no active controller was required" in note for note in judged(history).notes)
-    assert found(struck(), 17_100_000) == ["ControllerBoundedTime"]
+    assert any("no active controller was required" in note for note in checked(history).notes)
+    assert found(affected(), 17_100_000) == ["ControllerBoundedTime"]
 
 
 @pytest.mark.parametrize(("leader", "until_us", "broken"), [
     (2, 17_900_000, False), (2, 18_100_000, True), (3, 11_900_000, False), (3, 12_100_000, True)])
-def test_a_leader_whose_controller_is_slow_keeps_others_from_controlling(
+def test_the_time_limit_waits_for_a_leader_whose_controller_is_slow(
     leader: int, until_us: int, broken: bool
 ) -> None:
     """Voter 1 dies at 10 s. The controller of voter 2 is slow until 16 s."""
@@ -116,7 +116,7 @@ def test_a_leader_whose_controller_is_slow_keeps_others_from_controlling(
     assert found(history, until_us) == (["ControllerBoundedTime"] if broken else [])
 
 
-def test_the_heal_ends_faults_and_those_that_remain_hold_their_nodes() -> None:
+def test_the_heal_ends_all_faults_except_permanent_ones() -> None:
     history = running()
     history.observe("node-stopped", 1, {"how": "kill"}, at_us=10 * SECOND)
     fault(history, "isolate", 11 * SECOND, 60 * SECOND, 2, links=[[2, 3], [3, 2]])
@@ -143,7 +143,7 @@ def test_a_partition_whose_whole_isr_is_down_waits() -> None:
 
 
 @pytest.mark.parametrize(("until_us", "broken"), [(16_900_000, False), (17_100_000, True)])
-def test_the_time_that_a_disturbed_leader_took_is_not_its_successors(until_us: int, broken: bool) -> None:
+def test_the_successor_of_an_unhealthy_leader_gets_the_full_time(until_us: int, broken: bool) -> None:
     """Broker 12 is elected at 10 s and slowed down; broker 13 takes its place at 15 s, and may take 2 s."""
     history = running()
     fault(history, "slow-node", 9_900_000, 20 * SECOND, 12)
@@ -155,8 +155,8 @@ def test_the_time_that_a_disturbed_leader_took_is_not_its_successors(until_us: i
 
 
 @pytest.mark.parametrize(("until_us", "broken"), [(16_900_000, False), (17_100_000, True)])
-def test_a_disturbed_leader_that_ends_leaves_the_others_their_time(until_us: int, broken: bool) -> None:
-    """Broker 12 is elected at 10 s and slowed down; it ends at 15 s, and the next leader may take 2 s."""
+def test_the_time_limit_restarts_when_an_unhealthy_leader_stops(until_us: int, broken: bool) -> None:
+    """Broker 12 is elected at 10 s and slowed down. It stops at 15 s, and the next leader may take 2 s."""
     history = running()
     fault(history, "slow-node", 9_900_000, 20 * SECOND, 12)
     history.now_us = 10 * SECOND
@@ -184,9 +184,9 @@ def test_a_replica_returns_to_the_isr_in_time(back: bool, broken: bool) -> None:
 
 @pytest.mark.parametrize(("leader", "server", "has_time"), [
     (None, 202, True), (203, 202, True), (201, 203, True), (201, None, True), (201, 202, False)])
-def test_an_ensemble_that_has_lost_a_server_has_its_time(
+def test_an_ensemble_that_has_lost_a_server_gets_extra_time(
         leader: int | None, server: int | None, has_time: bool) -> None:
-    """Unless it is known that the server did not lead, and was nobody's that is concerned."""
+    """It gets none if the server was not the leader, and no broker involved was connected to it."""
     history = running(mode="zk", zookeepers=[201, 202, 203])
     if leader is not None:
         history.observe("zk-state", leader, {"state": "leading"})
@@ -200,14 +200,14 @@ def test_an_ensemble_that_has_lost_a_server_has_its_time(
     assert found(history, since_us + 3 * SECOND) == ([] if has_time else ["IsrBoundedTime"])
 
 
-@pytest.mark.parametrize("struck", [True, False])
-def test_an_ensemble_that_may_have_lost_its_leader_has_its_time(struck: bool) -> None:
+@pytest.mark.parametrize("affected", [True, False])
+def test_an_ensemble_that_may_have_lost_its_leader_gets_extra_time(affected: bool) -> None:
     history = running(mode="zk", zookeepers=[201, 202, 203])
-    if struck:
+    if affected:
         fault(history, "isolate", 9_999_000, 60 * SECOND, 203, links=[[201, 203], [203, 1]])
     change(history, [11, 12])
     since_us = history.recorder.events[-1].time_us
-    assert found(history, since_us + 3 * SECOND) == ([] if struck else ["IsrBoundedTime"])
+    assert found(history, since_us + 3 * SECOND) == ([] if affected else ["IsrBoundedTime"])
 
 
 @pytest.mark.parametrize(("loads", "broken"), [(False, True), (True, False)])
@@ -236,7 +236,7 @@ def test_a_broker_that_was_unregistered_registers_in_a_new_process_only(started:
 
 
 @pytest.mark.parametrize("started", [False, True])
-def test_who_was_unregistered_leads_nothing_before_a_new_process(started: bool) -> None:
+def test_an_unregistered_broker_need_not_lead_before_it_restarts(started: bool) -> None:
     history = running()
     change(history, [13], leader=-1)
     history.applied(1, 7, "seven", (6, "UnregisterBrokerRecord", {"broker_id": 13, "broker_epoch": 13}))
@@ -245,17 +245,17 @@ def test_who_was_unregistered_leads_nothing_before_a_new_process(started: bool) 
     assert ("LeaderBoundedTime" in found(history, 20 * SECOND)) is started
 
 
-def test_without_bounds_nothing_is_demanded() -> None:
+def test_without_time_limits_nothing_is_checked() -> None:
     history = running()
     history.header.pop("recovery_us")
     history.observe("node-stopped", 1, {"how": "kill"}, at_us=10 * SECOND)
     assert found(history, 60 * SECOND) == []
 
 
-# --- who is let alone -------------------------------------------------------------------------------------------------
+# --- healthy nodes ----------------------------------------------------------------------------------------------------
 
 
-def test_nodes_are_calm_together_since_the_last_fault_between_them_ended() -> None:
+def test_nodes_are_healthy_together_since_the_last_fault_between_them_ended() -> None:
     history = WrittenHistory()
     fault(history, "link", SECOND, SECOND, 1, links=[[1, 2], [2, 1]])
     fault(history, "slow-fsync", 3 * SECOND, SECOND, 3, delay_us=500_000)
@@ -270,7 +270,7 @@ def test_nodes_are_calm_together_since_the_last_fault_between_them_ended() -> No
     assert disturbances.earliest_majority((1, 2, 3)) == (2 * SECOND, (1, 2))
 
 
-# --- what is appended -------------------------------------------------------------------------------------------------
+# --- commits ----------------------------------------------------------------------------------------------------------
 
 
 def appends(history: WrittenHistory, at_us: int, offset: int = 7) -> None:
@@ -290,10 +290,10 @@ def led_by_11() -> WrittenHistory:
 @pytest.mark.parametrize(("cut", "until_us", "broken"), [
     ([13], 11_900_000, False), ([13], 12_100_000, True), ([12, 13], 60 * SECOND, False),
 ])
-def test_a_member_that_does_not_follow_holds_a_commit_up_for_a_bounded_time(
+def test_a_lagging_follower_delays_a_commit_only_for_a_limited_time(
     cut: list[int], until_us: int, broken: bool
 ) -> None:
-    """Where one of two followers is well, that has to do, as soon as the other one has left the ISR."""
+    """One healthy follower of two is enough, as soon as the other has left the ISR."""
     history = led_by_11()
     links = [link for other in cut for link in ([11, other], [other, 11])]
     fault(history, "link", 9 * SECOND, 90 * SECOND, links=links)
@@ -302,7 +302,7 @@ def test_a_member_that_does_not_follow_holds_a_commit_up_for_a_bounded_time(
 
 
 @pytest.mark.parametrize(("high_watermark", "broken"), [(8, []), (7, ["CommitBoundedTime"])])
-def test_what_is_committed_is_waited_for_no_more(high_watermark: int, broken: list[str]) -> None:
+def test_a_commit_ends_the_time_limit(high_watermark: int, broken: list[str]) -> None:
     history = led_by_11()
     appends(history, 10 * SECOND)
     value = {"topic_id": "t", "high_watermark": high_watermark, "role": "leader", "min_isr": 2}
@@ -313,7 +313,7 @@ def test_what_is_committed_is_waited_for_no_more(high_watermark: int, broken: li
 
 @pytest.mark.parametrize(("until_us", "broken"), [(12_900_000, False), (13_100_000, True)])
 def test_a_leader_may_first_ask_a_former_controller_that_it_cannot_reach(until_us: int, broken: bool) -> None:
-    """Voter 2 controls since 2 s, and broker 11 is cut off from voter 1: 1 s more until that connection breaks."""
+    """Voter 2 is the controller from 2 s. Broker 11 cannot reach voter 1, so it gets 1 s more."""
     history = led_by_11()
     history.observe("controller-renounced", 1, {}, at_us=2 * SECOND, controller_epoch=1)
     history.observe("controller-claimed", 2, {}, controller_epoch=2)

@@ -1,4 +1,4 @@
-"""Liveness rules: each fires when the final state shows that the cluster did not recover, and not when it did."""
+"""The liveness rules, each with a final state that has not recovered and one that has."""
 
 from typing import Any
 
@@ -13,7 +13,7 @@ REPLICAS = [11, 12, 13]
 
 
 def recovered() -> dict[str, Any]:
-    """A final state in which everything is well: voter 1 leads epoch 4, brokers run, metadata is at offset 20."""
+    """A recovered final state: voter 1 leads epoch 4, all brokers run, and the metadata is at offset 20."""
     metadata = {"offset": 22, "digest": "twenty"}
     nodes: dict[str, Any] = {
         str(voter): {
@@ -31,7 +31,7 @@ def recovered() -> dict[str, Any]:
 def healed(
     isr: list[int] = REPLICAS, leader: int = 11, fenced: bool = False, outside: tuple[int, ...] = (), **header: Any,
 ) -> WrittenHistory:
-    """Three brokers and one partition, voter 1 leads epoch 4; the faults end at 10 s but for those that hold nodes."""
+    """Three brokers and one partition; voter 1 leads epoch 4. All faults but the permanent ones end at 10 s."""
     history = WrittenHistory(
         observations=["metadata-applied", "controller-claimed", "controller-renounced"], **header)
     history.observe("controller-claimed", 1, {"next_offset": 10, "epoch_start_offset": 9}, controller_epoch=4)
@@ -51,7 +51,7 @@ def healed(
 
 
 def rules(history: WrittenHistory, state: dict[str, Any] | None = None) -> list[str]:
-    """End the history in this state (everything is well by default); the names of the violated rules."""
+    """End the history in this state (by default a recovered one), and return the violated rules."""
     history.fault("quiet-end", recovered() if state is None else state, at_us=21 * SECOND)
     return history.rules()
 
@@ -62,8 +62,8 @@ def test_a_cluster_that_recovered():
 
 @pytest.mark.parametrize(("log", "offset", "broken"), [
     ("orders-0/t", 22, False), ("orders-0/gone", 22, True), ("orders-1/t", 22, True), ("orders-0/gone", 19, False)])
-def test_logs_of_what_is_gone_are_deleted(log: str, offset: int, broken: bool) -> None:
-    """By whoever has heard of it; that the others have not is judged elsewhere."""
+def test_logs_of_removed_replicas_are_deleted(log: str, offset: int, broken: bool) -> None:
+    """Only brokers that have applied the removal are checked. Another rule covers the others."""
     state = recovered()
     state["nodes"]["12"]["broker"].update(logs=[log], metadata={"offset": offset, "digest": "twenty"})
     assert ("NoStrayReplica" in rules(healed(), state)) == broken
@@ -89,7 +89,7 @@ def test_the_end_counts_sooner_once_the_servers_have_recovered(seen: bool) -> No
     assert history.rules() == (["EventuallyUnfenced"] if seen else [])
 
 
-def test_nothing_is_demanded_without_a_heal_or_before_the_quiet_phase_ends():
+def test_nothing_is_checked_without_a_heal_or_before_the_recovery_period_ends():
     broken = {"nodes": {}}
     history = WrittenHistory()
     history.fault("quiet-end", broken, at_us=21 * SECOND)
@@ -168,29 +168,29 @@ def test_a_deleted_topic_needs_no_isr():
 
 
 def reasons(history: WrittenHistory) -> list[tuple[str, str]]:
-    """What was excused, and why."""
+    """Return the expected losses with their reasons."""
     return sorted((excuse.rule, excuse.reason) for result in history.results() for excuse in result.excused)
 
 
 def without(*nodes: int) -> dict[str, Any]:
-    """A final state in which these nodes are in no good state."""
+    """A final state in which these nodes have not recovered."""
     state = recovered()
     for node in nodes:
         state["nodes"][str(node)] = {"roles": []}
     return state
 
 
-def test_of_nodes_outside_of_the_core_nothing_is_demanded():
+def test_nodes_with_permanent_faults_need_not_recover():
     assert rules(healed([11, 12], outside=(3, 13)), without(3, 13)) == []
     assert rules(healed([11, 12]), without(3, 13)) == ["EventuallyLeaderElected", "EventuallyUnfenced"]
 
 
 @pytest.mark.parametrize(("isr", "leader"), [(REPLICAS, 11), ([13, 11], 13), ([11], 11)])
-def test_the_core_must_do_without_them(isr, leader):
+def test_the_surviving_nodes_must_recover_without_the_failed_ones(isr, leader):
     assert rules(healed(isr, leader, outside=(13,)), without(13)) == ["IsrEventuallyConverges"]
 
 
-def test_what_only_they_could_lead_has_no_leader():
+def test_a_partition_that_only_failed_nodes_could_lead_needs_no_leader():
     history = healed([13], -1, outside=(13,))
     history.client("invoke", "final-read", "orders-0", {}, at_us=20 * SECOND)
     history.client("info", "final-read", "orders-0", {}, error="TIMED_OUT", at_us=20 * SECOND + 1)
@@ -203,7 +203,7 @@ def test_what_only_they_could_lead_has_no_leader():
 
 
 @pytest.mark.parametrize(("minimum", "expected"), [("2", ["EventuallyWriteAcked"]), ("3", [])])
-def test_too_few_for_a_write(minimum, expected):
+def test_too_few_surviving_replicas_for_a_write(minimum, expected):
     history = healed([11, 12], outside=(13,), properties={"min.insync.replicas": minimum})
     produce(history, "fail", "NOT_ENOUGH_REPLICAS", 16 * SECOND)
     assert rules(history, without(13)) == expected
@@ -287,7 +287,7 @@ def test_a_client_may_learn_both():
     assert rules(history) == []
 
 
-def test_what_began_before_the_topic_was_there_proves_nothing():
+def test_an_operation_that_began_before_the_topic_existed_is_ignored():
     history = healed()
     history.client("invoke", "produce", "clicks-0", {"records": ["p0-1"], "acks": -1}, at_us=16 * SECOND)
     history.applied(1, 22, "twenty", (20, "TopicRecord", {"name": "clicks", "topic_id": "c"}), (21, "PartitionRecord", {
@@ -299,7 +299,7 @@ def test_what_began_before_the_topic_was_there_proves_nothing():
 
 
 @pytest.mark.parametrize(("at_us", "expected"), [(19 * SECOND, ["EventuallyReadable"]), (20 * SECOND, [])])
-def test_what_hangs_proves_something_after_the_time_out(at_us, expected):
+def test_an_open_operation_counts_as_failed_after_its_timeout(at_us, expected):
     history = healed(api_timeout_us=SECOND * 3 // 2)
     history.client("invoke", "final-read", "orders-0", {}, at_us=at_us)
     assert rules(history) == expected
@@ -338,13 +338,13 @@ def test_a_partition_that_was_deleted_meanwhile_need_not_be_readable():
     assert rules(history) == []
 
 
-# --- brokers that operators had unregistered --------------------------------------------------------------------------
+# --- brokers that operators unregistered ------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(("asked", "started", "excused"), [
     (True, False, True), (False, False, False), (True, True, False)])
 def test_a_broker_that_was_unregistered_on_request_need_not_be_there(asked: bool, started: bool, excused: bool) -> None:
-    """The request was under way at the heal. A process that is started after it registers anew."""
+    """The request was still open at the heal. A process that starts after it registers again."""
     history = healed()
     if asked:
         history.client("invoke", "unregister-broker", "13", {}, 9)
@@ -357,7 +357,7 @@ def test_a_broker_that_was_unregistered_on_request_need_not_be_there(asked: bool
 
 
 @pytest.mark.parametrize(("coordinator", "excused"), [(13, True), (12, False)])
-def test_who_waits_for_a_coordinator_that_is_away_need_not_have_joined(coordinator: int, excused: bool) -> None:
+def test_a_client_that_waits_for_a_failed_coordinator_need_not_have_joined(coordinator: int, excused: bool) -> None:
     history = healed(isr=[11, 12], outside=(13,))
     history.applied(1, 20, "twenty", (20, "TopicRecord", {"name": "__consumer_offsets", "topic_id": "o"}), (
         21, "PartitionRecord", {
@@ -372,10 +372,10 @@ def test_who_waits_for_a_coordinator_that_is_away_need_not_have_joined(coordinat
 @pytest.mark.parametrize(("outside", "attempts", "voters", "excused"), [
     (1, 1, 3, True), (1, 2, 3, False), (2, 1, 3, False), (1, 1, 0, False),
 ])
-def test_brokers_may_once_ask_a_controller_that_is_away(
+def test_each_broker_may_forward_one_request_to_a_failed_controller(
     outside: int, attempts: int, voters: int, excused: bool
 ) -> None:
-    """Voter 1 has controlled, 2 never did. Without voters, on ZooKeeper, clients ask the controller themselves."""
+    """Voter 1 was the controller once, and voter 2 never. In ZooKeeper mode brokers forward nothing."""
     history = healed(outside=(outside,), voters=voters)
     history.observe("controller-claimed", 3, {"next_offset": 20, "epoch_start_offset": 19}, controller_epoch=5)
     for attempt in range(attempts):
@@ -386,7 +386,7 @@ def test_brokers_may_once_ask_a_controller_that_is_away(
 
 
 @pytest.mark.parametrize(("replicas", "excused"), [(3, True), (2, False)])
-def test_a_topic_of_more_replicas_than_the_core_has_brokers_need_not_be_created(replicas: int, excused: bool) -> None:
+def test_a_topic_with_more_replicas_than_surviving_brokers_need_not_be_created(replicas: int, excused: bool) -> None:
     history = healed(isr=[11, 12], outside=(13,))
     value = {"partitions": 1, "replication_factor": replicas, "configs": {}}
     history.client("invoke", "create-topic", "late", value, 1, at_us=16 * SECOND)
@@ -398,7 +398,7 @@ def test_a_topic_of_more_replicas_than_the_core_has_brokers_need_not_be_created(
 @pytest.mark.parametrize(("error", "found"), [
     ("INVALID_CONFIG", []), ("INVALID_PARTITIONS", []), ("NOT_CONTROLLER", ["EventuallyAdministered"]),
 ])
-def test_the_refusal_of_what_nobody_could_do_proves_nothing(error: str, found: list[str]) -> None:
+def test_the_refusal_of_an_impossible_request_is_ignored(error: str, found: list[str]) -> None:
     history = healed()
     change = {"name": "min.insync.replicas", "value": "0"}
     history.client("invoke", "alter-config", "orders", change, 1, at_us=16 * SECOND)

@@ -1,4 +1,4 @@
-"""Liveness and registration of ZooKeeper mode, told as histories written by hand."""
+"""Liveness and registration in ZooKeeper mode, on small example histories."""
 
 import copy
 from collections.abc import Sequence
@@ -19,7 +19,7 @@ END_US = 60_000_000
 
 
 def final_state() -> dict[int, Any]:
-    """Every server as it is when all is well."""
+    """The final state of a cluster that has recovered."""
     def broker(node: int, active: bool) -> dict[str, Any]:
         cache = {"partitions": {"orders-0/orders@1": dict(PARTITION)}}
         return {
@@ -30,12 +30,11 @@ def final_state() -> dict[int, Any]:
         202: {"zookeeper": {"state": "following", "current_epoch": 4}}}
 
 
-def judge(
+def check_run(
     change: Any = None, outside: Sequence[int] = (), asked: Event | None = None, state: Any = PARTITION,
     other: Any = None,
 ) -> Result:
-    """The verdict on a run that ends in the final state after `change` was made to it. outside: who is not healed.
-    asked: one more event. state: of the partition, as committed. other: of the topic's second one, if it has two."""
+    """Check a run whose final state was altered by `change`. outside: the nodes with permanent faults."""
     states = copy.deepcopy(final_state())
     if change is not None:
         change(states)
@@ -58,7 +57,7 @@ def judge(
 
 
 def test_a_recovered_cluster_is_valid() -> None:
-    assert judge().verdict == "valid"
+    assert check_run().verdict == "valid"
 
 
 @pytest.mark.parametrize(("outside", "asked_us", "expected"), [
@@ -69,7 +68,7 @@ def test_a_topic_is_not_deleted_without_its_replicas(outside: list[int], asked_u
         states[1]["broker"]["cache"]["partitions"].clear()
         states[2]["broker"]["cache"]["partitions"]["orders-0/orders@1"]["leader_epoch"] = 2
     asked = Event(9, asked_us, OK, "delete-topic", process=0, key="orders", value={})
-    result = judge(forget, outside, asked, {**PARTITION, "isr": [1]} if outside == [2] else PARTITION)
+    result = check_run(forget, outside, asked, {**PARTITION, "isr": [1]} if outside == [2] else PARTITION)
     assert sorted({violation.rule for violation in result.violations}) == expected
     assert ({excuse.reason for excuse in result.excused} == {"outside-the-core"}) == (expected == [])
 
@@ -81,7 +80,7 @@ def test_a_topic_is_deleted_as_a_whole(replica: int, expected: list[str]) -> Non
     asked = Event(9, 40_000_000, OK, "delete-topic", process=0, key="orders", value={})
     alone = {"replicas": [1], "isr": [1]}
     there = {"leader": -1 if replica == 2 else 1, "leader_epoch": 1, "partition_epoch": 1, "replicas": [replica]}
-    result = judge(forget, [2], asked, {**PARTITION, **alone}, {**there, "isr": [replica]})
+    result = check_run(forget, [2], asked, {**PARTITION, **alone}, {**there, "isr": [replica]})
     assert sorted({violation.rule for violation in result.violations}) == expected
 
 
@@ -109,7 +108,7 @@ def stale_cache(states: dict[int, Any]) -> None:
     states[2]["broker"]["cache"]["partitions"]["orders-0/orders@1"]["leader_epoch"] = 2
 
 
-def untold_partition(states: dict[int, Any]) -> None:
+def missing_partition(states: dict[int, Any]) -> None:
     states[2]["broker"]["cache"]["partitions"].clear()
 
 
@@ -129,11 +128,11 @@ def starting_broker(states: dict[int, Any]) -> None:
     (two_controllers, "ControllerAvailability"), (old_controller, "ControllerAvailability"),
     (no_controller, "ControllerAvailability"), (no_leader_of_the_ensemble, "EventuallyLeaderElected"),
     (a_server_of_an_older_epoch, "EventuallyLeaderElected"), (stale_cache, "EventuallyMetadataConverges"),
-    (untold_partition, "EventuallyMetadataConverges"), (unregistered_epoch, "LiveBrokerEventuallyRegistered"),
+    (missing_partition, "EventuallyMetadataConverges"), (unregistered_epoch, "LiveBrokerEventuallyRegistered"),
     (stopped_broker, "LiveBrokerEventuallyRegistered"), (starting_broker, "LiveBrokerEventuallyRegistered"),
 ])
-def test_what_has_not_recovered_is_named(change: Any, rule: str) -> None:
-    assert [violation.rule for violation in judge(change).violations] == [rule]
+def test_each_failure_to_recover_is_reported(change: Any, rule: str) -> None:
+    assert [violation.rule for violation in check_run(change).violations] == [rule]
 
 
 def test_a_broker_that_is_not_registered_is_named() -> None:
@@ -147,7 +146,7 @@ def test_a_broker_that_is_not_registered_is_named() -> None:
 
 
 @pytest.mark.parametrize(("owner", "violations"), [(11, 0), (10, 1)])
-def test_a_registration_belongs_to_the_own_session(owner: int, violations: int) -> None:
+def test_a_registration_belongs_to_the_brokers_own_session(owner: int, violations: int) -> None:
     value = {"incarnation_id": "1-a", "session": 11, "owner": owner}
     event = (Event(0, 1, OBSERVE, "broker-registered", node=1, value=value, epochs={"broker_epoch": 4}))
     assert len(broken_rules(HEADER, [event], ZkRegistration)) == violations
@@ -159,4 +158,4 @@ def test_a_broker_that_was_added_may_be_the_controller(roles: list[str], broken:
         states[3] = {**copy.deepcopy(states[1]), "roles": roles}
         no_controller(states)
 
-    assert ("ControllerAvailability" in {violation.rule for violation in judge(added).violations}) == broken
+    assert ("ControllerAvailability" in {violation.rule for violation in check_run(added).violations}) == broken

@@ -1,4 +1,4 @@
-"""Services that are dead from one moment on, while all else is well: clients ask for each after the heal."""
+"""One service fails from a certain moment on, while all else works. Clients try each service after the heal."""
 
 from collections.abc import Callable
 from typing import Any
@@ -20,7 +20,7 @@ DEAD_FROM_US = 3_000_000
 SPEC = RunSpec(seed=1, duration_us=4_000_000, faults=[])
 
 
-def nobody_joins(original: Callable[..., Any]) -> Callable[..., Any]:
+def no_join(original: Callable[..., Any]) -> Callable[..., Any]:
     return lambda self, home, request, reply: (
         None if self._node.now_us > DEAD_FROM_US else original(self, home, request, reply))
 
@@ -45,13 +45,13 @@ def no_administration(*operations: str) -> Callable[[Callable[..., Any]], Callab
 
 
 @pytest.mark.parametrize(("owner", "method", "broken", "rule"), [
-    (GroupMembership, "join", nobody_joins, "GroupEventuallyJoined"),
+    (GroupMembership, "join", no_join, "GroupEventuallyJoined"),
     (GroupCoordinator, "handle_offset_commit", no_commit, "CommitEventuallyAccepted"),
     (ConsumerRequests, "handle_fetch", nothing_fetched, "EventuallyConsumed"),
     (QuorumController, "handle_envelope", no_administration("create-topic"), "EventuallyAdministered"),
     (QuorumController, "handle_envelope", no_administration("create-acl"), "EventuallyAdministered"),
 ])
-def test_a_dead_service_is_told(
+def test_a_failed_service_is_reported(
     monkeypatch: pytest.MonkeyPatch, owner: type, method: str, broken: Callable[..., Any], rule: str
 ) -> None:
     monkeypatch.setattr(owner, method, broken(getattr(owner, method)))
@@ -59,5 +59,5 @@ def test_a_dead_service_is_told(
     assert rule in found
 
 
-def test_living_services_are_not() -> None:
+def test_working_services_are_not_reported() -> None:
     assert run(SPEC).verdict == "valid"

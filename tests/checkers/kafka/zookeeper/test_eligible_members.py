@@ -47,7 +47,7 @@ def test_its_next_incarnation_may_join():
     assert accepts(written, [1, 2, 3]) == []
 
 
-def test_the_next_controller_does_not_know_who_shuts_down():
+def test_the_next_controller_does_not_know_of_a_shutdown():
     written = history()
     shuts_down(written, 3, 30)
     lists(written, ((1, 10), (2, 20), (3, 30)), controller_epoch=2)
@@ -58,7 +58,7 @@ def test_a_broker_that_is_gone_joins_no_isr():
     assert accepts(history(registered=((1, 10), (2, 20))), [1, 2, 3]) == ["IneligibleReplicaRefused"]
 
 
-def test_a_controller_that_does_not_look_is_found_out(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_controller_that_skips_the_check_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(IsrEvents, "is_ineligible_member", lambda self, broker_id: False)
     results = run(RunSpec(mode="zk", seed=3), until_failure=True).results
     assert [violation.rule for one in results for violation in one.violations] == ["IneligibleReplicaRefused"]

@@ -1,73 +1,13 @@
-"""Rules about ZooKeeper: each fires on a history that breaks it, and on no similar innocent one."""
+"""The rules about ZooKeeper's log, each with a violating history and a valid one."""
 
-from typing import Any
 
 import pytest
-from checked_history import results_of
+from written_zookeeper_history import E1, E2, ZooKeeperHistory
 
-from fencepost.checkers.core.findings import NOT_APPLICABLE, Result
-from fencepost.checkers.kafka.zookeeper import log, sessions
-from fencepost.histories.recorder import Recorder
-
-E1, E2, E3 = 1 << 32, 2 << 32, 3 << 32
+from fencepost.checkers.core.findings import NOT_APPLICABLE
 
 
-class ZooKeeperHistory:
-    """Observations of servers 1 to 3, each 1 ms after the one before."""
-
-    def __init__(self, **header: Any) -> None:
-        self.recorder = Recorder()
-        self.header = {"mode": "zk", "zookeepers": [1, 2, 3], **header}
-
-    def observe(
-        self, f: str, node: int, value: Any = None, key: str | None = None, error: str | None = None, **epochs: int
-    ) -> None:
-        self.recorder.observe(1_000 * len(self.recorder.events), f, node, key, value, error, epochs or None)
-
-    def state(self, node: int, state: str, epoch: int, leader: int | None = None, accepted: int | None = None) -> None:
-        value = {"state": state, "leader": node if state == "leading" else leader, "last_zxid": 0}
-        accepted_epoch = epoch if accepted is None else accepted
-        self.observe("zk-state", node, value, current_epoch=epoch, accepted_epoch=accepted_epoch)
-
-    def append(self, node: int, base_offset: int, *entries: tuple[int, str]) -> None:
-        listed = [[zxid, digest, "SetData", 7, 0] for zxid, digest in entries]
-        self.observe("zk-append", node, {"base_offset": base_offset, "entries": listed})
-
-    def log_request(self, zxid: int, session: int, request: int, kind: str = "SetData") -> None:
-        """Server 1 logs what a session has asked for."""
-        entry = [zxid, f"{zxid}", kind, session, request]
-        self.observe("zk-append", 1, {"base_offset": zxid & 0xFFFFFFFF, "entries": [entry]})
-
-    def apply(self, node: int, zxid: int, digest: str = "t") -> None:
-        self.observe("zk-apply", node, {"zxid": zxid, "digest": digest}, current_epoch=zxid >> 32)
-
-    def lose_log(self, node: int, from_offset: int, **more: Any) -> None:
-        self.observe("disk-lost", node, {"from_offset": from_offset, "end_offset": 9, **more}, key="zookeeper-log")
-
-    def answer(self, session: int, xid: int, operation: str, zxid: int, error: str | None = None, **more: Any) -> None:
-        value = {"session": session, "xid": xid, "operation": operation, "path": "/a", "zxid": zxid, **more}
-        self.observe("zk-answered", 101, value, error=error)
-
-    def watch(self, session: int, kind: str, path: str = "/a") -> None:
-        self.observe("zk-watch", 101, {"session": session, "type": kind, "path": path})
-
-    def closed(self, session: int, zxid: int, *left: str) -> None:
-        value = {"session": session, "what": "closed", "zxid": zxid, "removed": [], "left": list(left)}
-        self.observe("zk-session", 1, value)
-
-    def results(self) -> list[Result]:
-        results = results_of(self.header, self.recorder.events, log.ZooKeeperLog, sessions.ZooKeeperSessions)
-        assert not [result.notes for result in results if result.verdict == "unknown"]
-        return results
-
-    def rules(self) -> list[str]:
-        return sorted({violation.rule for result in self.results() for violation in result.violations})
-
-    def excuses(self) -> list[str]:
-        return sorted({excuse.rule for result in self.results() for excuse in result.excused})
-
-
-def test_histories_without_an_ensemble_are_no_concern():
+def test_histories_without_an_ensemble_are_not_checked():
     results = ZooKeeperHistory(zookeepers=[]).results()
     assert {result.verdict for result in results} == {NOT_APPLICABLE}
 
@@ -91,7 +31,7 @@ def test_followers_of_two_leaders_in_one_epoch():
 
 @pytest.mark.parametrize(("state", "how", "rules"), [
     ("following", {}, ["ZkMonotonicEpoch"]), ("looking", {}, []), ("following", {"wiped": True}, [])])
-def test_no_power_cut_takes_an_epoch_in_which_a_server_followed(
+def test_an_epoch_in_which_a_server_followed_survives_a_power_loss(
     state: str, how: dict[str, bool], rules: list[str]
 ) -> None:
     history = ZooKeeperHistory()
@@ -101,7 +41,7 @@ def test_no_power_cut_takes_an_epoch_in_which_a_server_followed(
     assert history.rules() == rules
 
 
-def test_two_leaders_of_two_epochs_are_no_offence():
+def test_two_leaders_of_two_epochs_are_valid():
     history = ZooKeeperHistory()
     history.state(1, "leading", 5)
     history.state(2, "following", 5, leader=1)
@@ -117,7 +57,7 @@ def test_an_epoch_that_falls():
     assert history.rules() == ["ZkMonotonicEpoch"]
 
 
-def test_an_epoch_that_stays_over_a_restart_is_no_offence():
+def test_an_epoch_that_stays_over_a_restart_is_valid():
     history = ZooKeeperHistory()
     history.state(2, "looking", 4, accepted=5)
     history.observe("node-started", 2)
@@ -142,7 +82,7 @@ def test_one_zxid_behind_two_different_histories():
     assert history.rules() == ["ZkLogMatching"]
 
 
-def test_a_cut_and_other_transactions_afterwards_are_no_offence():
+def test_other_transactions_after_a_truncation_are_valid():
     history = ZooKeeperHistory()
     history.append(1, 0, (E1 + 1, "a"), (E1 + 2, "b"))
     history.append(2, 0, (E1 + 1, "a"))
@@ -153,7 +93,7 @@ def test_a_cut_and_other_transactions_afterwards_are_no_offence():
     assert history.rules() == []
 
 
-def test_a_log_that_begins_behind_a_snapshot_is_no_offence():
+def test_a_log_that_begins_behind_a_snapshot_is_valid():
     history = ZooKeeperHistory()
     history.append(1, 0, (E1 + 1, "a"), (E1 + 2, "b"))
     snapshot = {"zxid": E1 + 1, "digest": "t", "source": "received", "log_start_offset": 0, "base_zxid": E1 + 1}
@@ -176,7 +116,7 @@ def test_transactions_out_of_order():
     assert history.rules() == ["ZkTotalOrder"]
 
 
-def test_applying_again_after_a_restart_is_no_offence():
+def test_applying_again_after_a_restart_is_valid():
     history = ZooKeeperHistory()
     history.apply(1, E1 + 1)
     history.observe("node-started", 1)
@@ -205,14 +145,14 @@ def test_a_committed_transaction_that_a_later_leader_lacks():
     assert history.rules() == ["ZkCommittedTxnDurable"]
 
 
-def test_a_wiped_disk_excuses_what_it_held():
+def test_a_wiped_disk_explains_the_loss_of_its_transactions():
     history = committed_and_lost(2)
     history.state(3, "leading", 2)
     assert history.rules() == []
     assert history.excuses() == ["ZkCommittedTxnDurable"]
 
 
-def test_a_wiped_disk_excuses_nothing_that_enough_others_held():
+def test_a_wiped_disk_explains_no_loss_while_enough_others_had_the_transaction():
     history = ZooKeeperHistory()
     history.state(1, "leading", 1)
     for node in (1, 2, 3):
@@ -224,7 +164,7 @@ def test_a_wiped_disk_excuses_nothing_that_enough_others_held():
     assert history.rules() == ["ZkCommittedTxnDurable"]
 
 
-def test_a_record_that_its_checksum_gave_away_costs_only_what_follows():
+def test_a_corrupt_record_explains_only_the_loss_of_the_logs_tail():
     history = ZooKeeperHistory()
     for node in (1, 2, 3):
         history.append(node, 0, (E1 + 1, "a"), (E1 + 2, "b"))
@@ -233,14 +173,14 @@ def test_a_record_that_its_checksum_gave_away_costs_only_what_follows():
     assert history.rules() == history.excuses() == []
 
 
-def test_a_later_leader_that_has_it_is_no_offence():
+def test_a_later_leader_that_has_it_is_valid():
     history = committed_and_lost()
     history.append(3, 0, (E1 + 1, "a"))
     history.state(3, "leading", 2)
     assert history.rules() == []
 
 
-def test_a_later_leader_that_has_it_in_its_snapshot_is_no_offence():
+def test_a_later_leader_that_has_it_in_its_snapshot_is_valid():
     history = committed_and_lost()
     snapshot = {"zxid": E1 + 1, "digest": "t", "source": "received", "log_start_offset": 0, "base_zxid": E1 + 1}
     history.observe("zk-snapshot", 3, snapshot)
@@ -248,7 +188,7 @@ def test_a_later_leader_that_has_it_in_its_snapshot_is_no_offence():
     assert history.rules() == []
 
 
-def test_what_a_leader_had_when_a_quorum_acknowledged_it_is_committed():
+def test_the_log_of_an_established_leader_is_committed():
     history = ZooKeeperHistory()
     history.append(1, 0, (E1 + 1, "a"))
     history.state(1, "leading", 2)
@@ -256,7 +196,7 @@ def test_what_a_leader_had_when_a_quorum_acknowledged_it_is_committed():
     assert history.rules() == ["ZkCommittedTxnDurable"]
 
 
-def test_what_was_never_committed_may_be_lost():
+def test_uncommitted_transactions_may_be_lost():
     history = ZooKeeperHistory()
     history.state(1, "leading", 1)
     history.append(1, 0, (E1 + 1, "a"))
@@ -264,7 +204,7 @@ def test_what_was_never_committed_may_be_lost():
     assert history.rules() == []
 
 
-def test_a_deposed_leader_that_commits_what_its_successor_lacks():
+def test_a_deposed_leader_that_commits_a_transaction_that_its_successor_lacks():
     history = ZooKeeperHistory()
     history.append(1, 0, (E1 + 1, "a"))
     history.state(3, "leading", 2)
@@ -272,167 +212,7 @@ def test_a_deposed_leader_that_commits_what_its_successor_lacks():
     assert history.rules() == ["ZkCommittedTxnDurable"]
 
 
-def test_a_server_that_meets_what_cannot_be():
+def test_a_server_that_exits_in_an_impossible_state():
     history = ZooKeeperHistory()
     history.observe("zk-fatal", 1, {"reason": "the log would be cut"}, current_epoch=1)
     assert history.rules() == ["ZkNoIllegalState"]
-
-
-# --- sessions ---------------------------------------------------------------------------------------------------------
-
-
-def attach(history: ZooKeeperHistory, zxid: int, seen: int) -> None:
-    value = {"session": 7, "new": False, "zxid": zxid, "last_zxid_seen": seen}
-    history.observe("zk-session-attached", 2, value)
-
-
-def test_a_client_let_in_by_a_server_that_is_behind_it():
-    history = ZooKeeperHistory()
-    attach(history, E1 + 3, E1 + 7)
-    assert history.rules() == ["ZkSingleSystemImage"]
-
-
-def test_a_client_let_in_by_a_server_that_is_as_far_is_no_offence():
-    history = ZooKeeperHistory()
-    attach(history, E1 + 7, E1 + 7)
-    assert history.rules() == []
-
-
-def test_answers_that_go_back_in_time():
-    history = ZooKeeperHistory()
-    history.answer(7, 1, "GetData", E1 + 7, mzxid=E1 + 1, pzxid=E1 + 1, owner=0)
-    history.answer(7, 2, "GetData", E1 + 6, mzxid=E1 + 1, pzxid=E1 + 1, owner=0)
-    assert history.rules() == ["ZkSingleSystemImage"]
-
-
-def test_another_session_may_see_an_older_state():
-    history = ZooKeeperHistory()
-    history.answer(7, 1, "GetData", E1 + 7, mzxid=E1 + 1, pzxid=E1 + 1, owner=0)
-    history.answer(8, 1, "GetData", E1 + 6, mzxid=E1 + 1, pzxid=E1 + 1, owner=0)
-    assert history.rules() == []
-
-
-def test_answers_out_of_order():
-    history = ZooKeeperHistory()
-    history.answer(7, 2, "Sync", E1 + 1)
-    history.answer(7, 1, "Sync", E1 + 1)
-    assert history.rules() == ["ZkClientOrder"]
-
-
-def test_answers_in_order_with_a_gap_are_no_offence():
-    history = ZooKeeperHistory()
-    history.answer(7, 1, "Sync", E1 + 1)
-    history.answer(7, 3, "Sync", E1 + 1)
-    assert history.rules() == []
-
-
-def test_a_write_that_overtakes_an_earlier_one():
-    history = ZooKeeperHistory()
-    history.log_request(E1 + 1, 7, 6)
-    history.log_request(E1 + 2, 7, 5)
-    assert history.rules() == ["ZkClientOrder"]
-
-
-def test_writes_of_others_refusals_and_what_an_older_leader_logs_late_are_no_offence():
-    history = ZooKeeperHistory()
-    history.log_request(E2 + 1, 7, 6)
-    history.log_request(E2 + 2, 8, 5)
-    history.log_request(E2 + 3, 7, 5, kind="Error")
-    history.log_request(E2 + 4, 7, 0, kind="CloseSession")
-    history.observe("zk-append", 2, {"base_offset": 0, "entries": [[E1 + 1, "x", "SetData", 7, 5]]})
-    assert history.rules() == []
-
-
-def test_ephemerals_that_outlive_their_session():
-    history = ZooKeeperHistory()
-    history.closed(7, E1 + 7, "/a")
-    assert history.rules() == ["ZkEphemeralsGone"]
-
-
-def test_an_ephemeral_of_a_closed_session_that_is_read():
-    history = ZooKeeperHistory()
-    history.closed(7, E1 + 7)
-    history.answer(8, 1, "Exists", E1 + 9, mzxid=E1 + 1, pzxid=E1 + 1, owner=7)
-    assert history.rules() == ["ZkEphemeralsGone"]
-
-
-def test_a_stale_read_of_an_ephemeral_is_no_offence():
-    history = ZooKeeperHistory()
-    history.closed(7, E1 + 7)
-    history.answer(8, 1, "Exists", E1 + 6, mzxid=E1 + 1, pzxid=E1 + 1, owner=7)
-    assert history.rules() == []
-
-
-def test_a_write_of_a_closed_session():
-    history = ZooKeeperHistory()
-    history.closed(7, E1 + 7)
-    history.answer(7, 1, "Create", E1 + 8, mzxid=E1 + 8, pzxid=E1 + 8, owner=0)
-    assert history.rules() == ["ZkEphemeralsGone"]
-
-
-def test_a_refused_write_of_a_closed_session_is_no_offence():
-    history = ZooKeeperHistory()
-    history.closed(7, E1 + 7)
-    history.answer(7, 1, "Create", E1 + 8, error="SESSIONEXPIRED")
-    assert history.rules() == []
-
-
-def expired(silent_us: int) -> ZooKeeperHistory:
-    history = ZooKeeperHistory()
-    history.observe("zk-session-expired", 1, {"session": 7, "timeout_us": 4_000_000, "silent_us": silent_us})
-    return history
-
-
-def test_a_session_expires_no_earlier_than_its_time_out():
-    assert expired(3_000_000).rules() == ["ZkSessionKept"]
-    assert expired(4_200_000).rules() == []
-
-
-# --- watches ----------------------------------------------------------------------------------------------------------
-
-
-def armed(operation: str = "GetData") -> ZooKeeperHistory:
-    history = ZooKeeperHistory()
-    history.answer(7, 1, operation, E1 + 3, watch=True, mzxid=E1 + 1, pzxid=E1 + 1, owner=0)
-    return history
-
-
-def test_new_data_before_its_event():
-    history = armed()
-    history.answer(7, 2, "GetData", E1 + 5, mzxid=E1 + 5, pzxid=E1 + 1, owner=0)
-    history.watch(7, "changed")
-    assert history.rules() == ["ZkWatchBeforeData"]
-
-
-def test_new_data_after_its_event_is_no_offence():
-    history = armed()
-    history.watch(7, "changed")
-    history.answer(7, 2, "GetData", E1 + 5, mzxid=E1 + 5, pzxid=E1 + 1, owner=0)
-    assert history.rules() == []
-
-
-def test_a_deletion_before_its_event():
-    history = armed()
-    history.answer(7, 2, "Exists", E1 + 5, error="NONODE")
-    assert history.rules() == ["ZkWatchBeforeData"]
-
-
-def test_a_creation_before_its_event():
-    history = ZooKeeperHistory()
-    history.answer(7, 1, "Exists", E1 + 3, error="NONODE", watch=True)
-    history.answer(7, 2, "Exists", E1 + 4, error="NONODE")
-    assert history.rules() == []
-    history.answer(7, 3, "Exists", E1 + 5, mzxid=E1 + 5, pzxid=E1 + 5, owner=0)
-    assert history.rules() == ["ZkWatchBeforeData"]
-
-
-def test_new_children_before_their_event():
-    history = armed("GetChildren")
-    history.answer(7, 2, "GetChildren", E1 + 5, mzxid=E1 + 1, pzxid=E1 + 5, owner=0)
-    assert history.rules() == ["ZkWatchBeforeData"]
-
-
-def test_new_data_is_no_matter_of_a_watch_on_the_children():
-    history = armed("GetChildren")
-    history.answer(7, 2, "GetData", E1 + 5, mzxid=E1 + 5, pzxid=E1 + 1, owner=0)
-    assert history.rules() == []

@@ -1,4 +1,4 @@
-"""Rules of ZooKeeper mode: each fires on a guilty history, and on no innocent one; the model's own histories too."""
+"""Fencing of ZooKeeper-mode controllers, on example histories and on histories from the model."""
 
 import pytest
 from checked_history import broken_rules
@@ -38,7 +38,7 @@ def test_a_write_after_the_next_election(offset, guilty, claimed_first):
     assert [violation.node for violation in violations] == ([1] if guilty else [])
 
 
-def test_a_deposed_quorum_controllers_append_is_no_matter_of_zookeepers():
+def test_the_append_of_a_deposed_kraft_controller_is_not_a_zookeeper_write():
     history = WrittenHistory(mode="kraft")
     claim(history, 1, 3, 800)
     claim(history, 2, 4, 900)
@@ -47,7 +47,7 @@ def test_a_deposed_quorum_controllers_append_is_no_matter_of_zookeepers():
 
 
 @pytest.mark.parametrize("sender", [1, 2])
-def test_requests_to_brokers_are_deeds_of_the_epochs_controller(sender):
+def test_a_request_to_a_broker_counts_as_acting_in_the_epoch(sender):
     history = zk_history()
     claim(history, 1, 3, 800)
     history.observe("control-request", sender, {"request": "UpdateMetadata", "to": 3}, controller_epoch=3)
@@ -55,8 +55,8 @@ def test_requests_to_brokers_are_deeds_of_the_epochs_controller(sender):
     assert len(violations) == (1 if sender == 2 else 0)
 
 
-def judged(world: ZkWorld, checker: type[SingleController | ZkWriteFencing]) -> int:
-    """How often the checker objects to the world's history."""
+def checked(world: ZkWorld, checker: type[SingleController | ZkWriteFencing]) -> int:
+    """Return the number of violations in the world's history."""
     return len(broken_rules({"mode": "zk"}, world.recorder.events, checker))
 
 
@@ -69,7 +69,7 @@ def test_a_controller_that_adopts_its_successors_epoch_is_found(on):
     world.tree.operate(zk.SetDataOp(path, world.tree.data(path)))
     world.tree.operate(zk.DeleteOp(znodes.CONTROLLER))
     world.settle(5_000_000)
-    assert (judged(world, SingleController) > 0) == on
+    assert (checked(world, SingleController) > 0) == on
 
 
 @pytest.mark.parametrize("on", [False, True])
@@ -87,7 +87,7 @@ def test_a_controller_that_writes_without_a_check_is_found(on):
     world.settle(5_000_000)
     assert world.active != [1]
     assert (world.state().leader == 2) == on
-    assert (judged(world, ZkWriteFencing) > 0) == on
+    assert (checked(world, ZkWriteFencing) > 0) == on
 
 
 @pytest.mark.parametrize(("mode", "rules"), [("zk", []), ("kraft", ["BrokerEpochOnlyOnRestart"])])
