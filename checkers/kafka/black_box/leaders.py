@@ -9,9 +9,7 @@ Examples of violations:
 from typing import Any
 
 from fencepost.checkers.core.observations import Epochs
-from fencepost.checkers.core.rule import (
-    Rule,
-)
+from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.replication.isr_membership import ONE_LEADER
 from fencepost.checkers.state.shared import SharedState

@@ -26,9 +26,7 @@ from typing import Any
 from fencepost.checkers.anomalies.logs import analyse
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import Epochs, records_read
-from fencepost.checkers.core.rule import (
-    Rule,
-)
+from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.black_box.settings import setting_that_permits_loss
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.clients.log_operations import (

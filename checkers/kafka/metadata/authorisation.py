@@ -14,9 +14,7 @@ from typing import Any
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import Authorised, MetadataApplied
-from fencepost.checkers.core.rule import (
-    Rule,
-)
+from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds

@@ -14,10 +14,7 @@ Examples of violations:
 
 from typing import Any
 
-from fencepost.checkers.core.rule import (
-    WITH_QUORUM,
-    Rule,
-)
+from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds

@@ -20,10 +20,7 @@ report of each offset counts.
 from typing import Any
 
 from fencepost.checkers.core.observations import AlterPartition, MetadataApplied, OptionalEpochs, RaftHighWatermark
-from fencepost.checkers.core.rule import (
-    WITH_QUORUM,
-    Rule,
-)
+from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds

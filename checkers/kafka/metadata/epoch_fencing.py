@@ -20,9 +20,7 @@ sends no broker epoch: the checker then uses the receiver's last registration th
 from typing import Any
 
 from fencepost.checkers.core.observations import AlterPartition, Epochs, MetadataApplied, OptionalEpochs
-from fencepost.checkers.core.rule import (
-    Rule,
-)
+from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds

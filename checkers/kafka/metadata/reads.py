@@ -18,10 +18,7 @@ from bisect import bisect_right
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.rule import (
-    WITH_QUORUM,
-    Rule,
-)
+from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds

@@ -14,9 +14,7 @@ Examples of violations:
 from typing import Any
 
 from fencepost.checkers.core.observations import RaftState
-from fencepost.checkers.core.rule import (
-    Rule,
-)
+from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds

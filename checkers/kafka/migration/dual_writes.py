@@ -16,10 +16,7 @@ without an acknowledgement.
 from typing import Any
 
 from fencepost.checkers.core.observations import MetadataApplied
-from fencepost.checkers.core.rule import (
-    MIGRATION,
-    Rule,
-)
+from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, takes_over
 from fencepost.checkers.kafka.migration.views import MigrationChecker

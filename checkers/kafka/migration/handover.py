@@ -13,10 +13,7 @@ SCRAM credentials and the next producer id. Topics that a client has asked to de
 from typing import Any
 
 from fencepost.checkers.core.observations import MetadataApplied
-from fencepost.checkers.core.rule import (
-    MIGRATION,
-    Rule,
-)
+from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, entries_of, takes_over
 from fencepost.checkers.kafka.migration.views import MigrationChecker

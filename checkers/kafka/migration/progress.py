@@ -22,10 +22,7 @@ from typing import Any
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import Epochs
-from fencepost.checkers.core.rule import (
-    MIGRATION,
-    Rule,
-)
+from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.migration.tables import takes_over
 from fencepost.checkers.kafka.migration.views import MigrationChecker

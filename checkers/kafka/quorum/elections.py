@@ -16,10 +16,7 @@ change, a wiped disk explains no second vote or leader, because a node with an e
 from typing import Any
 
 from fencepost.checkers.core.observations import DiskLost, Epochs, RaftState
-from fencepost.checkers.core.rule import (
-    WITH_QUORUM,
-    Rule,
-)
+from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, majority_can_forget

@@ -30,10 +30,7 @@ from fencepost.checkers.core.observations import (
     RaftHighWatermark,
     RaftState,
 )
-from fencepost.checkers.core.rule import (
-    WITH_QUORUM,
-    Rule,
-)
+from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause

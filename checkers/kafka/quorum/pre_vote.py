@@ -17,11 +17,7 @@ from typing import Any
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import Epochs, RaftState
-from fencepost.checkers.core.rule import (
-    INTACT_CLOCKS,
-    WITH_QUORUM,
-    Rule,
-)
+from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds

@@ -21,10 +21,7 @@ from typing import Any
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import METADATA_LOG, DiskLost, MetadataApplied, RaftAppend, RaftHighWatermark
-from fencepost.checkers.core.rule import (
-    WITH_QUORUM,
-    Rule,
-)
+from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.quorum_log import Batch, VoterLog
 from fencepost.checkers.state.shared import SharedState

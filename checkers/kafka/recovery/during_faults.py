@@ -40,10 +40,7 @@ from fencepost.checkers.core.observations import (
     RaftState,
     ReplicaEvent,
 )
-from fencepost.checkers.core.rule import (
-    MIGRATION,
-    Rule,
-)
+from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.recovery.ensemble_failover import EnsembleFailover, involves_any
 from fencepost.checkers.kafka.recovery.time_limits import (

@@ -23,12 +23,7 @@ from typing import Any
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import Epochs
-from fencepost.checkers.core.rule import (
-    INTACT_CLOCKS,
-    WITH_QUORUM,
-    ZK,
-    Rule,
-)
+from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_QUORUM, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.recovery.applied_images import AppliedImages
 from fencepost.checkers.kafka.recovery.remaining_faults import RemainingFaults

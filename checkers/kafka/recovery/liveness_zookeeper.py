@@ -11,12 +11,7 @@ It differs from `liveness` in these rules:
 
 from typing import Any
 
-from fencepost.checkers.core.rule import (
-    INTACT_CLOCKS,
-    WITH_ZOOKEEPER,
-    ZK,
-    Rule,
-)
+from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_ZOOKEEPER, ZK, Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.recovery.liveness import (
     CONTROLLER,

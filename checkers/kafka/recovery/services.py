@@ -15,10 +15,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from fencepost.checkers.core.observations import Authorised
-from fencepost.checkers.core.rule import (
-    INTACT_CLOCKS,
-    Rule,
-)
+from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
 from fencepost.histories.event import COMPLETIONS, INVOKE, OK, Event
 
 WRITTEN = Rule(

@@ -6,7 +6,7 @@ from fencepost.histories.event import FAULT, Event
 
 CONTROLLER = Rule(
     "ControllerBoundedTime",
-    "While a majority of the quorum is healthy, a controller becomes active within a time limit.",
+    "While a majority of the voters or ZooKeeper servers is healthy, a controller becomes active within a time limit.",
     "KIP-631", assumes=INTACT_CLOCKS)
 UNFENCED = Rule(
     "UnfencedBoundedTime", "A healthy broker is registered and unfenced within a time limit.",

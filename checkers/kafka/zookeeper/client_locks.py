@@ -14,10 +14,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.rule import (
-    ENSEMBLE,
-    Rule,
-)
+from fencepost.checkers.core.rule import ENSEMBLE, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds

@@ -10,10 +10,7 @@ is UNKNOWN if an updated znode has no such read.
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.rule import (
-    ENSEMBLE,
-    Rule,
-)
+from fencepost.checkers.core.rule import ENSEMBLE, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds

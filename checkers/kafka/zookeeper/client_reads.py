@@ -12,10 +12,7 @@ from bisect import bisect_right
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.rule import (
-    ENSEMBLE,
-    Rule,
-)
+from fencepost.checkers.core.rule import ENSEMBLE, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds

@@ -5,10 +5,7 @@ Each client uses its own servers. Example: the servers never agree on a leader a
 
 from typing import Any
 
-from fencepost.checkers.core.rule import (
-    ENSEMBLE,
-    Rule,
-)
+from fencepost.checkers.core.rule import ENSEMBLE, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.state.shared import SharedState

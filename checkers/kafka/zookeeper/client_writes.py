@@ -13,10 +13,7 @@ and deposed can answer a `sync` before it notices.
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.rule import (
-    ENSEMBLE,
-    Rule,
-)
+from fencepost.checkers.core.rule import ENSEMBLE, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.linearizability import WorkBudget, linearizable
 from fencepost.checkers.linearizability.models import MODELS, make_model

@@ -7,10 +7,7 @@ fetches, so the leader proposes it again, and the controller accepts. Writes the
 from typing import Any
 
 from fencepost.checkers.core.observations import AlterPartition
-from fencepost.checkers.core.rule import (
-    WITH_ZOOKEEPER,
-    Rule,
-)
+from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds

@@ -17,10 +17,7 @@ lost log, or the lost accepted epoch. A majority can then form without that know
 from typing import Any
 
 from fencepost.checkers.core.observations import DiskLost
-from fencepost.checkers.core.rule import (
-    WITH_ZOOKEEPER,
-    Rule,
-)
+from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.zookeeper.observations import ZkAppend, ZkApply, ZkState
 from fencepost.checkers.policy import causes

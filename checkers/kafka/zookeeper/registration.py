@@ -6,11 +6,7 @@ registered. The old session expires 10 s later, and the znode is deleted (KAFKA-
 
 from typing import Any
 
-from fencepost.checkers.core.rule import (
-    INTACT_CLOCKS,
-    WITH_ZOOKEEPER,
-    Rule,
-)
+from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.zookeeper.observations import ZkSession
 from fencepost.checkers.state.shared import SharedState

@@ -13,10 +13,7 @@ Examples of violations:
 
 from typing import Any
 
-from fencepost.checkers.core.rule import (
-    WITH_ZOOKEEPER,
-    Rule,
-)
+from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.zookeeper.observations import ZkAnswered, ZkAppend, ZkSession, ZkWatch
 from fencepost.checkers.state.shared import SharedState

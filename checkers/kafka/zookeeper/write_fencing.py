@@ -13,10 +13,7 @@ election before or after the writes that it should have fenced, so both orders a
 from typing import Any
 
 from fencepost.checkers.core.observations import Epochs
-from fencepost.checkers.core.rule import (
-    WITH_ZOOKEEPER,
-    Rule,
-)
+from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
