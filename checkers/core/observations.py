@@ -157,6 +157,14 @@ class ProduceResponse(Reader):
     offsets: Sequence[int] | None = None
 
 
+class FinalRead(Reader):
+    """The `ok` of a `final-read`. records: (offset, record) each."""
+
+    topic_id: str | None = None
+    records: Sequence[tuple[int, str]] | None = None
+    log_start_offset: int | None = None
+
+
 def records_read(event: Event) -> Mapping[str, Sequence[tuple[int, str]]]:
     """Return partition -> (offset, record) pairs for the `ok` of a `poll` or a `final-read`."""
     records = event.value["records"]
@@ -192,7 +200,7 @@ class OffsetFetch(Reader):
 
 
 class OffsetCommitAccepted(Reader):
-    """A store appended an offset commit. Only Kafka's has `partition`; only ZooKeeper's has `session` and `zxid`.
+    """A store appended an offset commit. Only commits in Kafka have the fields after `store`.
 
     record_offsets: committed partition -> the offset of its record in `partition` of __consumer_offsets.
     """
@@ -205,8 +213,21 @@ class OffsetCommitAccepted(Reader):
     member: str | None = None
     instance: str | None = None
     current_member_of_instance: str | None = None
-    session: int = -1
-    zxid: int = -1
+
+
+class ZooKeeperOffsetCommit(OffsetCommitAccepted):
+    """An `offset-commit-accepted` whose `store` is ZOOKEEPER."""
+
+    session: int
+    zxid: int
+
+
+class OffsetExpired(Reader):
+    """A committed offset expired. of: the consumed partition. record_offset: the offset of the tombstone."""
+
+    reads = ("offset-expired",)
+    of: str
+    record_offset: int
 
 
 # --- metadata ---------------------------------------------------------------------------------------------------------

@@ -135,9 +135,9 @@ def _denies(denial: Denial, principal: str, operation: str, resource_type: str, 
         and denial[3] in (name, "*"))
 
 
-def _permissions(invocation: Event, answer: Event) -> Iterator[tuple[str, str, str]]:
+def _permissions(invocation: Event, completion: Event) -> Iterator[tuple[str, str, str]]:
     """Yield the permissions that a successful request needed: (operation, resource type, resource name)."""
-    request, response = invocation.value or {}, answer.value or {}
+    request, response = invocation.value or {}, completion.value or {}
     key = invocation.key or ""
     if invocation.f == "produce" and request.get("acks") != 0:
         yield "WRITE", "topic", _topic(key)

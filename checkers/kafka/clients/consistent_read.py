@@ -9,6 +9,7 @@ An empty poll proves nothing. Records whose loss is already recorded are not req
 
 from typing import Any
 
+from fencepost.checkers.core.observations import FinalRead
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
@@ -45,7 +46,8 @@ class ConsistentRead(BaseChecker):
             for key, records in ((event.value or {}).get("records") or {}).items():
                 self._read(key, None, records, event)
         elif event.type == OK and event.f == "final-read":
-            self._read(event.key or "", event.value.get("topic_id"), event.value.get("records") or (), event)
+            read = FinalRead(event)
+            self._read(event.key or "", read.topic_id, read.records or (), event)
 
     def _read(self, key: str, topic_id: str | None, records: Any, event: Event) -> None:
         for offset, record in records:

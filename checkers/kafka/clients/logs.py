@@ -157,12 +157,12 @@ class ClientLogs(BaseChecker):
             produce = self._produces.get(entry.record)
             if produce is None:
                 return 0
-            answer = produce.acknowledged
-            if answer is None or acknowledged_offset(answer, entry.record) != entry.offset:
+            completion = produce.acknowledged
+            if completion is None or acknowledged_offset(completion, entry.record) != entry.offset:
                 resolved += 1
                 operations.append(append_of(produce, entry.record, entry.offset, end))
             else:
-                operations.append(append_of(produce, entry.record, entry.offset, answer))
+                operations.append(append_of(produce, entry.record, entry.offset, completion))
         operations += self._contradictions(partition)
         operations += [
             Operation(invocation.time_us, completion.time_us, "read", offset, record, completion.process)
@@ -215,7 +215,8 @@ class ClientLogs(BaseChecker):
                 self.report(rule, anomaly.message, evidence[-1], [event.index for event in evidence], key=key)
 
     def _is_idempotent(self, record: str) -> bool:
-        return record in self._produces and ProduceRequest(self._produces[record].invocation).idempotent
+        # The field is required here: a default would hide duplicates.
+        return record in self._produces and bool(self._produces[record].invocation.value["idempotent"])
 
     def _calls(self) -> tuple[list[Call], dict[int, Event]]:
         """Convert the reads into polls. Also return each read's completion, by the index of its invocation.

@@ -65,7 +65,7 @@ class _Write:
         self.completion: Event | None = None
 
     @property
-    def answer(self) -> Event | None:
+    def success(self) -> Event | None:
         """The successful completion, if it identifies the change. Real ZooKeeper-mode brokers omit the topic id."""
         done = self.completion
         is_identified = done is not None and done.type == OK and (done.f == "alter-config" or "topic_id" in done.value)
@@ -169,22 +169,22 @@ class ClientMetadata(BaseChecker):
         known = self._writes.get((record.f, record.key), ())
         writes = [write for write in known if _may_be(write, record)] or [
             write for write in known if _may_be_first_copy(write, record)]
-        answered = [write for write in writes if write.answer is not None]
+        succeeded = [write for write in writes if write.success is not None]
         if record.f == "delete-topic" and self._with_zookeeper:
-            answered = answered[:1]
+            succeeded = succeeded[:1]
         if record.f == "alter-config" and any(
-            write.answer is None and write.invocation.index < record.committed.index for write in writes
+            write.success is None and write.invocation.index < record.committed.index for write in writes
         ):
             # An indeterminate write may have set the same value again.
-            answered = []
-        if any(_may_be_late_attempt(write, record) for write in answered):
-            answered = []
-        if len(answered) == 1 and answered[0].answer is not None:
-            return answered[0].invocation, answered[0].answer, False
+            succeeded = []
+        if any(_may_be_late_attempt(write, record) for write in succeeded):
+            succeeded = []
+        if len(succeeded) == 1 and succeeded[0].success is not None:
+            return succeeded[0].invocation, succeeded[0].success, False
         # A record that matches no write comes from an operator, or from a new ZooKeeper-mode controller that finishes a
         # deletion by name after the topic was recreated.
         begun = [write for write in writes if write.invocation.index < record.committed.index]
-        if answered or not begun:
+        if succeeded or not begun:
             return None
         return begun[0].invocation, record.committed, True
 
@@ -223,19 +223,19 @@ def _may_be(write: _Write, record: _Record) -> bool:
     if record.f == "alter-config":
         value = write.invocation.value
         return (value["name"], str(value["value"])) == record.details
-    if write.answer is None:
+    if write.success is None:
         return write.invocation.index < record.committed.index
-    return bool(write.answer.value["topic_id"] == record.details[0])
+    return bool(write.success.value["topic_id"] == record.details[0])
 
 
 def _may_be_late_attempt(write: _Write, record: _Record) -> bool:
     """Whether the record may come from an attempt that the client gave up, but that another broker still had."""
-    answer = write.answer
-    return answer is not None and "repeated" in (answer.value or {}) and answer.index < record.committed.index
+    success = write.success
+    return success is not None and "repeated" in (success.value or {}) and success.index < record.committed.index
 
 
 def _may_be_first_copy(write: _Write, record: _Record) -> bool:
     """Whether the record may come from the first attempt of a write whose retry affected another topic id."""
-    answer = write.answer
-    return (record.f != "alter-config" and answer is not None
-            and write.invocation.index < record.committed.index < answer.index)
+    success = write.success
+    return (record.f != "alter-config" and success is not None
+            and write.invocation.index < record.committed.index < success.index)

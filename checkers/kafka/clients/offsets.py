@@ -30,6 +30,7 @@ from fencepost.checkers.core.observations import (
     Epochs,
     OffsetCommit,
     OffsetCommitAccepted,
+    OffsetExpired,
     OffsetFetch,
     OptionalEpochs,
 )
@@ -187,7 +188,7 @@ class ClientOffsets(BaseChecker):
         fetches = _settled(fetches, commits)
         for partition in dict.fromkeys(name for _, event in fetches for name in OffsetFetch(event).offsets_in(KAFKA)):
             operations = [*_commits(commits, partition), *_fetches(fetches, partition)]
-            expired = [event for event in self._expired.get((group, epoch), ()) if event.value["of"] == partition]
+            expired = [each for each in self._expired.get((group, epoch), ()) if OffsetExpired(each).of == partition]
             operations += [
                 Operation(event.time_us, None, "forget", None, None, event.process)
                 for event in (*self._deletions.get(partition.rpartition("-")[0], ()), *expired)]

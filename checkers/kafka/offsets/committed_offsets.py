@@ -30,8 +30,10 @@ from fencepost.checkers.core.observations import (
     HighWatermark,
     OffsetCommit,
     OffsetCommitAccepted,
+    OffsetExpired,
     OffsetFetch,
     OptionalEpochs,
+    ZooKeeperOffsetCommit,
 )
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.offsets.generations import IN_USE, OWNER, STALE, Generations
@@ -124,10 +126,11 @@ class CommittedOffsets(Generations):
     def _accepted(self, event: Event) -> None:
         accepted, group = OffsetCommitAccepted(event), event.key or ""
         if accepted.store == ZOOKEEPER:
+            zxid = ZooKeeperOffsetCommit(event).zxid
             for partition, offset in accepted.offsets.items():
-                commit = _Commit((accepted.zxid, 0), offset, event, None, None)
+                commit = _Commit((zxid, 0), offset, event, None, None)
                 insort(self._commits.setdefault((ZOOKEEPER, group, partition), []), commit, key=_position)
-                self._transactions[group, partition, accepted.zxid] = commit
+                self._transactions[group, partition, zxid] = commit
             return
         epoch, key = OptionalEpochs(event).coordinator_epoch, accepted.partition
         self._partition_of[group] = key
@@ -143,8 +146,9 @@ class CommittedOffsets(Generations):
         self._check_membership(event, accepted)
 
     def _expired(self, event: Event) -> None:
-        position = OptionalEpochs(event).coordinator_epoch, event.value["record_offset"]
-        commits = self._commits.setdefault((KAFKA, event.key or "", event.value["of"]), [])
+        expired = OffsetExpired(event)
+        position = OptionalEpochs(event).coordinator_epoch, expired.record_offset
+        commits = self._commits.setdefault((KAFKA, event.key or "", expired.of), [])
         insort(commits, _Commit(position, NONE_COMMITTED, event, None, None), key=_position)
         self._check_unused(event)
 

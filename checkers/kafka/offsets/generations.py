@@ -13,7 +13,7 @@ retention and is deleted (KAFKA-4682).
 
 from typing import Any
 
-from fencepost.checkers.core.observations import OffsetCommitAccepted, OptionalEpochs
+from fencepost.checkers.core.observations import OffsetCommitAccepted, OffsetExpired, OptionalEpochs
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
@@ -126,7 +126,7 @@ class Generations(BaseChecker):
                             "generation", event)
 
     def _check_unused(self, event: Event) -> None:
-        group, partition = self._group(event), event.value["of"]
+        group, partition = self._group(event), OffsetExpired(event).of
         owner = group.assigned.get(partition)
         if owner is not None and owner[0] not in group.removed:
             self.report(IN_USE, f"The offset of group {event.key} for {partition} expired at {seconds(event.time_us)}, "

@@ -24,6 +24,7 @@ from fencepost.checkers.core.observations import (
     OffsetCommit,
     OffsetCommitAccepted,
     OffsetFetch,
+    ZooKeeperOffsetCommit,
 )
 from fencepost.checkers.core.rule import INTACT_RECORDS, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -89,7 +90,7 @@ class OffsetOwners(BaseChecker):
     def _committed(self, place: _PartitionOffset, partition: str, offset: int, event: Event) -> None:
         before, place.committed = place.committed, event
         owner = place.owner
-        if owner is None or owner.value["session"] == OffsetCommitAccepted(event).session:
+        if owner is None or owner.value["session"] == ZooKeeperOffsetCommit(event).session:
             return
         invocation = self._author(event.key, partition, offset)
         if invocation is None or (member := OffsetCommit(invocation).member) == owner.value["owner"]:
@@ -148,7 +149,7 @@ class OffsetOwners(BaseChecker):
         for partition, offset in stores[KAFKA].items():
             last = self._place(event.key, partition).committed
             found = stores[ZOOKEEPER][partition]
-            if found == offset or (last is not None and OffsetCommitAccepted(last).zxid > zxids[partition]):
+            if found == offset or (last is not None and ZooKeeperOffsetCommit(last).zxid > zxids[partition]):
                 continue
             self.report(
                 AGREE, f"Group {event.key} has offset {offset} of {partition} in Kafka, but {found} in ZooKeeper, at "

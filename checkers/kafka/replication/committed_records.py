@@ -20,6 +20,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import FinalRead
 from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.ledger import Ledger, RecordLoss
@@ -94,12 +95,12 @@ class CommittedRecords(BaseChecker):
     # --- the final state ------------------------------------------------------------------------------------------
 
     def _final_read(self, event: Event) -> None:
-        value = event.value
-        partition = self.state.ledger.partitions.get(identity(event.key or "", value.get("topic_id") or ""))
-        if partition is None or not value.get("records"):
+        read = FinalRead(event)
+        partition = self.state.ledger.partitions.get(identity(event.key or "", read.topic_id or ""))
+        if partition is None or not read.records:
             return
-        records = dict(value["records"])
-        end, start = max(records), value.get("log_start_offset") or 0
+        records = dict(read.records)
+        end, start = max(records), read.log_start_offset or 0
         for acknowledged in partition.acknowledged.values():
             offset = acknowledged.offset
             if start <= offset <= end and records.get(offset) != acknowledged.record:

@@ -57,13 +57,13 @@ class ConfiguredAcks(BaseChecker):
 
     def finish(self) -> Result:
         lost: dict[tuple[str, int], list[tuple[PartitionLedger, LeaderStart, LogEntry, Event]]] = {}
-        for (key, record), answer in self._answered.items():
+        for (key, record), completion in self._answered.items():
             places = self.state.ledger.written(key, record)
             losses = [self._loss(partition, entry) for partition, entry in places]
             if places and None not in losses:
                 (partition, entry), start = places[-1], losses[-1]
                 assert start is not None
-                lost.setdefault((partition.name, start.epoch), []).append((partition, start, entry, answer))
+                lost.setdefault((partition.name, start.epoch), []).append((partition, start, entry, completion))
         for records in lost.values():
             self._report(records)
         return super().finish()
@@ -78,11 +78,11 @@ class ConfiguredAcks(BaseChecker):
         return next((start for start in partition.starts if start.follows(entry) and not start.holds(entry)), None)
 
     def _report(self, records: list[tuple[PartitionLedger, LeaderStart, LogEntry, Event]]) -> None:
-        partition, start, entry, answer = records[0]
+        partition, start, entry, completion = records[0]
         more = f" It also lacked {len(records) - 1} more of these records." if len(records) > 1 else ""
         self.report(
             ACKED, f"Record {entry.record} is lost. It was sent with acks={self._acks} and written at offset "
             f"{entry.offset} of {partition.key} in epoch {entry.epoch}. Broker {start.node} became the leader in epoch "
             f"{start.epoch} at {seconds(start.event.time_us)} without it, because the write did not wait for "
-            f"replication.{more}", start.event, (answer.index,), start.node, partition.key,
+            f"replication.{more}", start.event, (completion.index,), start.node, partition.key,
             cause=Cause(setting=f"acks={self._acks}"))

@@ -56,14 +56,14 @@ def test_a_broker_change_shows_whether_the_incarnation_is_new() -> None:
     history = PartitionHistory()
     history.register(3)
     history.commit(history.unfence(3))
-    view, leading = MetadataView(history.header), []
+    view, is_new = MetadataView(history.header), []
     for event in history.events:
         if event.f != "metadata-applied":
             continue
         view.take(event)
         changes = view.changes
-        leading += [change.is_new_incarnation for change in (changes.brokers if changes is not None else ())]
-    assert leading == [True, True, True, True, False]
+        is_new += [change.is_new_incarnation for change in (changes.brokers if changes is not None else ())]
+    assert is_new == [True, True, True, True, False]
 
 
 def test_settings_are_the_topics_then_the_dynamic_default_then_the_property() -> None:

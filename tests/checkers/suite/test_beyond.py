@@ -123,20 +123,20 @@ def test_rules_without_assumptions_are_checked_after_any_catastrophe(rule: str) 
     assert rule in broken(*STAYING[rule], destroyed("wiped-disk", METADATA_LOST, RECORDS_LOST))
 
 
-@pytest.mark.parametrize(("before", "is_judged"), [
+@pytest.mark.parametrize(("before", "is_checked"), [
     (destroyed("wiped-disk", METADATA_LOST), False), (destroyed("power-loss", RECORDS_LOST), True),
     (destroyed("power-loss", ("__cluster_metadata-0", {"from_offset": 8, "end_offset": 9})), True),
     (destroyed("wiped-disk", METADATA_LOST, beyond=False), True),
 ])
 def test_committed_metadata_is_required_until_the_quorum_loses_synced_data(
-    before: list[Event], is_judged: bool
+    before: list[Event], is_checked: bool
 ) -> None:
     """Topic "orders" is created twice."""
     history = WrittenHistory()
     history.commit(100)
     for offset, topic_id in enumerate(("a", "b"), 1):
         history.applied(1, offset + 1, topic_id, (offset, "TopicRecord", {"name": "orders", "topic_id": topic_id}))
-    assert ("TopicIdConsistency" in broken(history.header, history.recorder.events, before)) is is_judged
+    assert ("TopicIdConsistency" in broken(history.header, history.recorder.events, before)) is is_checked
 
 
 def test_acknowledged_records_are_required_until_replicas_lose_them_and_the_report_says_so() -> None:

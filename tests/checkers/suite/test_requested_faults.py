@@ -37,16 +37,16 @@ def test_every_disk_may_be_wiped_on_request(fencepost: Command, tmp_path: Path) 
     path = tmp_path / "faults.json"
     options = ("--schedule", path, "--duration", "4s", "--store", tmp_path / "store", "--json")
     path.write_text(json.dumps(_DISKS))
-    code, told, _ = fencepost("run", *options)
-    report = json.loads(told)
+    code, output, _ = fencepost("run", *options)
+    report = json.loads(output)
     assert (code, report["skipped"], report["excused"]) == (1, [], [])
     lost = [each for each in report["violations"] if each["rule"] == "LeaderCompleteness" and each["key"] == "orders-0"]
     assert "the schedule asks for the fault that did it, wiped-disk at 2.000 s" in lost[0]["message"]
     assert any("an empty disk" in line for line in lost[0]["because"])
 
     path.write_text(json.dumps([{**fault, "asked": False} for fault in _DISKS]))
-    code, told, _ = fencepost("run", *options)
-    report = json.loads(told)
+    code, output, _ = fencepost("run", *options)
+    report = json.loads(output)
     assert (code, report["violations"]) == (0, [])
     assert ["last copy" in skip["why"] or "down" in skip["why"] for skip in report["skipped"]] == [True, True]
 
@@ -58,9 +58,9 @@ def test_a_stored_schedule_and_a_generated_fault_stay_protected() -> None:
 
 def test_a_role_selects_a_node_that_is_up() -> None:
     follower = {"kind": "kill", "target": {"role": "follower", "partition": "orders-0"}}
-    struck = inject({**follower, "asked": True}, {**follower, "asked": True}, {**follower, "asked": True})
-    assert sorted(nodes for _, nodes in struck[:2]) == [[2], [3]]
-    assert struck[2] in [("node 2 is down already", []), ("node 3 is down already", [])], "none is left"
+    injected = inject({**follower, "asked": True}, {**follower, "asked": True}, {**follower, "asked": True})
+    assert sorted(nodes for _, nodes in injected[:2]) == [[2], [3]]
+    assert injected[2] in [("node 2 is down already", []), ("node 3 is down already", [])], "none is left"
     unasked = [inject({**follower, "draws": draws}, {**follower, "draws": draws}) for draws in range(3)]
     assert all(error is not None for _, (error, _) in unasked), "the same draws give the same node"
 
@@ -90,4 +90,4 @@ def test_a_run_with_a_skipped_fault_is_not_valid() -> None:
     assert result.verdict == "unknown"
     assert result.notes == [
         "a fault of the schedule was not injected (fault 1, kill at 2.000 s), so the run did not test the schedule"]
-    assert checked(recorder) is None, "nobody asked"
+    assert checked(recorder) is None, "no fault was requested"

@@ -549,18 +549,18 @@ def test_a_batch_retried_on_a_recreated_topic_is_acknowledged_there(answered: bo
     history.commit(history.change((1, 2, 3), 1))
     history.leads(1, 1, (1, 2, 3))
     history.writes(1, 1, "r0", role="leader")
-    anew = {"topic_id": "orders@2"}
+    recreated = {"topic_id": "orders@2"}
     history.commit(
-        ("TopicRecord", {"name": TOPIC, **anew}),
+        ("TopicRecord", {"name": TOPIC, **recreated}),
         ("PartitionRecord", {
-            **anew, "partition": 0, "replicas": [1, 2, 3], "isr": [1, 2, 3], "adding_replicas": [],
+            **recreated, "partition": 0, "replicas": [1, 2, 3], "isr": [1, 2, 3], "adding_replicas": [],
             "removing_replicas": [], "leader": 1, "leader_epoch": 0, "partition_epoch": 0}))
     history.add("invoke", "produce", process=1, key=KEY, value={"records": ["r0"], "acks": -1})
     for node in (1, 2, 3):
         history.observe("log-append", node, KEY, {
-            **anew, "base_offset": 0, "records": ["r0"], "role": "follower"}, leader_epoch=0)
+            **recreated, "base_offset": 0, "records": ["r0"], "role": "follower"}, leader_epoch=0)
     if answered:
         history.observe("produce-answered", 1, KEY, {
-            **anew, "base_offset": 0, "end_offset": 1, "acks": -1, "records": ["r0"]}, leader_epoch=0)
+            **recreated, "base_offset": 0, "end_offset": 1, "acks": -1, "records": ["r0"]}, leader_epoch=0)
     history.add(OK, "produce", process=1, key=KEY, value={"base_offset": 0}, leader_epoch=0)
     assert history.rules() == {}
