@@ -36,7 +36,8 @@ from fencepost.histories.foreign.names import NameMapping, mapping_of
 @click.option("--engine", type=Choice(["auto", "pure", "compiled"]), help="The search engine.  [default: auto]")
 @click.option("--explain", is_flag=True, help="Print the full counterexample.")
 @click.option("--report", type=path_type(), help="Write an HTML page that shows the history and its violations.")
-@click.option("--no-excuses", is_flag=True, help="For a stored run: report expected losses as violations.")
+@click.option("--strict", "--no-excuses", "no_excuses", is_flag=True,
+              help="For a stored run: report expected losses as violations.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def check(
     history: Path | None, store: Path, models: bool, report: Path | None, no_excuses: bool, as_json: bool,
@@ -61,7 +62,7 @@ def check(
         if history is None:
             raise InputError("--model: name the history to check: a file, a run directory, or - for standard input")
         if no_excuses:
-            raise InputError("--no-excuses: cannot be used with --model; it is for runs of Fencepost")
+            raise InputError("--strict (--no-excuses): cannot be used with --model; it is for runs of Fencepost")
         with memory_error_as_input_error(history):
             return _check_against_model(history, options, report, as_json)
     for name, value in options.items():

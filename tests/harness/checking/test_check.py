@@ -284,7 +284,9 @@ def test_a_budget_says_which_limit_it_was() -> None:
      "Invalid value for '--memory': '2 elephants' is not a size; use a number with a unit, such as 2GiB or 500MB "
      "(see `fencepost check --help`)"),
     (GOOD, ["--model", "register", "--no-excuses"],
-     "--no-excuses: cannot be used with --model; it is for runs of Fencepost"),
+     "--strict (--no-excuses): cannot be used with --model; it is for runs of Fencepost"),
+    (GOOD, ["--model", "register", "--strict"],
+     "--strict (--no-excuses): cannot be used with --model; it is for runs of Fencepost"),
     (GOOD, ["--per-key"], "--per-key: use it with --model"),
     (GOOD, ["--timeout", "3s"], "--timeout: use it with --model"),
     (GOOD, [], "{path}: this is a history in edn, not a run of Fencepost; choose a model to check it against, "
