@@ -5,8 +5,8 @@ auto.offset.reset.
 """
 
 from fencepost.harness.advice.assessment import Advice
-from fencepost.harness.text.words import count
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.plurals import count
 
 _RETENTION = "offsets.retention.minutes"
 _RESETS = {

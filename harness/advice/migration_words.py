@@ -4,8 +4,8 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.advice.migration import CrashEffect, MigrationAdvice
 from fencepost.harness.compare.migration import STEPS
-from fencepost.harness.text.words import count
 from fencepost.histories.durations import measured_duration
+from fencepost.histories.plurals import count
 
 
 class Step(NamedTuple):

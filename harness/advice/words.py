@@ -15,7 +15,8 @@ from fencepost.harness.advice.rows import RANDOM, ROWS
 from fencepost.harness.advice.subjects import Subject
 from fencepost.harness.advice.table import EPHEMERAL, RowResult, Table, verdict_of
 from fencepost.harness.simulation.spec import config_of
-from fencepost.harness.text.words import count, joined
+from fencepost.harness.text.words import joined
+from fencepost.histories.plurals import count
 from fencepost.model.configuration.known import TOPIC_PROPERTIES
 from fencepost.model.configuration.modelled import NEVER
 

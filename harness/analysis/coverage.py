@@ -5,9 +5,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.harness.analysis.skips import reason_class
-from fencepost.harness.text.words import count
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import MARKS
 
 

@@ -22,6 +22,7 @@ from fencepost.harness.conform.facts import POLLING_DELAY_US, After, Facts, Succ
 from fencepost.harness.conform.real_run import REPEATED, RealRun, downtimes
 from fencepost.histories.durations import rough_duration, seconds
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.plurals import count
 
 OFTEN, MIN_SEEDS = 3, 5
 ERRORS, ROLES, RECOVERIES = "errors", "roles", "recoveries"
@@ -113,7 +114,8 @@ def _compare_after(
         there = [one.successions[role, is_faulted] for one in simulated if (role, is_faulted) in one.successions]
         label = f"{name}: {role}{'' if is_faulted else ' on other nodes'}"
         if len(there) < MIN_SEEDS:
-            comparison.not_compared.append(f"{label}: the fault hit the same role in only {len(there)} simulations")
+            comparison.not_compared.append(
+                f"{label}: the fault hit the same role in only {count(len(there), 'simulation')}")
             continue
         possible = set().union(*chain.from_iterable(there))
         unmatched = next((succession for succession in successions if not succession & possible), None)

@@ -16,10 +16,10 @@ from fencepost.harness.debugger.views import print_cluster, print_node, print_pa
 from fencepost.harness.debugger.what_if import with_setting, without_fault
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import count
 from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
+from fencepost.histories.plurals import count
 from fencepost.histories.suggestions import did_you_mean
 
 #: The default number of causes that `why` prints.

@@ -8,8 +8,9 @@ from fencepost.harness.debugger.cluster_state import ClusterState, PartitionStat
 from fencepost.harness.debugger.positions import Positions
 from fencepost.harness.terminal.replay_output import facts
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import NodeNames, count
+from fencepost.harness.text.words import NodeNames
 from fencepost.histories.durations import seconds
+from fencepost.histories.plurals import count
 from fencepost.model.broker.kafka_apis import KafkaApis
 
 _COLUMNS = ("role", "leader", "epoch", "ISR", "high watermark", "log end", "on disk")

@@ -14,10 +14,10 @@ from typing import Any
 
 from fencepost.harness.report.page import packed, page
 from fencepost.harness.report.writing import MAX_BYTES, write_page
-from fencepost.harness.text.words import count
 from fencepost.histories.event import INVOKE
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.pairing import Call, pair
+from fencepost.histories.plurals import count
 
 #: A history with larger times is assumed to use nanoseconds, as Jepsen does. Other times are shown unchanged.
 _NANOSECONDS = 10_000_000

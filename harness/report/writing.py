@@ -18,11 +18,12 @@ from fencepost.harness.report.picture import picture
 from fencepost.harness.report.steps import steps_to_violations
 from fencepost.harness.runs.replay import stored_results
 from fencepost.harness.simulation.generated_cluster import GENERATED_WORDS
-from fencepost.harness.text.words import count, joined
+from fencepost.harness.text.words import joined
 from fencepost.histories.durations import duration, seconds
 from fencepost.histories.errors import FencepostError, HistoryError, InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.history import read_history
+from fencepost.histories.plurals import count
 from fencepost.histories.store import HISTORY, REPORT, history_file, run_file
 
 if TYPE_CHECKING:

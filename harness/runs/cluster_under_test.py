@@ -17,6 +17,7 @@ from fencepost.harness.simulation.generated_cluster import (
 )
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.text.words import shape_words
+from fencepost.histories.plurals import count
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, SHORTENED_BY
 from fencepost.model.configuration.key_settings import OWN_PRODUCERS, Setting, interaction_warnings, key_settings
 from fencepost.model.configuration.known import KAFKA_DEFAULT_ORIGIN
@@ -59,7 +60,7 @@ class ClusterUnderTest:
         if not self.is_own:
             values = {setting.name: setting.value for setting in self.settings}
             min_isr = values["min.insync.replicas"]
-            replicas = REPLICAS_WORDS if self.varies else f"{values['default.replication.factor']} replicas"
+            replicas = REPLICAS_WORDS if self.varies else count(int(values["default.replication.factor"]), "replica")
             return [f"{cluster}, {replicas}, min.insync.replicas={min_isr}",
                     *([f"{GENERATED_WORDS}: {', '.join(self.drawn)}"] if self.drawn else []), *racks]
         shortened = f"; all times divided by {self.times_divided_by}" if self.times_divided_by > 1 else ""

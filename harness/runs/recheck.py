@@ -6,8 +6,8 @@ from typing import Any
 from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.runs.run import check_events, verdict_report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.text.words import count
 from fencepost.histories.history import History, read_history
+from fencepost.histories.plurals import count
 from fencepost.histories.store import history_file
 
 

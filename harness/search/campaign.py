@@ -23,8 +23,9 @@ from fencepost.harness.analysis.outages.totals import OutageStats
 from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
 from fencepost.harness.search.summary import store_campaign
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.harness.text.words import count, joined
+from fencepost.harness.text.words import joined
 from fencepost.histories.errors import FencepostError, StoreError
+from fencepost.histories.plurals import count
 from fencepost.nemesis.kinds import KINDS
 
 

@@ -4,9 +4,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from fencepost.harness.simulation.workload import EXTRA_TOPICS, TOPICS
-from fencepost.harness.text.words import count, joined
+from fencepost.harness.text.words import joined
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.plurals import count
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.configuration.shape import Shape

@@ -13,8 +13,9 @@ from fencepost.harness.analysis.outages.totals import outage_lines
 from fencepost.harness.analysis.skips import skip_line
 from fencepost.harness.text.plain import say
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import count, joined
+from fencepost.harness.text.words import joined
 from fencepost.histories.durations import duration, seconds
+from fencepost.histories.plurals import count
 from fencepost.histories.store import REPORT
 
 if TYPE_CHECKING:

@@ -4,9 +4,10 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.harness.terminal.output import print_verdict
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import NodeNames, count
+from fencepost.harness.text.words import NodeNames
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.plurals import count
 
 if TYPE_CHECKING:
     from fencepost.harness.runs.replay import Moment, Replay

@@ -3,8 +3,8 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from fencepost.harness.text.words import count
 from fencepost.histories.durations import rounded_duration
+from fencepost.histories.plurals import count
 from fencepost.nemesis.core.fields import FIELDS
 
 #: Descriptions of target roles. Any other role is written as "a <role>".

@@ -1,10 +1,11 @@
-"""Format counts, lists and node names for messages, and parse sizes."""
+"""Format lists and node names for messages, and parse sizes."""
 
 import re
 from collections.abc import Iterable
 from typing import Any
 
 from fencepost.histories.errors import InputError
+from fencepost.histories.plurals import count
 
 _SIZES = {"": 1, "b": 1, "kb": 1000, "mb": 1000**2, "gb": 1000**3, "kib": 1024, "mib": 1024**2, "gib": 1024**3}
 
@@ -19,15 +20,6 @@ def read_size(text: str) -> int:
     if match is None or scale is None:
         raise InputError(f"{text!r} is not a size; use a number with a unit, such as 2GiB or 500MB")
     return int(match[1]) * scale + int((match[2] or "0").ljust(6, "0")) * scale // 1_000_000
-
-
-def count(number: int, thing: str) -> str:
-    """Return a number with its noun in the singular or plural: "1 record", "2 losses", "1,904 replies"."""
-    if number == 1:
-        return f"1 {thing}"
-    if re.search(r"[^aeiou]y$", thing):
-        return f"{number:,} {thing[:-1]}ies"
-    return f"{number:,} {thing}{'es' if thing.endswith(('s', 'x', 'sh', 'tch')) else 's'}"
 
 
 def joined(words: Iterable[Any]) -> str:

@@ -19,6 +19,7 @@ from fencepost.checkers.core.pace import paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable, refused_as
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
+from fencepost.histories.plurals import count
 
 _REPEATED = "queues may deliver more than once"
 _FUNCTIONS = Functions("a queue", {
@@ -68,7 +69,8 @@ def _too_many(taken: Counter[Hashable], takers: dict[Hashable, Call], attempts: 
         data = {"element": plain_value(element)}
         if element in attempts:
             yield Anomaly(
-                "duplicated", f"{element!r} came out {times} times more than it went in, last by {named(call)}",
+                "duplicated",
+                f"{element!r} came out {count(times, 'time')} more than it went in, last by {named(call)}",
                 (call.index,), data, _REPEATED)
         else:
             yield Anomaly(

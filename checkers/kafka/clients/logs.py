@@ -38,6 +38,7 @@ from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.pairing import Call
+from fencepost.histories.plurals import count
 
 LINEARIZABLE = Rule(
     "PartitionLogLinearizable",
@@ -107,8 +108,8 @@ class ClientLogs(BaseChecker):
                 resolved += self._check_log(partition, first_reads.get(partition.name, {}), self._last)
             if resolved:
                 self.notes.append(
-                    f"{resolved} records without an acks=all acknowledgement (indeterminate, acks=0 or acks=1) were "
-                    "found in the cluster's log, and count as appended")
+                    f"the cluster's log has {count(resolved, 'record')} without an acks=all acknowledgement "
+                    "(indeterminate, acks=0 or acks=1); such records count as appended")
             self._check_anomalies()
         return super().finish()
 

@@ -27,6 +27,7 @@ from fencepost.checkers.linearizability.models import Log, SequentialModel
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import FAIL, INFO, INVOKE, OBSERVE, OK, Event
+from fencepost.histories.plurals import count
 
 LINEARIZABLE = Rule(
     "MetadataWritesLinearizable",
@@ -212,8 +213,8 @@ class ClientMetadata(BaseChecker):
         unknown = sum(write.is_unknown for writes in self._writes.values() for write in writes)
         if unknown:
             self.notes.append(
-                f"{unknown} indeterminate writes were looked up in the cluster's metadata log: {resolved} records "
-                "come from them")
+                f"the cluster's metadata log has {count(resolved, 'record')} from "
+                f"{count(unknown, 'indeterminate write')}")
 
 
 def _may_be(write: _Write, record: _Record) -> bool:

@@ -43,6 +43,7 @@ from fencepost.checkers.linearizability.models import ConsumerOffset
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import FAIL, INFO, INVOKE, OBSERVE, OK, Event
+from fencepost.histories.plurals import count
 
 OFFSETS = Rule(
     "CommittedOffsetLinearizable",
@@ -176,8 +177,8 @@ class ClientOffsets(BaseChecker):
                     self._check_generations(group, epoch, joins, self._last)
             if self._unknown:
                 self.notes.append(
-                    f"{self._unknown} indeterminate commits were looked up in the coordinators' events: {resolved} "
-                    "were accepted and may have become visible, the others were not")
+                    f"the coordinators accepted {resolved} of {count(self._unknown, 'indeterminate commit')}; "
+                    "only accepted commits may have become visible")
         return super().finish()
 
     def _is_loaded_once(self, group: str, epoch: int) -> bool:

@@ -13,6 +13,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.plurals import count
 from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, OPERATIONS
 
 _NO_RESPONSE = "no response"
@@ -53,8 +54,8 @@ class ServedClients(BaseChecker):
             if f not in self._done:
                 errors = self._errors.get(f, {})
                 most = max(errors, key=lambda error: errors[error], default=_NO_RESPONSE)
-                self.notes.append(f"none of {tried} {f} operations succeeded, so they were not tested; most ended "
-                                  f"with {most}")
+                self.notes.append(f"{f} never succeeded in {count(tried, 'attempt')}, so it was not tested; the most "
+                                  f"common result was {most}")
         if not self._done:
             self.gaps += self.notes
         return super().finish()

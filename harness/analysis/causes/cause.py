@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from fencepost.harness.text.words import count
+from fencepost.histories.plurals import count
 
 
 class Cause(NamedTuple):

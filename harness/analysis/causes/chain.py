@@ -12,10 +12,10 @@ from fencepost.harness.analysis.causes.cause import Cause, is_partition
 from fencepost.harness.analysis.causes.trace import START, Message, Trace
 from fencepost.harness.analysis.describer import Describer
 from fencepost.harness.analysis.sentences import event_sentence, record_partition
-from fencepost.harness.text.words import count
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INVOKE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.plurals import count
 from fencepost.model.metadata.records import NO_LEADER_CHANGE
 from fencepost.model.protocol.data import FetchRequest, FollowerFetchRequest
 from fencepost.model.protocol.raft import RaftFetchRequest

@@ -20,7 +20,8 @@ from fencepost.harness.terminal import output
 from fencepost.harness.text.fault_words import scheduled_fault_words
 from fencepost.harness.text.plain import say
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import count, joined
+from fencepost.harness.text.words import joined
+from fencepost.histories.plurals import count
 from fencepost.model.configuration.key_settings import OWN_PRODUCERS
 
 

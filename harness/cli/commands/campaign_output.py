@@ -16,8 +16,9 @@ from fencepost.harness.search.campaign import Campaign, SeedOutcome
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
 from fencepost.harness.terminal import output
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import count, joined, shape_words
+from fencepost.harness.text.words import joined, shape_words
 from fencepost.histories.durations import clock, duration
+from fencepost.histories.plurals import count
 from fencepost.nemesis.generators.selection import ALL, selected_kinds
 
 if TYPE_CHECKING:

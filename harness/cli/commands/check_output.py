@@ -5,8 +5,8 @@ from typing import Any
 
 from fencepost.harness.terminal.output import COLOURS, MAX_SHOWN, print_json
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import count
 from fencepost.histories.escaping import printable
+from fencepost.histories.plurals import count
 
 _MOST_LINES, _MOST_COUNTS = 24, 8
 

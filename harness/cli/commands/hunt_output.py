@@ -7,7 +7,7 @@ from fencepost.harness.search.campaign import Progress
 from fencepost.harness.search.hunt import Hunted, medians
 from fencepost.harness.terminal import output
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import count
+from fencepost.histories.plurals import count
 from fencepost.model.bugs.registry import KnownBug
 
 #: The text for a bug that was not found, indexed by whether the search was interrupted.

@@ -9,8 +9,9 @@ from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk, Size
 from fencepost.harness.terminal import output
 from fencepost.harness.text.fault_words import scheduled_fault_words
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import count, shape_words
+from fencepost.harness.text.words import shape_words
 from fencepost.histories.durations import clock, duration, rounded_duration
+from fencepost.histories.plurals import count
 
 #: How many operations are listed.
 MAX_OPERATIONS = 15

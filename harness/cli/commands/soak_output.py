@@ -4,8 +4,8 @@ from collections.abc import Mapping
 
 from fencepost.harness.search.soak import Total
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import count
 from fencepost.histories.durations import duration
+from fencepost.histories.plurals import count
 
 
 def print_totals(totals: Mapping[tuple[str, str, int], Total]) -> None:

@@ -22,9 +22,9 @@ from fencepost.harness.property.strategies.operations import framed
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.runs.run import RunResult, report, run
 from fencepost.harness.simulation.spec import RunSpec, with_required_quorum
-from fencepost.harness.text.words import count
 from fencepost.histories.errors import StoreError
 from fencepost.histories.event import Event
+from fencepost.histories.plurals import count
 from fencepost.histories.recorder import event_line
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.schedule.reading import fault_from_data

@@ -15,6 +15,7 @@ from fencepost.harness.real.zookeeper.session import TIMEOUT_S
 from fencepost.harness.real.zookeeper.staleness import staleness
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.plurals import count
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
@@ -39,7 +40,7 @@ class ZooKeeperTarget:
     def __init__(self, servers: int, clients: int, class_path: str, own: Mapping[str, str], setup: dict[str, Any]
                  ) -> None:
         self.setup = setup
-        self.nodes = f"{servers} servers, {clients} clients"
+        self.nodes = f"{count(servers, 'server')}, {count(clients, 'client')}"
         self._shape = Shape(zookeepers=servers, clients=clients)
         self._class_path = class_path
         self._own = dict(own)

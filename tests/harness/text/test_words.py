@@ -1,6 +1,7 @@
 """Counts, lists and node names in messages."""
 
-from fencepost.harness.text.words import NodeNames, count, joined
+from fencepost.harness.text.words import NodeNames, joined
+from fencepost.histories.plurals import count
 
 
 def test_counts_and_lists():

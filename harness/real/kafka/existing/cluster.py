@@ -31,9 +31,9 @@ from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.harness.real.system.deadlines import within
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.workload import PARTITIONS, TOPICS
-from fencepost.harness.text.words import count
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import OK, Event
+from fencepost.histories.plurals import count
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import client_fields
 from fencepost.model.configuration.shape import Shape
@@ -224,7 +224,7 @@ class ExistingTarget:
         self._config = self._configured(self._shape)
         self.mode = self._found.mode
         self.kinds_mode = "zk" if self.mode == "zk" else "kraft"
-        self.nodes = f"{count(len(brokers), 'broker')}, {clients} clients"
+        self.nodes = f"{count(len(brokers), 'broker')}, {count(clients, 'client')}"
         self._load: dict[str, Any] = {}
 
     def _configured(self, shape: Shape) -> Any:

@@ -19,6 +19,7 @@ from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.text.words import shape_words
 from fencepost.histories.event import Event
+from fencepost.histories.plurals import count
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import client_fields, modelled_fields
 from fencepost.model.configuration.shape import Shape
@@ -45,7 +46,7 @@ class KafkaTarget:
     ) -> None:
         self.mode = self.kinds_mode = mode
         self.setup = setup
-        self.nodes = f"{shape_words(mode, shape)}, {shape.clients} clients"
+        self.nodes = f"{shape_words(mode, shape)}, {count(shape.clients, 'client')}"
         self._shape = shape
         self._class_path = class_path
         self._topic_config = topic_config

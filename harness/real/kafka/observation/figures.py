@@ -5,8 +5,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from fencepost.checkers.kafka.black_box.refusals import is_denied
-from fencepost.harness.text.words import count
 from fencepost.histories.event import INFO, INVOKE, OK, Event
+from fencepost.histories.plurals import count
 
 #: The operations that `--rate` counts.
 _LOAD = ("produce", "poll", "commit-offsets")

@@ -106,8 +106,9 @@ def test_the_clusters_log_resolves_a_produce_without_a_guarantee(answer: str) ->
     history.commits("b")
     history.ends_produce("b", 1, answer=answer, acks=1)
     assert history.found() == {}
-    assert history.notes() == ["1 records without an acks=all acknowledgement (indeterminate, acks=0 or acks=1) were "
-                             "found in the cluster's log, and count as appended"]
+    assert history.notes() == [
+        "the cluster's log has 1 record without an acks=all acknowledgement (indeterminate, acks=0 or acks=1); "
+        "such records count as appended"]
 
 
 def test_an_acknowledgement_without_acks_all_guarantees_nothing() -> None:

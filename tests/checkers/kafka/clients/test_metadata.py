@@ -126,7 +126,7 @@ def test_the_clusters_log_resolves_an_indeterminate_write() -> None:
     history.deletes("a", process=3)
     assert history.found() == {}
     assert history.result().notes == [
-        "2 indeterminate writes were looked up in the cluster's metadata log: 1 records come from them"]
+        "the cluster's metadata log has 1 record from 2 indeterminate writes"]
 
 
 def test_a_write_that_was_refused_did_nothing() -> None:

@@ -126,8 +126,7 @@ def test_an_accepted_commit_of_unknown_outcome_may_become_visible_once(seen: lis
         history.fetches(offset)
     assert history.found() == {}
     assert history.result().notes == [
-        "1 indeterminate commits were looked up in the coordinators' events: 1 were accepted "
-        "and may have become visible, the others were not"]
+        "the coordinators accepted 1 of 1 indeterminate commit; only accepted commits may have become visible"]
 
 
 def test_a_visible_commit_does_not_vanish() -> None:

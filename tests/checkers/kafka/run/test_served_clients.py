@@ -25,7 +25,7 @@ def test_a_run_in_which_every_request_was_refused_is_unknown(answers: tuple[str,
         == verdict
     if verdict == UNKNOWN:
         assert results["evidence"].notes == [
-            "none of 2 describe-config operations succeeded, so they were not tested; most ended with "
+            "describe-config never succeeded in 2 attempts, so it was not tested; the most common result was "
             "TOPIC_AUTHORIZATION_FAILED"]
 
 
