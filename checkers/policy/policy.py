@@ -80,7 +80,7 @@ def _forced_fault(policy: Policy, finding: Finding, decision: Decision) -> Decis
     fault = next((faults[index] for index in finding.events if index in faults), None)
     if decision.reason is None or fault is None:
         return None
-    return Decision(after=f"This is a violation because the schedule asks for the fault that did it, {fault}.")
+    return Decision(after=f"This is a violation because the schedule forces the fault that caused it: {fault}.")
 
 
 def _catastrophic_fault(policy: Policy, finding: Finding, decision: Decision) -> Decision | None:

@@ -55,7 +55,7 @@ def read_described_configs(text: str, source: str) -> list[Section]:
                 [Reported(item, False) for item in listed_settings(header["rest"].strip(), origin)]))
         elif entry := _ENTRY.match(line):
             if len(sections) == 1 and "TOPIC" in (entry["source"] or "").upper():
-                raise PropertyError(f"{origin}: a topic's setting without the line that names the topic; give the "
+                raise PropertyError(f"{origin}: no earlier line names the topic of this setting; give the "
                                     "whole output of kafka-configs --describe")
             if entry["sensitive"].lower() == "false" and entry["value"].strip() != "null":
                 item = Property(entry["name"].lower(), entry["value"].strip(), origin)

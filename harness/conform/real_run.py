@@ -62,7 +62,7 @@ def read_real_run(run_directory: Path) -> RealRun:
     where = run_file(run_directory, SPEC)
     stored = read_json(where)
     if not isinstance(stored, dict) or "target" not in stored:
-        raise InputError(f"{run_directory}: a run of the simulation; give a run of `fencepost real kafka`")
+        raise InputError(f"{run_directory}: this is a simulated run; give a run of `fencepost real kafka`")
     if stored["target"] != "kafka":
         raise InputError(f"{run_directory}: a run of {stored['target']} alone; the model's clients are Kafka's, so "
                          "only runs of `fencepost real kafka` can be compared")

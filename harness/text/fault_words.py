@@ -50,14 +50,14 @@ def disk_loss_words(value: dict[str, Any], who: str, file: str) -> str:
     """Describe a `disk-lost` event. who: the node's name."""
     if "from_offset" not in value:
         if value.get("wiped"):
-            return f"{who} lost {file} with its disk"
+            return f"{who} lost {file} when its disk was wiped"
         return f"{who} lost the unsynced data of {file} in a power loss"
     records = int(value["end_offset"]) - int(value["from_offset"])
     what = f"of {file}, from offset {value['from_offset']} on,"
     if value.get("damaged"):
         return f"{who} truncated {count(records, 'record')} {what} because of a checksum error"
     if value.get("wiped"):
-        return f"{who} lost {count(records, 'record')} {what} with its disk"
+        return f"{who} lost {count(records, 'record')} {what} when its disk was wiped"
     if "failure" in value:
         return f"{who} lost {count(records, 'unsynced record')} {what} because its disk was {value['failure']}"
     if value.get("torn"):

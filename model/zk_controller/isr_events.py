@@ -183,7 +183,7 @@ class IsrEvents:
         self.write_block(zk.SetDataOp(znodes.PRODUCER_ID_BLOCK, block, result.stat.version), block, reply)
 
     def write_block(self, write: zk.SetDataOp, block: znodes.ProducerIdBlockZnode, reply: Reply) -> None:
-        """Plan: write the allocated block. Every other allocator uses the same znode."""
+        """Plan: write the allocated block of producer ids to its znode, which all allocators share."""
         self._parts.zk.ask([write], self._on_block_written, block, reply)
 
     def _on_block_written(

@@ -21,7 +21,10 @@ _EFFORT = 100_000
 def restricted_cycles(
     graph: DependencyGraph, forbidden: Collection[str], read_only: Collection[int], spend: Spend
 ) -> Iterator[Cycle]:
-    """Yield one cycle per component for each kind that is forbidden while its general kind is allowed."""
+    """Yield the cycles that `prefix` and `update-serializable` forbid, one for each strongly connected component.
+
+    They are special cases of G-nonadjacent and G2-item, so they are left out if those are forbidden too.
+    """
     if NON_PREFIX in forbidden and "G-nonadjacent" not in forbidden:
         yield from _cycles(NON_PREFIX, graph, _snapshots(graph, spend), spend)
     if G_UPDATE in forbidden and "G2-item" not in forbidden:

@@ -30,7 +30,7 @@ BEHIND = Rule(
     "newer one.",
     "KIP-866", modes=(MIGRATION,))
 UP_TO = Rule(
-    "WrittenUpToOffset", "ZooKeeper has all metadata up to the offset that `/migration` names.",
+    "WrittenUpToOffset", "ZooKeeper has all metadata up to the offset stored in the znode `/migration`.",
     "KAFKA-15010", modes=(MIGRATION,))
 WHOLE = Rule(
     "RolledBackWhole", "At a rollback, ZooKeeper has all metadata that the quorum has committed.",

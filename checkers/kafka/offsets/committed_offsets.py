@@ -81,7 +81,10 @@ class _Commit:
 
 
 class CommittedOffsets(Generations):
-    """The cost of a fetch grows with the number of commits since the last acknowledged one."""
+    """Checks the committed offsets of consumer groups.
+
+    The time to check a fetch grows with the number of commits since the last acknowledged one.
+    """
 
     rules = (READABLE, STALE, OWNER, IN_USE)
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded"})

@@ -190,8 +190,8 @@ class StaleLeader(BaseChecker):
         self.report(
             STALE_LEADER,
             f"Node {node} has led epoch {leader.epoch} of the metadata quorum without a majority since "
-            f"{seconds(contact_us)}. Until {seconds(event.time_us)}, fewer than {leader.needed} of the "
-            f"{len(leader.others)} other voters fetched from it, and it was not paused. It must resign within "
+            f"{seconds(contact_us)}. Until {seconds(event.time_us)}, too few other voters fetched from it (it needs "
+            f"{leader.needed} of {len(leader.others)}), and it was not paused. It must resign within "
             f"{seconds(promised_us)} ({seconds(limit_us)} with the checker's margin).",
             event, (leader.event, leader.last_event), node=node)
 

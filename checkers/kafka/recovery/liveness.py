@@ -293,8 +293,8 @@ class Liveness(BaseChecker):
         voters, left = list(self.state.voters.in_force), self._present_voters()
         if not self.state.voters.can_change or 2 * len(left) > len(voters):
             return False
-        self.report(LEADER_ELECTED, f"Only {left} of the voters {voters} are left. That is not a majority, so "
-                    "the quorum can never elect a leader or change its voters",
+        loss = f"Only {left} of the voters {voters} are left. That is not a majority" if left else "No voter is left"
+        self.report(LEADER_ELECTED, f"{loss}, so the quorum can never elect a leader or change its voters",
                     event, cause=Cause(causes.MAJORITY_LOST))
         return True
 

@@ -25,7 +25,8 @@ ONE_VALUE = Rule(
     "OneValue", "All clients see the same value and zxid for one version of a znode.",
     "guide", modes=(ENSEMBLE,))
 WRITTEN = Rule(
-    "OnlyWrittenValues", "Each version of a znode comes from a different update that was not refused.",
+    "OnlyWrittenValues",
+    "Each version of a znode comes from an update that was not refused, and no update creates two versions.",
     "guide", modes=(ENSEMBLE,))
 
 

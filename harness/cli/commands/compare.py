@@ -36,12 +36,12 @@ def _what(context: click.Context, parameter: click.Parameter, value: str) -> tup
 
 
 @click.command(short_help="Compare the failover times of ZooKeeper and KRaft.")
-@click.option("--partitions", callback=_partitions, default="10,100,1000,10000", show_default=True,
+@click.option("--partitions", metavar="N,...", callback=_partitions, default="10,100,1000,10000", show_default=True,
               help="The cluster sizes to measure, in partitions.")
 @click.option("--what", type=Name("name,...", lambda _: WHAT, WHAT[0], many=True), callback=_what,
               default=",".join(WHAT), show_default=True, help="The measurements to make.")
 @click.option("--seed", type=IntRange(0, 7), default=0, show_default=True, help="The simulation's random seed.")
-@click.option("--jobs", type=IntRange(1, 4), help="Worker processes.  [default: one per CPU]")
+@click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 @click.option("--plot", type=path_type(), help="Plot the results to a .png or .svg file.")
 def compare(

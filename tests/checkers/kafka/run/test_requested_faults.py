@@ -41,7 +41,7 @@ def test_every_disk_may_be_wiped_on_request(fencepost: Command, tmp_path: Path) 
     report = json.loads(output)
     assert (code, report["skipped"], report["excused"]) == (1, [], [])
     lost = [each for each in report["violations"] if each["rule"] == "LeaderCompleteness" and each["key"] == "orders-0"]
-    assert "the schedule asks for the fault that did it, wiped-disk at 2.000 s" in lost[0]["message"]
+    assert "the schedule forces the fault that caused it: wiped-disk at 2.000 s" in lost[0]["message"]
     assert any("an empty disk" in line for line in lost[0]["because"])
 
     path.write_text(json.dumps([{**fault, "asked": False} for fault in _DISKS]))

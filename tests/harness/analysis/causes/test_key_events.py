@@ -123,7 +123,7 @@ def test_disk_faults_in_words(kind, value, words):
      "broker 2 lost 2 unsynced records of orders-0, from offset 7 on, because its disk was full at 5.000 s"),
     ({"torn": True},
      "broker 2 lost 2 records of orders-0, from offset 7 on, in a write that a power loss interrupted at 5.000 s"),
-    ({"wiped": True}, "broker 2 lost 2 records of orders-0, from offset 7 on, with its disk at 5.000 s"),
+    ({"wiped": True}, "broker 2 lost 2 records of orders-0, from offset 7 on, when its disk was wiped at 5.000 s"),
     ({"damaged": True, "wiped": True},
      "broker 2 truncated 2 records of orders-0, from offset 7 on, because of a checksum error at 5.000 s"),
 ])
@@ -132,7 +132,7 @@ def test_lost_records_are_described(value, words):
 
 
 @pytest.mark.parametrize(("value", "words"), [
-    ({"wiped": True}, "broker 2 lost quorum-state with its disk at 5.000 s"),
+    ({"wiped": True}, "broker 2 lost quorum-state when its disk was wiped at 5.000 s"),
     ({"lost": "1", "kept": "0"}, "broker 2 lost the unsynced data of quorum-state in a power loss at 5.000 s")])
 def test_lost_small_files_are_described(value, words):
     assert disk_line("disk-lost", value, key="quorum-state", about=None) == words
