@@ -68,7 +68,12 @@ class Describer:
         kind = KINDS.get(fault.f)
         if kind is not None and kind.description is not None:
             when = span if kind.lasts else f"at {seconds(fault.time_us)}"
-            return f"{kind.description.format_map(self._placeholders(nodes, value))} {when}"
+            texts = self._placeholders(nodes, value)
+            try:
+                return f"{kind.description.format_map(texts)} {when}"
+            except KeyError as error:
+                raise KeyError(f"the description of the kind {kind.name} has the placeholder {{{error.args[0]}}}, "
+                               f"but this fault has only {', '.join(sorted(texts))}") from None
         return f"{self._directed_words(fault.f, nodes, value)} {span}"
 
     def _placeholders(self, nodes: list[int], value: dict[str, Any]) -> dict[str, str]:

@@ -53,7 +53,9 @@ def test_each_rule_of_a_mode_has_a_checker_in_that_mode(mode):
 def test_results_have_unique_names_and_checkers_consume_known_events(mode):
     suite = CheckerSet({**NODES, "mode": mode})
     known = {*OBSERVATIONS, *OPERATIONS, *ENSEMBLE_OPERATIONS, *MARKS, *KINDS}
-    assert [checker.name for checker in suite.checkers if not (checker.consumes or set()) <= known] == []
+    unknown = [(checker.name, name) for checker in suite.checkers for name in sorted(checker.consumes or ())
+               if name not in known]
+    assert not unknown, "no event has this name; correct `consumes`, or add the event to histories/vocabulary/"
     names = [result.checker for result in suite.finish()]
     assert len(names) == len(set(names))
 

@@ -11,6 +11,7 @@ from fencepost.harness.simulation.spec import RunSpec
 from fencepost.harness.terminal.replay_output import print_moment
 from fencepost.harness.text.fault_words import scheduled_fault_words
 from fencepost.histories.recorder import Recorder
+from fencepost.nemesis.kinds import KINDS
 
 CUT = {"kind": "cut-roles", "name": "first leader 9631694", "at_us": 2_000_000, "duration_us": 5_301_261,
        "target": {"role": "leader", "partition": "payments-0"}, "others": "brokers", "draws": 3}
@@ -34,6 +35,14 @@ def test_a_fault_of_less_than_a_millisecond() -> None:
     recorder.fault(30_000_000, "heal", None, {})
     words = Describer({"brokers": [1]}, recorder.events).fault_words(recorder.events[0])
     assert words == "broker 1 was cut off from everyone at 21.000 s, for less than 1 ms"
+
+
+def test_a_wrong_placeholder_is_named_with_its_kind(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(type(KINDS["pause"]), "description", "{node} was paused")
+    recorder = Recorder()
+    recorder.fault(1_000, "pause", 1, {"fault": 0, "nodes": [1], "duration_us": 200})
+    with pytest.raises(KeyError, match=r"kind pause has the placeholder \{node\}, but .* nodes"):
+        Describer({"brokers": [1]}, recorder.events).fault_words(recorder.events[0])
 
 
 def test_replay_shows_no_isr_for_a_follower(capsys: pytest.CaptureFixture[str]) -> None:

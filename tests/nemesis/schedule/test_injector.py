@@ -306,7 +306,7 @@ def test_references_to_a_removed_fault_are_dropped() -> None:
 
 def test_every_kind_says_what_it_stands_for_and_has_examples_of_its_fields() -> None:
     for kind in KINDS.values():
-        assert "Stands for: " in (type(kind).__doc__ or ""), kind.name
+        assert "Stands for: " in (type(kind).__doc__ or ""), f"end the docstring of {kind.name} with that paragraph"
         for name in (*kind.needs, *kind.may):
             for example in FIELDS[name].examples:
                 assert FIELDS[name].read(example, name, kind.name) == example
