@@ -88,16 +88,16 @@ def _lost(
         looks = [call.call for call in calls if _looked(call) and (call.f == "drain" or call.call > drains[-1].call)]
     last_look = max(looks, default=None)
     lost = [element for element in missing if last_look is not None and (enqueues[element].ret or 0) < last_look]
-    count = sum(missing[element] for element in lost)
+    total = sum(missing[element] for element in lost)
     unclear = [call for call in calls if call.type == INFO and call.f != "enqueue"]
-    if unclear and (count <= len(unclear) or any(call.f == "drain" for call in unclear)):
+    if unclear and (total <= len(unclear) or any(call.f == "drain" for call in unclear)):
         check.evidence.gap(f"elements that never came out: {missing.total()}; {named(unclear[0])} may have taken some")
         return
     if len(lost) < len(missing):
-        check.evidence.gap(f"elements that never came out: {missing.total() - count}; no dequeue or drain looked for "
+        check.evidence.gap(f"elements that never came out: {missing.total() - total}; no dequeue or drain looked for "
                            "them, so end the test by draining the queue")
-    check.evidence.check("missing elements", count)
-    doubt = f" (indeterminate dequeues explain at most {len(unclear)} of {count} such elements)" if unclear else ""
+    check.evidence.check("missing elements", total)
+    doubt = f" (indeterminate dequeues explain at most {len(unclear)} of {total} such elements)" if unclear else ""
     for element in lost:
         call = enqueues[element]
         yield Anomaly("lost", f"{element!r} was enqueued by {named(call)} and never came out{doubt}", (call.index,),

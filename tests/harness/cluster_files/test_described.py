@@ -113,7 +113,7 @@ def test_settings_of_topics_from_kafka_configs(write):
         (("flush.messages", "1"), (MINIMUM, "2")), ((UNCLEAN, "true"),)]
     assert not has_note(read(write(TOPICS + configs)), "does not show the replicas")
     assert has_note(read(write(configs)), "does not show the replicas of topics such as views")
-    assert "without the line that names the topic" in refusal(
+    assert "no earlier line names the topic" in refusal(
         "--cluster-file", write(f"  {MINIMUM}=2 sensitive=false synonyms={{DYNAMIC_TOPIC_CONFIG:{MINIMUM}=2}}\n"))
 
 
