@@ -1,10 +1,11 @@
 """Read and write a history as JSON Lines.
 
-The first line is the header, then come the events, then the end line with their number and digest. A history without an
-end line is unfinished; it is read with a note. A line that cannot be read raises an error that names it.
+The first line is the header, then come the events, then the end line with their number and the digests. A history
+without an end line is unfinished; it is read with a note. An unreadable line raises an error that names it.
 `docs/reference/history-format.md` describes every field.
 """
 
+import hashlib
 import json
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -41,9 +42,10 @@ class History:
 
 def write_history(file: IO[str], header: dict[str, Any], events: Sequence[Event]) -> None:
     """Write a whole history to an open text file. Raises OSError if writing fails."""
-    file.write(_line({"header": {"format": FORMAT, **header}}))
+    header = {"format": FORMAT, **header}
+    file.write(_line({"header": header}))
     written = digest(events, file.write)
-    file.write(_line({"end": {"events": len(events), "digest": written}}))
+    file.write(_line({"end": {"events": len(events), "digest": written, "header_digest": _header_digest(header)}}))
 
 
 def read_history(path: Path) -> History:
@@ -81,7 +83,15 @@ def _read(name: str, lines: Iterable[str]) -> History:
         history.notes.append("unfinished: there is no end line, so its writer was killed or the file was truncated")
     elif end.get("digest") != history.digest:
         history.notes.append("changed since it was written: the digest in the end line does not match")
+    elif end.get("header_digest", _header_digest(header)) != _header_digest(header):
+        history.notes.append("changed since it was written: the header does not match its digest in the end line")
     return history
+
+
+def _header_digest(header: dict[str, Any]) -> str:
+    """The header chooses the checkers, so an edit of it must show. Older histories do not have this digest."""
+    # JSON turns integer keys into strings, which sort differently.
+    return hashlib.sha256(_line(json.loads(_line(header))).encode()).hexdigest()
 
 
 def read_header(name: str, numbered: Iterator[tuple[int, str]]) -> dict[str, Any]:

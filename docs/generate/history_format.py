@@ -35,8 +35,9 @@ def render() -> str:
         "`history.jsonl` is JSON Lines in ASCII, with sorted names and no spaces. Unset fields are omitted. This is "
         f"format {FORMAT}, which [later versions read](compatibility.md).",
         'The first line is `{"header":{...}}`. The events follow in order. The last line is '
-        '`{"end":{"events":n,"digest":"..."}}`; without it the history is unfinished. The digest is the SHA-256 of the '
-        "event lines, including newlines.",
+        '`{"end":{"events":n,"digest":"...","header_digest":"..."}}`; without it the history is unfinished. The '
+        "digest is the SHA-256 of the event lines, including newlines. `header_digest` is optional, and shows edits of "
+        "the header.",
         "## Header", _HEADER,
         "## Events", "The first four fields are required. Numbers are integers.",
         _bullets(re.findall(r"^ *(\w+): (.*)", Event.__doc__ or "", re.MULTILINE)),

@@ -4,11 +4,12 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.suite.conclusion import conclude
+from fencepost.harness.runs.replay import stored_results
 from fencepost.harness.runs.run import check_events, verdict_report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.history import History, read_history
 from fencepost.histories.plurals import count
-from fencepost.histories.store import history_file
+from fencepost.histories.store import RESULTS, history_file
 
 
 def recheck(path: Path, excuses: bool | None = None, watch: ProgressListener = NO_PROGRESS) -> dict[str, Any]:
@@ -21,7 +22,8 @@ def recheck(path: Path, excuses: bool | None = None, watch: ProgressListener = N
     history = read_history(history_file(path))
     header = history.header if excuses is None else {**history.header, "excuses": excuses}
     results = check_events(header, history.events, watch)
-    conclusion = conclude(header, history.events, results, _gaps(history))
+    gaps = _gaps(history) or _mismatch(path, history)
+    conclusion = conclude(header, history.events, results, gaps)
     report = verdict_report(conclusion, history.digest, header, history.events, results)
     return {**report, "mode": header.get("mode"), "seed": header.get("seed"), "history": str(path),
             "notes": history.notes}
@@ -39,5 +41,12 @@ def _gaps(history: History) -> list[str]:
     if missing > 0:
         gaps.append(f"the history lacks {count(missing, 'event')}: their indexes are skipped")
     if is_recorded and not gaps and any(note.startswith("changed since") for note in history.notes):
-        gaps.append("the history was changed after the run: its events do not match the digest in its end line")
+        gaps.append("the history was changed after the run: it does not match the digests in its end line")
     return gaps
+
+
+def _mismatch(path: Path, history: History) -> list[str]:
+    """Return a gap if `path` is a run directory whose results are about another history."""
+    if not (path / RESULTS).is_file() or stored_results(path).get("digest", history.digest) == history.digest:
+        return []
+    return [f"the history is not that of this run: {RESULTS} has another digest"]

@@ -14,6 +14,12 @@ from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, Event
+from fencepost.histories.fault_traits import Trait, has_trait
+
+#: Such a fault does nothing unless it lasts for some time.
+_NEEDS_TIME = (
+    Trait.CUTS_LINKS | Trait.DELAYS_MESSAGES | Trait.HOLDS_MESSAGES | Trait.LOSES_PACKETS | Trait.PAUSES_PROCESS
+    | Trait.SLOWS_PROCESS | Trait.DELAYS_TIMERS | Trait.DELAYS_FSYNC | Trait.FILLS_DISK)
 
 
 class RequestedFaults(BaseChecker):
@@ -48,6 +54,8 @@ class RequestedFaults(BaseChecker):
             self._waiting.pop(fault.fault, None)
             if event.error is not None and (fault.asked or fault.fault in self._requested):
                 self._skipped.append(description)
+            elif fault.asked and _lasts_no_time(event):
+                self._skipped.append(f"{description}, whose duration is 0")
             elif event.error is None and fault.fault in self._requested and fault.duration_us:
                 self._lasting.setdefault(event.time_us, []).append(description)
 
@@ -57,3 +65,7 @@ class RequestedFaults(BaseChecker):
             more = f" and {others} more" if others else ""
             self.gap(f"a fault of the schedule was not injected ({first}{more}), so the run did not test the schedule")
         return super().finish()
+
+
+def _lasts_no_time(fault: Event) -> bool:
+    return has_trait(fault.f, _NEEDS_TIME) and fault.value.get("duration_us") == 0 and not fault.value.get("remains")

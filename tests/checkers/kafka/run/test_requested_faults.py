@@ -78,6 +78,17 @@ def checked(recorder: Recorder, **header: Any) -> Result | None:
     return next((result for result in results if result.checker == "asked-faults"), None)
 
 
+@pytest.mark.parametrize(("kind", "more", "verdict"), [
+    ("isolate", {}, "unknown"), ("pause", {}, "unknown"), ("kill", {}, "valid"),
+    ("isolate", {"remains": True}, "valid"), ("isolate", {"duration_us": 1}, "valid")])
+def test_a_fault_that_needs_time_and_has_none_was_not_injected(kind: str, more: dict[str, Any], verdict: str) -> None:
+    recorder = Recorder()
+    recorder.fault(1_000_000, kind, 1, {"fault": 0, "nodes": [1], "duration_us": 0, "asked": True, **more})
+    result = checked(recorder, asked=[kind])
+    assert result is not None
+    assert result.verdict == verdict
+
+
 def test_a_run_with_a_skipped_fault_is_not_valid() -> None:
     recorder = Recorder()
     recorder.fault(1_000_000, "kill", 1, {"fault": 0, "nodes": [1], "duration_us": 1, "asked": True})
