@@ -39,7 +39,8 @@ def test_another_process_gives_the_same_history() -> None:
 def test_the_shared_rules_apply_and_the_raft_rules_do_not() -> None:
     verdicts = {result.checker: result.verdict for result in run(RunSpec(seed=1, mode="zk")).results}
     assert {name for name, verdict in verdicts.items() if verdict == "not-applicable"} == {
-        "raft-elections", "raft-log", "raft-snapshots", "raft-stale-leader", "raft-stability"}
+        "raft-elections", "raft-log", "raft-snapshots", "raft-stale-leader", "raft-stability", "access",
+        "broker-admission"}
     for name in ("single-controller", "epoch-fencing", "metadata-consistency", "committed-records", "replication",
                  "committed-offsets", "liveness", "zk-write-fencing", "zk-registration", "zookeeper-log"):
         assert verdicts[name] == "valid"

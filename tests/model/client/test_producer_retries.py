@@ -32,7 +32,7 @@ def test_each_duplicate_is_listed_as_expected(mode: str) -> None:
     listed = [excuse for checker in result.results for excuse in checker.excused]
     assert result.verdict == "valid"
     assert {(excuse.rule, excuse.reason) for excuse in listed} == {("duplicate", "duplicate-without-idempotence")}
-    assert sorted(excuse.message.split()[0] for excuse in listed) == read_twice(result)
+    assert sorted(excuse.message.split()[1] for excuse in listed) == read_twice(result)
 
 
 def test_duplicates_are_violations_without_excuses() -> None:

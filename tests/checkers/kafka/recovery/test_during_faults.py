@@ -77,7 +77,7 @@ def test_a_healthy_majority_has_a_controller_in_time(until_us: int, broken: bool
     if broken:
         (violation,) = checked(history).violations
         assert "There has been no active controller since 10.000 s" in violation.message
-        assert "1 is down; kill at [1]" in violation.message
+        assert "node 1 is down; kill on nodes [1]" in violation.message
 
 
 def test_a_controller_that_claims_in_time_ends_the_wait() -> None:
