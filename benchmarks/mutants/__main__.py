@@ -1,0 +1,142 @@
+"""Makes mechanical mutants of the model, and lists those that change a history and that the campaign does not catch.
+
+    python -m benchmarks.mutants [--seed N] [--minutes N] [--jobs N] [--json]
+    python -m benchmarks.mutants --seed N --mutant model/raft/leader.py:120:8:drop --runs 50
+
+The seed shuffles the mutants, and is the first seed of the campaign. The same seed gives the same results in the same
+order; the time limit decides how many. Progress goes to standard error. It needs `fork`, so it does not run on Windows.
+"""
+
+import argparse
+import json
+import pkgutil
+import random
+import sys
+import textwrap
+from collections import Counter
+from collections.abc import Sequence
+from contextlib import closing, suppress
+from dataclasses import asdict
+from importlib import import_module
+from types import ModuleType
+from typing import Any
+
+import fencepost.model
+from benchmarks.mutants.mutations import Mutant
+from benchmarks.mutants.patching import LoadedCode
+from benchmarks.mutants.processes import cpu_used_s
+from benchmarks.mutants.search import MutantResult, Outcome, baselines, try_mutants
+from fencepost.harness.simulation.spec import RunSpec
+
+#: The known bugs are off, and a generated run reads no configuration files.
+_LEFT_OUT = ("model/bugs/", "model/configuration/")
+_MEANINGS = {
+    Outcome.CAUGHT: "a rule was violated",
+    Outcome.UNKNOWN: "the model crashed or hung, or the verdict was UNKNOWN for another reason",
+    Outcome.SURVIVED: "a history changed, and all runs were valid",
+    Outcome.UNCHANGED: "no history changed",
+    Outcome.UNREACHED: "no run executed the code, or had equal values at the boundary",
+}
+_SEEDS_PER_MIGRATION = 3
+_MAX_DETAIL_CHARACTERS = 200
+
+
+def main(arguments: Sequence[str] | None = None) -> None:
+    """Run the benchmark. Ctrl-C prints the results so far."""
+    parser = _parser()
+    options = parser.parse_args(arguments)
+    code = LoadedCode(_model_modules(tuple(options.only or [""])))
+    population = code.mutants()
+    mutants = _chosen(population, options, parser)
+    specs = [RunSpec(seed, mode, draws_cluster=True)
+             for mode, seeds in (("kraft", options.seeds), ("zk", options.seeds),
+                                 ("migration", options.seeds // _SEEDS_PER_MIGRATION))
+             for seed in range(options.seed, options.seed + seeds)]
+    recorded, results = [], []
+    with suppress(KeyboardInterrupt):
+        _progress(f"running {len(specs)} seeds without a mutant")
+        recorded = list(baselines(code, mutants, specs, options.jobs))
+        with closing(try_mutants(code, mutants, recorded, options.runs, options.jobs)) as tried:
+            for result in tried:
+                results.append(result)
+                _progress(f"{len(results)}/{len(mutants)} {result.mutant.name}: {result.outcome}, runs: {result.runs}")
+                if cpu_used_s() >= 60 * options.minutes:
+                    break
+    counts = Counter(result.outcome for result in results)
+    report = {
+        "seed": options.seed, "seeds": options.seeds, "max_runs": options.runs, "population": len(population),
+        "cpu_seconds": round(cpu_used_s()), "counts": {outcome: counts[outcome] for outcome in Outcome},
+        "unusable_runs": {one.spec.name: one.problem for one in recorded if one.problem is not None},
+        "mutants": list(map(_result_data, results))}
+    print(json.dumps(report, indent=1) if options.json else _text(report, lists_all=bool(options.mutant)))
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser("python -m benchmarks.mutants", description=__doc__.partition("\n")[0])
+    for name, default, low, text in (
+        ("--seed", 0, 0, "chooses the mutants, and is the campaign's first seed"),
+        ("--minutes", 30, 1, "stop after this much CPU time of all processes"),
+        ("--count", 1000, 1, "stop after this many mutants"),
+        ("--seeds", 24, 1, "seeds in KRaft and in ZooKeeper mode; a third as many migrations"),
+        ("--runs", 8, 1, "the maximum number of runs for one mutant"),
+        ("--jobs", 1, 1, "number of processes"),
+    ):
+        def whole_number(given: str, low: int = low) -> int:
+            if not given.isdecimal() or int(given) < low:
+                raise argparse.ArgumentTypeError(f"{given} is not a whole number from {low}")
+            return int(given)
+        parser.add_argument(name, type=whole_number, default=default, metavar="N", help=f"{text} (default: {default})")
+    parser.add_argument("--only", action="append", metavar="PATH", help="mutate only these files, such as model/raft")
+    parser.add_argument("--mutant", action="append", metavar="NAME", help="repeat this mutant of an earlier output")
+    parser.add_argument("--json", action="store_true", help="print one JSON object with every mutant")
+    return parser
+
+
+def _model_modules(prefixes: tuple[str, ...]) -> dict[str, ModuleType]:
+    names = {
+        f"{found.name.removeprefix('fencepost.').replace('.', '/')}.py": found.name
+        for found in pkgutil.walk_packages(fencepost.model.__path__, "fencepost.model.") if not found.ispkg}
+    return {file: import_module(name) for file, name in names.items()
+            if file.startswith(prefixes) and not file.startswith(_LEFT_OUT)}
+
+
+def _chosen(population: list[Mutant], options: argparse.Namespace, parser: argparse.ArgumentParser) -> list[Mutant]:
+    if not population:
+        parser.error("--only: these paths have no mutants; give a path such as model/raft")
+    if not options.mutant:
+        return random.Random(options.seed).sample(population, len(population))[:options.count]
+    by_name = {mutant.name: mutant for mutant in population}
+    for name in options.mutant:
+        if name not in by_name:
+            parser.error(f"--mutant {name}: there is no such mutant; a name is valid only until its file changes")
+    return [by_name[name] for name in options.mutant]
+
+
+def _progress(line: str) -> None:
+    print(f"[{cpu_used_s():4.0f} CPU-s] {line}", file=sys.stderr, flush=True)
+
+
+def _result_data(result: MutantResult) -> dict[str, Any]:
+    mutant = result.mutant
+    return {**asdict(result), "mutant": mutant.name, "file": mutant.file, "line": mutant.line,
+            "function": mutant.function, "operator": mutant.operator, "diff": mutant.diff}
+
+
+def _text(report: dict[str, Any], lists_all: bool) -> str:
+    lines = []
+    for one in sorted(report["mutants"], key=lambda one: (one["file"], one["line"])):
+        if lists_all or one["outcome"] is Outcome.SURVIVED:
+            lines.append(f"{one['mutant']} in {one['function']}: {one['outcome']}, {one['runs']} of "
+                         f"{one['reaching']} reaching seeds run")
+            lines.append(textwrap.indent(one["diff"], "    "))
+            lines.append(f"    {one['run']}: {one['detail'][:_MAX_DETAIL_CHARACTERS]}\n" if one["run"] else "")
+    lines += [f"left out: {name} is not valid without a mutant: {why}" for name, why in report["unusable_runs"].items()]
+    lines.append(f"{len(report['mutants'])} of {report['population']} mutants in {report['cpu_seconds']} CPU-seconds")
+    lines += [f"{count:5}  {outcome:<10} {_MEANINGS[outcome]}" for outcome, count in report["counts"].items()]
+    lines.append(f"repeat one: python -m benchmarks.mutants --seed {report['seed']} --seeds {report['seeds']} "
+                 f"--runs {report['max_runs']} --mutant NAME")
+    return "\n".join(lines)
+
+
+if __name__ == "__main__":
+    main()
