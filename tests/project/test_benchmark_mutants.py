@@ -1,0 +1,123 @@
+"""The mutation benchmark changes code only in a forked process, and keeps its outcomes apart."""
+
+import importlib.util
+import json
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from benchmarks.mutants.__main__ import main
+from benchmarks.mutants.mutations import mutants_of
+from benchmarks.mutants.patching import LoadedCode
+from benchmarks.mutants.processes import limit_cpu, run_forked
+from benchmarks.mutants.search import Outcome, baselines, try_mutants
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.model.broker import partition_log
+
+SOURCE = '''\
+class Base:
+    def append(self, record):
+        self.records.append(record)
+
+class Log(Base):
+    def __init__(self):
+        self.records = []
+        self.ends = []
+
+    def append(self, record):
+        end = len(self.records)
+        if end < 2 and record is not None:
+            super().append(record)
+            self.ends.append(len(self.records))
+
+def fill(records):
+    log = Log()
+    for record in records:
+        log.append(record)
+    return log.records, log.ends
+'''
+MUTANTS = {mutant.name.removeprefix("log.py:"): mutant for mutant in mutants_of("log.py", SOURCE)}
+
+
+@pytest.fixture
+def module(tmp_path: Path) -> Any:
+    path = tmp_path / "log.py"
+    path.write_text(SOURCE, encoding="utf-8")
+    spec = importlib.util.spec_from_file_location("log", path)
+    loaded = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(loaded)
+    return loaded
+
+
+def test_new_variables_and_constructors_are_not_mutated() -> None:
+    assert list(MUTANTS) == [
+        "3:8:drop", "12:11:boundary", "12:23:negate", "13:12:drop", "13:12:swap", "14:12:drop", "19:8:drop"]
+    assert MUTANTS["12:11:boundary"].diff == "- end < 2\n+ end <= 2"
+
+
+@pytest.mark.parametrize(("name", "expected"), [
+    ("12:11:boundary", (["a", "b", "c"], [1, 2, 3])), ("12:23:negate", ([], [])), ("13:12:drop", ([], [0, 0, 0])),
+    ("13:12:swap", (["a", "b"], [0, 1]))])
+def test_a_mutant_changes_the_loaded_function_but_not_its_file(module: Any, name: str, expected: Any) -> None:
+    LoadedCode({"log.py": module}).apply(MUTANTS[name])
+    assert module.fill("abc") == expected
+    assert Path(module.__file__).read_text(encoding="utf-8") == SOURCE
+
+
+def test_probes_keep_the_behaviour_and_a_boundary_needs_equal_values(module: Any) -> None:
+    names = list(MUTANTS)
+    reached = LoadedCode({"log.py": module}).add_probes(list(MUTANTS.values()))
+    assert module.fill([None]) == ([], [])
+    assert {names[index] for index in reached} == {"12:23:negate", "19:8:drop"}
+    assert module.fill("abc") == (["a", "b"], [1, 2])
+    assert len(reached) == len(names)
+
+
+def test_a_task_that_loops_or_dies_keeps_its_results_and_its_place() -> None:
+    def loops() -> Iterator[str]:
+        yield "before the loop"
+        limit_cpu(0.05)
+        while True:
+            pass
+
+    def dies() -> Iterator[str]:
+        yield "before the exit"
+        os._exit(3)
+
+    looped, died, ended = run_forked([loops, dies, lambda: [1, 2]], jobs=2)
+    assert (looped.values, looped.timed_out) == (["before the loop"], True)
+    assert (died.values, died.timed_out, died.exit_code) == (["before the exit"], False, 3)
+    assert (ended.values, ended.exit_code) == ([1, 2], 0)
+
+
+@pytest.mark.soak
+def test_outcomes_are_kept_apart() -> None:
+    code = LoadedCode({"log.py": partition_log})
+    drops = {(one.function, one.before): one for one in code.mutants() if one.operator == "drop"}
+    expected = {
+        drops["append_as_leader", "self._observe_append(records, LEADER)"]: Outcome.CAUGHT,
+        drops["append_as_follower", "self.log.append(record)"]: Outcome.UNKNOWN,
+        drops["append_as_leader", "self._manager.follower_fetches.complete(self)"]: Outcome.SURVIVED,
+        drops["append_as_leader", "self._flush_if_due()"]: Outcome.UNCHANGED,
+        drops["_flush_if_due", "self.log.flush()"]: Outcome.UNREACHED}
+    mutants = list(expected)
+    recorded = baselines(code, mutants, [RunSpec(1, duration_us=1_000_000, faults=[])], jobs=1)
+    assert {result.mutant: result.outcome for result in try_mutants(code, mutants, recorded, 1, jobs=1)} == expected
+
+
+@pytest.mark.parametrize("arguments", [["--mutant", "model/raft/voters.py:1:0:drop"], ["--runs", "0"]])
+def test_bad_options_are_refused(arguments: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit):
+        main(["--only", "model/raft/voters.py", *arguments])
+    assert arguments[1] in capsys.readouterr().err
+
+
+@pytest.mark.soak
+def test_the_command_reports_every_mutant(capsys: pytest.CaptureFixture[str]) -> None:
+    main(["--only", "model/raft/election.py", "--seeds", "1", "--count", "3", "--json"])
+    report = json.loads(capsys.readouterr().out)
+    assert sum(report["counts"].values()) == len(report["mutants"]) == 3
+    assert {one["file"] for one in report["mutants"]} == {"model/raft/election.py"}
