@@ -1,8 +1,8 @@
 """Measure how many seeds of the default campaign it takes to find each known bug, and how far it shrinks.
 
-The campaign is the one that users run. It does not know which bug is on, except that it adds the opt-in kinds of fault
-that the bug needs. It runs until a rule that must catch the bug is broken, and then shrinks that failure. With several
-first seeds there is one search for each, and the median counts (of two, the shorter).
+The campaign is the one that users run. It does not know which bug is on, except that it adds the settings and the
+opt-in kinds of fault that the bug needs. It runs until a rule that must catch the bug is broken, and then shrinks that
+failure. With several first seeds there is one search for each, and the median counts (of two, the shorter).
 """
 
 import math
@@ -49,7 +49,7 @@ class Hunted:
         return {
             "bug": self.bug.bug_id, "mode": self.mode, "found": self.rule is not None, "rule": self.rule,
             "runs": self.runs, "cpu_seconds": round(self.cpu_seconds, 3), "interrupted": self.interrupted,
-            "unstored": list(self.unstored), "searches": list(self.searches),
+            "unstored": list(self.unstored), "searches": list(self.searches), "needs": list(self.bug.needs),
             "shrunk": None if self.shrunk is None else self.shrunk.to_data()}
 
 

@@ -29,3 +29,8 @@ class KnownBug:
     consumer_config: tuple[tuple[str, str], ...] = ()
     kafka_config: tuple[tuple[str, str], ...] = ()
     faults: tuple[str, ...] = ()
+
+    @property
+    def needs(self) -> tuple[str, ...]:
+        """What a hunt adds to the default campaign: each setting as `name=value`, then the kinds of fault."""
+        return (*(f"{name}={value}" for name, value in self.consumer_config + self.kafka_config), *self.faults)

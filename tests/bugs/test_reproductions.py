@@ -79,6 +79,11 @@ def test_bugs_show_prints_text_and_json(fencepost: Command) -> None:
     assert all(data[name] for name in ("versions", "trigger", "fix", "guards", "rules", "source"))
 
 
+def test_show_names_the_faults_that_the_default_campaign_lacks(fencepost):
+    assert "--faults all,controller-exception" in fencepost("bugs", "show", "KAFKA-13104")[1]
+    assert "--faults" not in fencepost("bugs", "show", "KAFKA-7128")[1]
+
+
 @pytest.mark.parametrize("command", ["show", "replay"])
 def test_an_unknown_bug_is_refused_in_one_line_with_near_names(fencepost: Command, command: str) -> None:
     code, out, err = fencepost("bugs", command, "KAFKA-7182")

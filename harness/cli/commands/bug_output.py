@@ -35,7 +35,7 @@ def bug_data(bug: KnownBug, reproduction: "BugReproduction") -> dict[str, Any]:
         "bug_id": bug.bug_id, "mode": bug.mode, "what_went_wrong": bug.what_went_wrong,
         "versions": reproduction.versions, "trigger": reproduction.trigger, "fix": reproduction.fix,
         "guards": [guard._asdict() for guard in guards_of(bug)],
-        "settings": dict(bug.consumer_config + bug.kafka_config),
+        "settings": dict(bug.consumer_config + bug.kafka_config), "faults": list(bug.faults),
         "rules": list(bug.rules), "also": list(bug.also), "source": bug.source,
         "replay": f"fencepost bugs replay {bug.bug_id}"}
 
@@ -48,7 +48,10 @@ def print_bug(data: dict[str, Any]) -> None:
     for name in ("versions", "trigger", "fix"):
         page.listed(f"{name:<9}", [data[name]], 2)
     page.listed("code     ", [f"{one['method']} in {one['file']}: {one['decides']}" for one in data["guards"]], 2)
-    page.listed("setting  ", [f"{name}={value}" for name, value in data["settings"].items()], 2)
+    page.listed("setting  ", [f"{name}={value} (--bug sets it)" for name, value in data["settings"].items()], 2)
+    if data["faults"]:
+        kinds = ",".join(data["faults"])
+        page.listed("faults   ", [f"not in the default campaign; it needs --faults all,{kinds}"], 2)
     also = f"; breaks {joined(data['also'])} too" if data["also"] else ""
     page.listed("caught by", [joined(data["rules"]) + also], 2)
     page.listed("source   ", [data["source"]], 2)

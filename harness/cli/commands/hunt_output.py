@@ -45,6 +45,9 @@ def print_hunted(hunted: Sequence[Hunted], ordered: int, interrupted: bool, as_j
         for one in hunted]
     page = Printer()
     page.table((*_COLUMNS, *(["each search"] if are_several else []), *sizes), rows)
+    for one in hunted:
+        if one.bug.needs:
+            page.line(f"{one.bug.bug_id}: added to the default campaign: {', '.join(one.bug.needs)}", hang=4)
     if middle is not None:
         page.line(f"found {sum(one.rule is not None for one in hunted)} of {count(len(hunted), 'bug')}")
         shrunk = f", {middle['faults']:g} faults and {middle['operations']:g} operations after shrinking" if (

@@ -125,6 +125,14 @@ def test_an_interrupted_search_is_not_reported_as_not_found(capsys):
     assert out.splitlines()[1].split() == ["KAFKA-15489", "kraft", "interrupted", "7", "1"]
 
 
+def test_the_table_says_what_was_added_to_the_default_campaign(capsys):
+    bugs = [all_bugs()[bug_id] for bug_id in ("KAFKA-15489", "KAFKA-13959", "KAFKA-13104")]
+    hunt_output.print_hunted([hunts.Hunted(bug, "kraft", 7, 1.0, None, None) for bug in bugs], 3, False, False)
+    assert [line for line in capsys.readouterr().out.splitlines() if "added" in line] == [
+        "KAFKA-13959: added to the default campaign: metadata.max.idle.interval.ms=50",
+        "KAFKA-13104: added to the default campaign: controller-exception"]
+
+
 RULE = "AVeryLongNameOfARuleThatWouldNotFitIntoTheRestOfTheLine"
 
 
