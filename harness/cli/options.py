@@ -151,7 +151,7 @@ def build_spec(
     from fencepost.harness.cli.configuration_files import describe_cluster, read_configuration
     from fencepost.harness.schedules.example_schedules import schedule_file
     from fencepost.harness.schedules.schedule_file import asked, is_spec, mode_for, read_schedule
-    from fencepost.harness.simulation.spec import RunSpec, check_faults, check_shape, check_spec
+    from fencepost.harness.simulation.spec import MIN_DURATION_US, RunSpec, check_faults, check_shape, check_spec
     from fencepost.histories.store import read_json
     from fencepost.model.bugs.catalogue import composer_with
 
@@ -167,7 +167,7 @@ def build_spec(
     shape = _with_racks(_shape(options, configuration), configuration, description)
     check_shape(shape, "options")
     _check_selection(options)
-    if options["duration"] is not None and options["duration"] < 1_000_000:
+    if options["duration"] is not None and options["duration"] < MIN_DURATION_US:
         raise InputError("--duration: must be at least 1s; a cluster needs that long to start")
     faults = None
     if options["schedule"] is not None:
@@ -248,8 +248,11 @@ def _with_weakest_topic(asked: RunOptions) -> RunOptions:
 def _with_stored(
     spec: "RunSpec", schedule: Any, source: str, options: dict[str, Any], has_seed: bool
 ) -> "tuple[RunSpec, list[str]]":
-    """If the schedule comes from a stored run, restore the rest of that run. Also return a line for each difference."""
-    from fencepost.harness.schedules.schedule_file import is_spec
+    """If the schedule comes from a stored run, restore the rest of that run. Also return a line for each difference.
+
+    The workload of a hand-written schedule fits only the default cluster, and `--seed` asks for a generated one.
+    """
+    from fencepost.harness.schedules.schedule_file import is_spec, with_own_workload
     from fencepost.harness.schedules.stored_schedule import is_generated, with_generated_faults, with_stored_run
 
     has_cluster = _describes_cluster(options)
@@ -260,7 +263,9 @@ def _with_stored(
     if spec.faults and is_generated(spec.faults):
         generating = replace(spec, faults=None, duration_us=options["duration"] or 0, draws_cluster=not has_cluster)
         return with_generated_faults(generating, spec.faults, source)
-    return spec, []
+    if has_seed or has_cluster or options["clients"] != _CLIENTS or options["duration"] is not None:
+        return spec, []
+    return with_own_workload(spec, schedule, source), []
 
 
 def _describes_cluster(options: dict[str, Any]) -> bool:

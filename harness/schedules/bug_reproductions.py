@@ -5,14 +5,13 @@ Such a file is a schedule (see `schedule_file`) with these additional fields:
 - `about`: the minimal trigger of the bug, which the schedule performs.
 - `versions`: the affected and the fixed releases, as far as known. `fix`: how it was fixed.
 - The other fields of `spec.json`, but `duration` with a unit.
-- `workload`: the operations, with `at` as in a fault. `times` and `every` repeat an operation.
 """
 
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.schedules.schedule_file import asked, read_schedule
+from fencepost.harness.schedules.schedule_file import asked, read_schedule, read_workload
 from fencepost.harness.simulation.spec import RunSpec, spec_from_data
 from fencepost.histories.durations import read_duration
 from fencepost.histories.store import read_json
@@ -51,13 +50,6 @@ def reproduction_from_data(data: dict[str, Any], bug_id: str, where: str) -> Bug
     spec = {name: value for name, value in data.items() if name not in _DESCRIPTION_FIELDS}
     spec["duration_us"] = read_duration(spec.pop("duration"))
     spec["faults"] = asked(read_schedule(data, where))
-    spec["workload"] = [operation for one in data["workload"] for operation in _operations(one)]
+    spec["workload"] = read_workload(data["workload"], where)
     run = spec_from_data({"seed": 1, "bugs": [bug_id], **spec}, where)
     return BugReproduction(data["about"], data["versions"], data["fix"], run)
-
-
-def _operations(written: dict[str, Any]) -> list[dict[str, Any]]:
-    """Return the operation, repeated as `times` and `every` say."""
-    operation = {name: value for name, value in written.items() if name not in ("at", "times", "every")}
-    begin_us, every_us = (read_duration(written.get(name, "0s")) for name in ("at", "every"))
-    return [{"at_us": begin_us + place * every_us, **operation} for place in range(written.get("times", 1))]

@@ -1,14 +1,19 @@
 """Read hand-written schedule files.
 
 A file has a list of faults, or an object with that list as `faults` and optionally a `mode`. The faults may use the
-short forms of `nemesis.core.spellings`.
+short forms of `nemesis.core.spellings`. The object may also have a `workload` and its `duration`, so that the run does
+not depend on what a seed generates.
 """
 
+from dataclasses import replace
 from typing import Any
 
-from fencepost.harness.simulation.spec import MODES
+from fencepost.harness.simulation.spec import MIN_DURATION_US, MODES, RunSpec, with_required_quorum
 from fencepost.histories.errors import InputError
-from fencepost.nemesis.core.spellings import stored_form
+from fencepost.nemesis.core.spellings import stored_form, stored_times
+
+_OPERATION_TIMES = {"at": "at_us", "every": "every_us"}
+_MAX_REPETITIONS = 100_000
 
 
 def read_schedule(data: Any, where: str) -> Any:
@@ -20,6 +25,38 @@ def read_schedule(data: Any, where: str) -> Any:
     if not isinstance(faults, list):
         return faults
     return [stored_form(fault, f"{where}: fault {index}") for index, fault in enumerate(faults)]
+
+
+def read_workload(written: Any, where: str) -> list[dict[str, Any]]:
+    """Return the operations in the form of `spec.json`.
+
+    An operation has `at`, as a fault does. `times` and `every` repeat it. Raises InputError, which names the operation.
+    """
+    if not isinstance(written, list) or not all(isinstance(operation, dict) for operation in written):
+        raise InputError(f"{where}: workload must be a list of operations, as in [{{...}}, {{...}}]")
+    workload = []
+    for index, one in enumerate(written):
+        operation = stored_times(one, _OPERATION_TIMES, f"{where}: operation {index}")
+        at_us, every_us, times = operation.pop("at_us", 0), operation.pop("every_us", 0), operation.pop("times", 1)
+        if {type(at_us), type(every_us), type(times)} != {int} or not 1 <= times <= _MAX_REPETITIONS:
+            raise InputError(f"{where}: operation {index}: at_us, every_us and times must be whole numbers, and times "
+                             f"must be from 1 to {_MAX_REPETITIONS}")
+        workload += [{"at_us": at_us + place * every_us, **operation} for place in range(times)]
+    return workload
+
+
+def with_own_workload(spec: RunSpec, data: Any, where: str) -> RunSpec:
+    """Return the spec with the schedule's `workload` and `duration`, if it has a workload.
+
+    Raises InputError if one of them cannot be read.
+    """
+    if not isinstance(data, dict) or data.get("workload") is None:
+        return spec
+    duration_us = stored_times(data, {"duration": "duration_us"}, where).get("duration_us", spec.duration_us)
+    if type(duration_us) is not int or duration_us < MIN_DURATION_US:
+        raise InputError(f"{where}: duration must be at least 1s; a cluster needs that long to start")
+    workload = sorted(read_workload(data["workload"], where), key=lambda operation: operation["at_us"])
+    return replace(with_required_quorum(spec), workload=workload, duration_us=duration_us)
 
 
 def asked(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:

@@ -51,6 +51,8 @@ MAX_CONTROLLERS, MAX_BROKERS, MAX_CLIENTS = 7, 100, 1000
 #: The default length of the fault phase. A generated schedule has the same number of faults at any length, so it is
 #: short. Hand-written faults may come late, and Kafka's default timeouts and a migration need more time.
 GENERATED_DURATION_US, DEFAULT_DURATION_US = 15_000_000, 30_000_000
+#: A cluster needs this long to start.
+MIN_DURATION_US = 1_000_000
 _SHORT_TIMES = ("campaign", SHORTENED)
 
 

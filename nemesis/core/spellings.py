@@ -24,17 +24,20 @@ def stored_form(data: Any, where: str) -> Any:
     """
     if not isinstance(data, dict):
         return data
-    fault = _times(data, _TIMES, where)
+    fault = stored_times(data, _TIMES, where)
     if isinstance(fault.get("at_point"), dict):
-        fault["at_point"] = _times(fault["at_point"], _TRIGGER_TIMES, f"{where}: at_point")
+        fault["at_point"] = stored_times(fault["at_point"], _TRIGGER_TIMES, f"{where}: at_point")
     for name in ("target", "other"):
         if isinstance(fault.get(name), str):
             fault[name] = _target(fault[name], f"{where}: {name}")
     return fault
 
 
-def _times(data: dict[str, Any], names: dict[str, str], where: str) -> dict[str, Any]:
-    """Return a copy of `data` with its times converted to microseconds."""
+def stored_times(data: dict[str, Any], names: dict[str, str], where: str) -> dict[str, Any]:
+    """Return a copy of `data` with its times converted to microseconds.
+
+    names: the stored name of each time field, by its short name. Raises InputError for a time without a unit.
+    """
     read: dict[str, Any] = {}
     for name, value in data.items():
         stored = names.get(name)

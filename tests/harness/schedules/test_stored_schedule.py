@@ -79,3 +79,28 @@ def test_help_and_header_state_the_values_that_are_used(fencepost: Command) -> N
     assert "Number of brokers. [default: 3 to 6" in text
     header = fencepost("campaign", "--seeds", 1, "--jobs", 1, "--duration", "2s", "--clients", 2)[1].splitlines()[0]
     assert "Kafka 4.0 or 4.1 (KRaft), 2 to 4 replicas" in header
+
+
+def test_an_example_runs_with_its_own_workload() -> None:
+    spec = spec_of("--schedule", "kip-101")
+    assert {operation["f"] for operation in spec["workload"]} == {"create-topic", "produce", "final-read"}
+    assert (len(spec["workload"]), spec["duration_us"]) == (22, 11_000_000)
+
+
+@pytest.mark.parametrize("options", [
+    ("--seed", 1), ("--duration", "11s"), ("--clients", 2), ("--brokers", 4),
+    ("--topic-config", "min.insync.replicas=1")])
+def test_options_for_another_run_generate_the_workload_of_an_example(options: tuple[Any, ...]) -> None:
+    assert "poll" in {operation["f"] for operation in spec_of("--schedule", "kip-101", *options)["workload"]}
+
+
+@pytest.mark.parametrize(("fields", "said"), [
+    ({"workload": 3}, "workload must be a list of operations"), ({"workload": [3]}, "must be a list of operations"),
+    ({"workload": [{"at": "soon"}]}, "operation 0: at: 'soon' is not a duration"),
+    ({"workload": [{"times": 0}]}, "times must be from 1 to"), ({"workload": [{"at_us": "1"}]}, "whole numbers"),
+    ({"workload": [{"f": "sing"}]}, "operation 0: f must be one of"),
+    ({"workload": [], "duration": "5ms"}, "duration must be at least 1s")])
+def test_a_wrong_workload_is_refused_in_one_line(fencepost: Command, fields: dict[str, Any], said: str) -> None:
+    code, out, err = fencepost("run", "--schedule", saved(Path("schedule.json"), {"faults": [], **fields}))
+    assert (code, out, err.count("\n")) == (254, "", 1)
+    assert said in err
