@@ -44,5 +44,6 @@ def test_combined_nodes_block_each_other() -> None:
     faults = [{"kind": "kill", "at_us": (2 + 3 * node) * SECOND, "duration_us": SECOND,
                "target": {"role": "node", "id": node}} for node in (1, 2, 3)]
     times = {"broker.session.timeout.ms": "4000", "initial.broker.registration.timeout.ms": "6000"}
-    result = run(RunSpec(seed=1, shape=Shape(combined=True), properties=times, duration_us=15 * SECOND, faults=faults))
+    result = run(RunSpec(
+        seed=1, shape=Shape(combined=True), properties=times, duration_us=15 * SECOND, faults=faults, workload=[]))
     assert "EventuallyUnfenced" in {violation.rule for each in result.results for violation in each.violations}

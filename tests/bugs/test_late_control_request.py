@@ -1,16 +1,13 @@
 """LATE-CONTROL-REQUEST: a request that the controller has abandoned arrives after a network partition heals."""
 
-import json
 from typing import Any
 
 import pytest
 from live_cluster import HAND_ID, MS, SECOND
 from live_zk_cluster import LiveZkCluster
+from steady_workload import example_spec
 
 from fencepost.harness.runs.run import run
-from fencepost.harness.schedules.example_schedules import examples
-from fencepost.harness.schedules.schedule_file import read_schedule
-from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.protocol.zk_controller import (
     EPOCH_DURING_DELETE,
     StopReplicaRequest,
@@ -49,7 +46,5 @@ def test_a_late_deletion_hits_a_new_topic_of_that_name_with_the_bug_only(bugs: t
     ((), set()), (("LATE-CONTROL-REQUEST",), {"EpochFencing", "LeaderEpochMonotone"}),
 ])
 def test_a_deleted_replica_is_started_again_only_with_the_bug(bugs: tuple[str, ...], broken: set[str]) -> None:
-    schedule = examples()["late-control-request"]
-    faults = read_schedule(json.loads(schedule.read_text()), schedule.name)
-    result = run(RunSpec(seed=4, mode="zk", duration_us=12 * SECOND, faults=faults, bugs=bugs))
+    result = run(example_spec("late-control-request", bugs))
     assert {violation.rule for one in result.results for violation in one.violations} == broken

@@ -3,26 +3,21 @@
 The test uses the schedule from the docs, in which TCP retransmission delays the request.
 """
 
-import json
 from functools import cache
 
-from locations import ROOT
+from steady_workload import example_spec
 
 from fencepost.harness.runs.run import RunResult, run
-from fencepost.harness.schedules.schedule_file import read_schedule
-from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import Event
 from fencepost.model.bugs.catalogue import all_bugs
 
 BUG = "LATE-REGISTRATION"
-SCHEDULE = ROOT / "harness" / "schedules" / "examples" / "late-registration.json"
 PAUSED_US = 9_000_000
 
 
 @cache
 def run_schedule(*bugs: str) -> RunResult:
-    faults = read_schedule(json.loads(SCHEDULE.read_text()), SCHEDULE.name)
-    return run(RunSpec(seed=1, duration_us=13_000_000, faults=faults, bugs=bugs))
+    return run(example_spec("late-registration", bugs))
 
 
 def registrations(result: RunResult) -> list[Event]:

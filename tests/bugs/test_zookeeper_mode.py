@@ -4,6 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from steady_workload import with_steady_workload
 
 from fencepost.harness.runs.run import run, run_until_broken
 from fencepost.harness.simulation.spec import RunSpec
@@ -48,6 +49,8 @@ HALF_SYNCHRONISED: Faults = [
     {"kind": "kill", **first("zookeeper.leading"), "duration_us": 5_000_000, "target": {"role": "here"}},
     {"kind": "power-loss", **first("zookeeper.leading"), "duration_us": 100_000,
      "target": {"role": "struck", "name": "learner"}}]
+A_WRITE_TO_ZOOKEEPER = {
+    "at_us": 3_000_000, "client": 5, "f": "alter-config", "key": "orders", "name": "retention.ms", "value": "86400000"}
 
 
 @pytest.mark.parametrize(("bug", "rule", "faults"), [
@@ -61,6 +64,7 @@ HALF_SYNCHRONISED: Faults = [
 ])
 def test_a_bug_is_caught_and_the_same_schedule_is_valid_without_it(bug: str, rule: str, faults: Faults) -> None:
     assert rule in all_bugs()[bug].rules
-    spec = RunSpec(seed=1, mode="zk", faults=faults, duration_us=9_000_000)
+    writes = [A_WRITE_TO_ZOOKEEPER] if faults is HALF_SYNCHRONISED else []
+    spec = with_steady_workload(RunSpec(seed=1, mode="zk", faults=faults, duration_us=9_000_000, workload=writes))
     assert run_until_broken(replace(spec, bugs=(bug,)), rule) is not None
     assert {violation.rule for result in run(spec).results for violation in result.violations} == set()

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from command_line import Command, in_process
-from power_loss import POWER_LOSS, SMALL_SPEC
+from power_loss import SMALL_SPEC
 
 from fencepost.harness.compare import plot
 from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterRun
@@ -46,9 +46,8 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 @pytest.mark.usefixtures("full_disk")
 def test_a_run_is_reported_with_its_exit_code(fencepost: Command) -> None:
-    Path("faults.json").write_text(json.dumps(POWER_LOSS))
-    arguments = ["run", "--seed", "0", "--brokers", "1", "--controllers", "1", "--clients", "1", "--duration", "1s",
-                 "--no-excuses", "--schedule", "faults.json"]
+    Path("small.json").write_text(json.dumps(SMALL_SPEC.to_data()))
+    arguments = ["run", "--seed", "1", "--no-excuses", "--schedule", "small.json"]
     code, out, err = fencepost(*arguments)
     assert (code, err) == (1, f"fencepost: store: {WHY}\n")
     assert "INVALID  LeaderCompleteness" in out

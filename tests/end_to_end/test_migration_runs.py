@@ -4,6 +4,7 @@ import json
 from typing import Any
 
 import pytest
+from steady_workload import with_steady_workload
 
 from fencepost.harness.runs.run import RunResult, run
 from fencepost.harness.simulation.spec import RunSpec, spec_from_data
@@ -13,6 +14,11 @@ from fencepost.model.migration import zookeeper_metadata
 STATES = [
     "WAIT_FOR_CONTROLLER_QUORUM", "WAIT_FOR_BROKERS", "BECOME_CONTROLLER", "ZK_MIGRATION", "SYNC_KRAFT_TO_ZK",
     "KRAFT_CONTROLLER_TO_BROKER_COMM", "DUAL_WRITE"]
+
+
+def migrate(faults: list[dict[str, Any]], duration_us: int) -> RunResult:
+    """Run a migration under a light load, for the tests of the operator's steps."""
+    return run(with_steady_workload(RunSpec(seed=1, mode="migration", duration_us=duration_us, faults=faults)))
 
 
 @pytest.fixture(scope="module")
@@ -80,7 +86,7 @@ SECOND = {"target": {"role": "node", "id": 2}}
 ])
 def test_the_operator_migrates_a_forgotten_broker_later(fault: dict[str, Any], late: str) -> None:
     """Also for a broker that was still on ZooKeeper when the migration was ended."""
-    result = run(RunSpec(seed=1, mode="migration", duration_us=12_000_000, faults=[fault]))
+    result = migrate([fault], 12_000_000)
     assert result.verdict == "valid", [v.message for result in result.results for v in result.violations]
     (begun,) = [event.time_us for event in result.events if event.f == fault["kind"]]
     steps = [event for event in result.events if event.f == "migration-step" and event.value["step"] == late]
@@ -100,7 +106,7 @@ HALF_WAY = {"kind": "delay-migration", "at_us": 3_600_000, "duration_us": 3_000_
     ([roll_back(700_000)], []), ([roll_back(1_300_000)], [1, 2]), ([roll_back(1_300_000), HALF_WAY], [1, 2])])
 def test_a_rollback_ends_on_zookeeper(faults: list[dict[str, Any]], joined: list[int]) -> None:
     """The brokers that have joined leave again, and the controllers do not come back, not even at the heal."""
-    result = run(RunSpec(seed=1, mode="migration", duration_us=8_000_000, faults=faults))
+    result = migrate(faults, 8_000_000)
     assert result.verdict == "valid", [v.message for result in result.results for v in result.violations]
     steps = [(event.value["step"], event.value["node"]) for event in result.events if event.f == "migration-step"]
     assert [node for step, node in steps if step == "hybrid"] == joined
@@ -143,7 +149,7 @@ def test_a_rollback_from_dual_writes_ends_on_zookeeper(faults: list[dict[str, An
 
 def test_a_finalised_migration_cannot_be_rolled_back() -> None:
     faults = [from_dual_write("roll-back", 4_000_000)]
-    result = run(RunSpec(seed=1, mode="migration", duration_us=12_000_000, faults=faults))
+    result = migrate(faults, 12_000_000)
     (fault,) = [event for event in result.events if event.f == "roll-back"]
     assert fault.error == "the migration is over, or about to be"
     assert not result.events[-1].value["operator"]["rolls_back"]
@@ -167,7 +173,7 @@ def test_a_run_ends_soon_after_the_migration_and_the_faults(clean: RunResult) ->
     ({"kind": "finalise-early", **AT_DUAL_WRITE}, ["hybrid", "finalise-controller", "kraft", "finalise-controller"])])
 def test_the_operator_corrects_a_premature_step(fault: dict[str, Any], steps: list[str]) -> None:
     faults = [{**fault, "duration_us": 6_000_000}]
-    result = run(RunSpec(seed=1, mode="migration", duration_us=12_000_000, faults=faults))
+    result = migrate(faults, 12_000_000)
     assert (result.verdict, result.coverage.migrations) == ("valid", {"finalised": 1})
     taken = [event.value["step"] for event in result.events
              if event.f == "migration-step" and event.value["node"] in (2, 103)]
@@ -196,11 +202,11 @@ def test_invalid_quotas_and_credentials_are_refused(mode: str) -> None:
 
 def test_the_rollback_is_the_short_one_while_the_last_broker_is_rushed() -> None:
     rush = {"kind": "rush-broker", "at_us": 0, "duration_us": 9_000_000, "target": {"role": "node", "id": 3}}
-    result = run(RunSpec(seed=1, mode="migration", duration_us=10_000_000, faults=[rush, roll_back(4_000_000)]))
+    result = migrate([rush, roll_back(4_000_000)], 10_000_000)
     assert (result.verdict, result.coverage.migrations) == ("valid", {"rolled back (roll-back)": 1})
 
 
 def test_no_generated_fault_wipes_the_leader_of_the_quorum() -> None:
     wipe = {"kind": "wiped-disk", **AT_DUAL_WRITE, "duration_us": 100_000, "target": {"role": "here"}}
-    result = run(RunSpec(seed=1, mode="migration", duration_us=8_000_000, faults=[wipe]))
+    result = migrate([wipe], 8_000_000)
     assert "leads the quorum" in next(event.error or "" for event in result.events if event.f == "wiped-disk")

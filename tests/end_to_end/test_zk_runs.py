@@ -4,9 +4,11 @@ import json
 import os
 import subprocess
 import sys
+from dataclasses import replace
 from typing import Any
 
 import pytest
+from steady_workload import example_spec, with_steady_workload
 
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.harness.runs.run import run
@@ -37,10 +39,11 @@ def test_another_process_gives_the_same_history() -> None:
 
 
 def test_the_shared_rules_apply_and_the_raft_rules_do_not() -> None:
-    verdicts = {result.checker: result.verdict for result in run(RunSpec(seed=1, mode="zk")).results}
-    assert {name for name, verdict in verdicts.items() if verdict == "not-applicable"} == {
-        "raft-elections", "raft-log", "raft-snapshots", "raft-stale-leader", "raft-stability", "access",
-        "broker-admission"}
+    spec = with_steady_workload(replace(example_spec("zombie-controller"), workload=[]))
+    verdicts = {result.checker: result.verdict for result in run(spec).results}
+    assert {name for name in verdicts if name.startswith("raft-")} >= {
+        "raft-elections", "raft-log", "raft-snapshots", "raft-stale-leader", "raft-stability"}
+    assert {verdict for name, verdict in verdicts.items() if name.startswith("raft-")} == {"not-applicable"}
     for name in ("single-controller", "epoch-fencing", "metadata-consistency", "committed-records", "replication",
                  "committed-offsets", "liveness", "zk-write-fencing", "zk-registration", "zookeeper-log"):
         assert verdicts[name] == "valid"

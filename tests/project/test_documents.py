@@ -11,6 +11,8 @@ from command_line import Command, in_process
 from documents import examples, is_excerpt, python_files, words
 from locations import ROOT
 
+from fencepost.harness.schedules.bug_reproductions import bug_reproduction
+
 SAMPLE_PROPERTIES = """
 node.id=1
 process.roles=broker,controller
@@ -58,15 +60,19 @@ def test_the_session_of_the_debugger_goes_as_the_how_to_shows_it(
     code, output, _ = command(*debug.arguments)
     assert code == 0
     for excerpt in (first, *steps[1::2]):
-        assert is_excerpt(excerpt, output)
+        # The numbers of events change with every new observation.
+        assert is_excerpt(re.sub(r"#\d+", "#...", excerpt), output)
     (python,) = python_files(page)
     exec(python, {})
 
 
-def test_the_tutorial_works_from_beginning_to_end(tmp_path: Path, command: Command) -> None:
+@pytest.mark.parametrize("given", [
+    pytest.param(("--schedule", "stored.json"), id="stored"), pytest.param((), id="generated", marks=pytest.mark.soak)])
+def test_the_tutorial_works_from_beginning_to_end(tmp_path: Path, command: Command, given: tuple[str, ...]) -> None:
+    (tmp_path / "stored.json").write_text(json.dumps(bug_reproduction("KAFKA-1211").run.to_data()))
     page = ROOT / "docs" / "tutorial" / "first-failure.md"
     campaign, replay, moment, less = examples(page)
-    assert command(*campaign.arguments, "--no-shrink", "--jobs", 1)[0] == 1
+    assert command(*campaign.arguments, *given, "--no-shrink", "--jobs", 1)[0] == 1
     seed = min(int(path.name.rpartition("-")[2]) for path in (tmp_path / "store").iterdir() if path.is_dir())
     directory = tmp_path / "store" / f"kraft-KAFKA-1211-{seed}"
     faults = json.loads((directory / "spec.json").read_text())["faults"]
@@ -106,7 +112,10 @@ def test_a_configuration_as_the_how_to_gives_it(tmp_path: Path, command: Command
     properties.write_text(SAMPLE_PROPERTIES)
     (example,) = examples(ROOT / "docs" / "how-to" / "own-configuration.md")
     arguments = [str(properties) if argument.startswith("/etc/") else argument for argument in example.arguments]
-    code, output, _ = command(*arguments, "--seeds", 1, "--jobs", 1, "--duration", "5s")
+    # With this file a topic has one replica, which a disk fault would destroy.
+    pause = [{"kind": "pause", "at": "2s", "duration": "1s", "target": "broker"}]
+    (tmp_path / "pause.json").write_text(json.dumps(pause))
+    code, output, _ = command(*arguments, "--seeds", 1, "--jobs", 1, "--duration", "5s", "--schedule", "pause.json")
     assert code == 0
     assert "num.network.threads" in output
 

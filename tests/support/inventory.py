@@ -15,8 +15,12 @@ from types import ModuleType
 from typing import Any
 
 import click
+from power_loss import POWER_LOSS, SMALL_SPEC
 
 from fencepost.harness.cli import entry
+from fencepost.harness.schedules.schedule_file import asked
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
 
 #: Modules whose `__all__` is public, or what the documents import from them.
 MODULES: dict[str, tuple[str, ...]] = {
@@ -27,10 +31,7 @@ MODULES: dict[str, tuple[str, ...]] = {
     "fencepost.histories.formats": ("read_operations",),
     "fencepost.histories.pairing": ("pair",),
 }
-FAULTS = [{"kind": "power-loss", "at_us": 900_000, "duration_us": 300_000,
-           "target": {"role": "leader", "partition": "orders-0"}}]
-SMALL = ("--brokers", "1", "--controllers", "1", "--clients", "1", "--duration", "1s", "--no-excuses",
-         "--schedule", "faults.json", "--json")
+SMALL = ("--schedule", "small.json", "--json")
 #: Commands that print JSON, in the order in which each finds what it needs.
 COMMANDS: dict[str, tuple[str, ...]] = {
     "run": ("run", "--seed", "1", *SMALL),
@@ -92,7 +93,7 @@ def json_fields() -> dict[str, list[str]]:
     """Each command with `--json`: its fields, and those of the objects in its lists."""
     found = {}
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
-        Path("faults.json").write_text(json.dumps(FAULTS))
+        Path("small.json").write_text(json.dumps({**SMALL_SPEC.to_data(), "faults": asked(POWER_LOSS)}))
         Path("history.jsonl").write_text("".join(json.dumps(line) + "\n" for line in HISTORY))
         for name, arguments in COMMANDS.items():
             with contextlib.redirect_stdout(io.StringIO()) as out, contextlib.redirect_stderr(io.StringIO()):
@@ -100,6 +101,10 @@ def json_fields() -> dict[str, list[str]]:
             found[name] = sorted(_fields(json.loads(out.getvalue())))
         for path in Path("store/kraft-1").glob("*.json"):
             found[path.name] = sorted(_fields(json.loads(path.read_text())))
+    # The small run has few kinds of operation.
+    generated = [Execution(RunSpec(seed)).spec.workload for seed in range(4)]
+    found["spec.json"] = sorted({*found["spec.json"], *(
+        field for workload in generated for field in _fields({"workload": workload}))})
     return found
 
 

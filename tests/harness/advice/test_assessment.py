@@ -13,6 +13,8 @@ from typing import Any
 import pytest
 from command_line import Command, in_process
 from locations import ROOT
+from power_loss import POWER_LOSS
+from steady_workload import with_steady_workload
 
 from fencepost.checkers.core.decision import Evidence
 from fencepost.harness.advice import assessment, improvements, scenario_run, simulator
@@ -20,6 +22,7 @@ from fencepost.harness.advice.changes import changed, needed, possible_changes
 from fencepost.harness.advice.flaws import exposures
 from fencepost.harness.advice.layout import Layout, layout_of
 from fencepost.harness.advice.outcome import PERMANENT_US, DataLoss, FailureOutcome
+from fencepost.harness.advice.random_runs import check_run
 from fencepost.harness.advice.releases import release_of, with_release_defaults
 from fencepost.harness.advice.rows import ROWS
 from fencepost.harness.advice.scenarios import DISK, KINDS, LEADER, STOP, Hit, Scenario, scenarios
@@ -439,7 +442,13 @@ def test_markdown_has_a_table_and_keeps_names_whole(advise: Advise) -> None:
     assert ("\\_\\_consumer\\_offsets" in printed, "**Gates** PASSED" in printed) == (True, True)
 
 
-def test_random_faults_have_their_own_row(advise: Advise) -> None:
+def test_random_faults_have_their_own_row(advise: Advise, monkeypatch: pytest.MonkeyPatch) -> None:
+    def with_a_known_loss(spec: RunSpec) -> FailureOutcome:
+        assert (spec.faults, spec.draw_from, spec.duration_us) == (None, "power-loss", 3_000_000)
+        faults = [{**fault, "at_us": 2_000_000} for fault in POWER_LOSS]
+        return check_run(with_steady_workload(replace(spec, faults=faults)))
+
+    monkeypatch.setattr(simulator, "check_run", with_a_known_loss)
     code, printed, _ = advise("broker,random", "--json", "--faults", "power-loss", "--duration", "3s", "--clients", 2,
                               default_replication_factor="1", min_insync_replicas="1")
     assert (code, [row["records"] for row in rows_of(printed).values()]) == (1, ["kept", "lost-no-copy"])

@@ -177,7 +177,9 @@ def test_no_secret_of_a_file_is_shown_or_stored(files, tmp_path, monkeypatch, ca
     path, = files(a=node(4, "broker", "ssl.keystore.password=hunter2\nssl.keystore.pasword=hunter2\n"
                                       "listener.name.plaintext.plain.sasl.jaas.config=hunter2\nmy.key=hunter2"))
     say = in_process(monkeypatch, capsys)
-    code, out, err = say("run", "--duration", "1s", "--clients", "1", "--server-properties", path, "--json")
+    (tmp_path / "no-faults.json").write_text("[]")
+    code, out, err = say("run", "--duration", "1s", "--clients", "1", "--server-properties", path, "--json",
+                         "--schedule", "no-faults.json")
     assert (code, "ssl.keystore.pasword" in out, "did you mean ssl.keystore.password?" in err) == (0, True, True)
     path.write_text(path.read_text() + "\nnum.partitions=none")
     code, _, refusal = say("run", "--server-properties", path)

@@ -183,10 +183,8 @@ def test_a_malformed_event_is_reported(tmp_path: Path) -> None:
 
 
 def test_a_failure_has_its_report_beside_it_and_says_so(command: Command, tmp_path: Path) -> None:
-    code, out, _ = command(
-        "run", "--schedule", "zombie-controller", "--bug", "ZOMBIE-CTRL", "--duration", "16s", "--clients", 1,
-        "--store", tmp_path)
+    code, out, _ = command("run", "--schedule", "zombie-controller", "--bug", "ZOMBIE-CTRL", "--store", tmp_path)
     (page,) = tmp_path.glob("*/report.html")
     assert (code, f"  report   {page}\n" in out) == (1, True)
-    code, out, _ = command("run", "--duration", "1s", "--clients", 1, "--store", tmp_path)
+    code, out, _ = command("run", "--schedule", "kip-101", "--store", tmp_path)
     assert (code, "  report   " in out) == (0, False)

@@ -4,15 +4,17 @@ from dataclasses import replace
 
 import pytest
 from command_line import in_process
+from steady_workload import with_steady_workload
 
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.harness.runs.run import run, run_seeking
+from fencepost.harness.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.search.campaign import CampaignConfig, run_seed
 from fencepost.harness.simulation.spec import RunSpec
 
-RULE = "OffsetStoresAgree"
+RULE = "StaleLeaderBoundedTime"
 CLEAN = RunSpec(seed=0, mode="zk", duration_us=5_000_000)
-BROKEN = RunSpec(seed=0, mode="zk", bugs=("DUAL-COMMIT",), draws_cluster=True)
+BROKEN = with_steady_workload(replace(bug_reproduction("KAFKA-15489").run, duration_us=10_000_000))
 
 
 @pytest.mark.parametrize("running", [run_seeking, lambda spec, rules: run(spec, until_rules=rules)])
@@ -28,9 +30,9 @@ def test_a_rule_that_is_not_sought_does_not_end_the_run():
 
 
 def test_a_search_ends_its_run_at_the_same_violation_and_that_run_replays(tmp_path, monkeypatch, capsys):
-    order = CampaignConfig(BROKEN, 0, 1, 1, tmp_path, sought=(RULE,))
-    whole = run_seed((order, 0, None))
-    found = run_seed((replace(order, search_only=True), 0, None))
+    order = CampaignConfig(BROKEN, BROKEN.seed, 1, 1, tmp_path, sought=(RULE,))
+    whole = run_seed((order, BROKEN.seed, None))
+    found = run_seed((replace(order, search_only=True), BROKEN.seed, None))
     assert found.violations[0]["rule"] == RULE
     assert found.violations[0]["events"] == whole.violations[0]["events"]
     assert found.virtual_us < whole.virtual_us / 2

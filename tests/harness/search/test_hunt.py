@@ -8,7 +8,7 @@ from command_line import in_process
 
 from fencepost.harness.cli.commands import hunt_output
 from fencepost.harness.search import hunt as hunts
-from fencepost.harness.search.campaign import Campaign, SeedOutcome
+from fencepost.harness.search.campaign import Campaign, SeedOutcome, run_campaign
 from fencepost.harness.search.shrinking import shrink_failures
 from fencepost.harness.search.shrinking.shrinker import Shrunk, Size
 from fencepost.model.bugs.catalogue import all_bugs
@@ -169,7 +169,10 @@ def test_several_first_seeds_give_the_median_search(fencepost, tmp_path):
     assert hunted["runs"] == sorted(hunted["searches"])[1]
 
 
-def test_a_search_is_given_up_after_so_many_runs(fencepost, tmp_path):
+def test_a_search_is_given_up_after_so_many_runs(fencepost, monkeypatch, tmp_path):
+    def without_faults(config, *more, **named):
+        return run_campaign(replace(config, spec=replace(config.spec, faults=[], workload=[])), *more, **named)
+    monkeypatch.setattr(hunts, "run_campaign", without_faults)
     code, out, _ = fencepost("bugs", "hunt", "ZK-STARTED-BROKER", "--runs", "2", "--json", "--store", str(tmp_path))
     (hunted,) = json.loads(out)["bugs"]
     assert (code, hunted["runs"], hunted["searches"]) == (2, 2, [None])

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 from command_line import in_process
+from steady_workload import with_steady_workload
 
 from fencepost.harness.cli.commands import shrink_output
 from fencepost.harness.runs import run as runs
@@ -23,13 +24,19 @@ from fencepost.histories.errors import InputError
 from fencepost.model.configuration.shape import Shape
 
 RULE = "StaleLeaderBoundedTime"
+#: Only the third fault is needed to break the rule.
+FAILING = with_steady_workload(RunSpec(
+    seed=0, bugs=("KAFKA-15489",), duration_us=6_000_000, shape=Shape(3, 1, 1), faults=[
+        {"kind": "pause", "at_us": 700_000, "duration_us": 100_000, "target": {"role": "broker"}},
+        {"kind": "kill", "at_us": 1_000_000, "duration_us": 200_000, "target": {"role": "standby-controller"}},
+        {"kind": "isolate", "at_us": 2_000_000, "duration_us": 1_500_000, "target": {"role": "active-controller"}},
+        {"kind": "kill", "at_us": 4_000_000, "duration_us": 200_000, "target": {"role": "broker"}}]))
 
 
 @pytest.fixture(scope="module")
 def failing(tmp_path_factory):
     """The directory of a run that breaks a rule early on."""
-    result = runs.run(RunSpec(seed=0, bugs=("KAFKA-15489",), duration_us=6_000_000, shape=Shape(3, 1, 1)))
-    return runs.store_run(result, tmp_path_factory.mktemp("store"))
+    return runs.store_run(runs.run(FAILING), tmp_path_factory.mktemp("store"))
 
 
 @pytest.fixture(scope="module")
@@ -161,7 +168,7 @@ def test_a_rule_that_was_not_broken_is_refused(failing, tmp_path):
 
 
 def test_a_run_that_broke_nothing_is_refused(tmp_path):
-    directory = runs.store_run(runs.run(RunSpec(seed=0, duration_us=1_000_000)), tmp_path)
+    directory = runs.store_run(runs.run(replace(FAILING, bugs=())), tmp_path)
     with pytest.raises(InputError, match="broke no rule"):
         shrink_run(directory, tmp_path, None, 1, lambda _: None)
 
@@ -240,8 +247,9 @@ def test_damaged_results_are_one_line(fencepost, failing, tmp_path, results, sai
 
 
 def test_a_campaign_shrinks_the_failure_it_hunted(fencepost, tmp_path):
-    _, out, _ = fencepost("campaign", "--bug", "KAFKA-15489", "--seeds", 3, "--until-failure", "--duration", "6s",
-                          "--brokers", 1, "--clients", 1,
+    schedule = tmp_path / "failing.json"
+    schedule.write_text(json.dumps(FAILING.to_data()))
+    _, out, _ = fencepost("campaign", "--bug", "KAFKA-15489", "--seeds", 3, "--until-failure", "--schedule", schedule,
                           "--jobs", 1, "--store", tmp_path, "--json", "--budget", "10m")
     data = json.loads(out)
     assert list(data["shrunk"]) == [RULE]

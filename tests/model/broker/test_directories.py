@@ -4,6 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from steady_workload import with_steady_workload
 
 from fencepost.harness.runs.run import run
 from fencepost.harness.schedules.schedule_file import asked, read_schedule
@@ -26,9 +27,9 @@ def spec_with(mode: str, *faults: dict[str, Any], properties: dict[str, str] = A
     """Broker 1 leads orders; the faults hit it from 3 s to 6 s unless they say otherwise."""
     written = [{"kind": KIND, "at": "3s", "duration": "3s", "target": "node 1", **fault} for fault in faults]
     replication = {"default.replication.factor": str(factor), "min.insync.replicas": str(min(2, factor))}
-    return RunSpec(
+    return with_steady_workload(RunSpec(
         1, mode, shape=Shape(clients=2), duration_us=7_000_000, faults=asked(read_schedule(written, "s")),
-        properties={**properties, **replication}, assignments={"orders": [[1, 2, 3][:factor]]})
+        properties={**properties, **replication}, assignments={"orders": [[1, 2, 3][:factor]]}))
 
 
 def at(time_us: int, spec: RunSpec) -> Any:

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 from group_broker import CLICKS, CONFIG, loaded_broker
+from steady_workload import with_steady_workload
 
 from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
@@ -60,8 +61,8 @@ def test_a_commit_that_waits_for_its_replicas_stays(broker):
 
 
 def run_with_a_short_retention(mode):
-    return run(RunSpec(1, mode=mode, profile=SHORTENED, duration_us=4 * SECOND, faults=[], properties={
-        "offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "3000"}))
+    return run(with_steady_workload(RunSpec(1, mode, SHORTENED, duration_us=4 * SECOND, faults=[], properties={
+        "offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "3000"})))
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])

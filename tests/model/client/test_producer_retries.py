@@ -3,6 +3,7 @@
 from collections import Counter
 
 import pytest
+from steady_workload import with_steady_workload
 
 from fencepost.harness.runs.run import RunResult, run
 from fencepost.harness.simulation.spec import RunSpec
@@ -15,8 +16,9 @@ LOST_RESPONSES = [
 
 
 def with_producer(properties: dict[str, str], mode: str = "kraft", excuses: bool = True) -> RunResult:
-    return run(RunSpec(1, mode, shape=Shape(clients=2), duration_us=5_000_000, faults=LOST_RESPONSES, excuses=excuses,
-                       producer_properties={"acks": "all", **properties}))
+    return run(with_steady_workload(RunSpec(
+        1, mode, shape=Shape(clients=2), duration_us=5_000_000, faults=LOST_RESPONSES, excuses=excuses,
+        producer_properties={"acks": "all", **properties})))
 
 
 def read_twice(result: RunResult) -> list[str]:

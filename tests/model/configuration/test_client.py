@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 from partition_history import KEY, PartitionHistory
 from scripted_brokers import ScriptedClient
+from steady_workload import with_steady_workload
 
 from fencepost.harness.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.runs.run import run
@@ -65,7 +66,12 @@ def test_an_idempotent_producer_retries_as_configured(retries: int, requests: in
 
 @pytest.mark.parametrize(("acks", "verdict"), [("1", "invalid"), ("all", "valid")])
 def test_a_leaders_death_can_lose_records_that_needed_only_its_ack(acks: str, verdict: str) -> None:
-    result = run(RunSpec(4, duration_us=8 * SECOND, producer_properties={"acks": acks}))
+    leader = {"role": "leader", "partition": "orders-0"}
+    faults = [
+        {"kind": "cut-roles", "at_us": 2 * SECOND, "duration_us": SECOND, "target": leader, "others": "brokers"},
+        {"kind": "kill", "at_us": 2_800_000, "duration_us": 2 * SECOND, "target": leader}]
+    spec = RunSpec(1, duration_us=5 * SECOND, faults=faults, producer_properties={"acks": acks})
+    result = run(with_steady_workload(spec))
     assert result.verdict == verdict
     messages = [violation.message for each in result.results for violation in each.violations]
     assert all(message.startswith("The setting acks=1 permits this loss. ") for message in messages)

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 from command_line import Command, in_process
+from steady_workload import with_steady_workload
 
 from fencepost.harness.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.runs.run import run
@@ -87,7 +88,8 @@ def test_the_one_replica_that_kafka_gives_a_topic_is_lost_with_its_power(profile
     power_loss: dict[str, Any] = {
         "kind": "power-loss", "at_us": 3_000_000, "duration_us": 500_000,
         "target": {"role": "leader", "partition": "orders-0"}}
-    result = run(RunSpec(1, profile=profile, shape=Shape(3, 3, 6, True), duration_us=4_000_000, faults=[power_loss]))
+    result = run(with_steady_workload(
+        RunSpec(1, profile=profile, shape=Shape(3, 3, 6, True), duration_us=4_000_000, faults=[power_loss])))
     assert result.verdict == verdict
     messages = [violation.message for each in result.results for violation in each.violations]
     assert all("default.replication.factor=1" in message for message in messages)

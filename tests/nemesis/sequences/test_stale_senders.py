@@ -6,12 +6,14 @@ Each exercises a check of Kafka that few other faults reach, so a cluster withou
 from dataclasses import replace
 
 import pytest
+from steady_workload import with_steady_workload
 
-from fencepost.harness.runs.run import RunResult, run
+from fencepost.harness.runs.run import run, run_until_broken
 from fencepost.harness.simulation.execution import fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import phases
 from fencepost.model.broker.group_membership import GroupMembership
+from fencepost.model.configuration.shape import Shape
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.replication_control import ReplicationControl
 from fencepost.model.kernel.randomness import Stream
@@ -37,54 +39,84 @@ from fencepost.nemesis.sequences.stale_state import busy_controller, emptied_fol
 SECOND_US = 1_000_000
 
 
-def repeated_run(
-    sequence: FaultSequence, seed: int, until_failure: bool = False, mode: str = "kraft", bugs: tuple[str, ...] = ()
-) -> RunResult:
-    """Return a run that only repeats this sequence."""
-    spec = RunSpec(seed=seed, duration_us=12 * SECOND_US, mode=mode, bugs=bugs)
+def repeating(sequence: FaultSequence, seed: int, mode: str = "kraft") -> RunSpec:
+    """Return a spec whose faults only repeat this sequence."""
+    spec = RunSpec(seed=seed, duration_us=12 * SECOND_US, mode=mode)
     timing = fault_timing_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec))).normalized()
     draws = Stream(seed, "story")
     faults = [
         fault.to_data() for at_us in range(timing.begin_us, timing.end_us, 3 * SECOND_US)
         for fault in sequence(draws, timing, "orders-0", at_us)]
-    return run(replace(spec, faults=faults), until_failure=until_failure)
+    return replace(spec, faults=faults)
 
 
-def broken(result: RunResult) -> set[str]:
-    return {violation.rule for one in result.results for violation in one.violations}
+def assert_detected(spec: RunSpec, bug: str, rule: str) -> None:
+    assert run(spec).verdict == "valid"
+    assert run_until_broken(replace(spec, bugs=(bug,)), rule)
 
 
-@pytest.mark.parametrize(("sequence", "seed", "owner", "guard"), [
-    (dead_broker, 1, ClusterControl, "is_stale_heartbeat"),
-    (dead_leader, 1, ReplicationControl, "is_stale_broker_epoch"),
-    (dead_leader, 1, ClusterControl, "is_duplicate_registration"),
-    (left_behind_member, 2, GroupMembership, "is_other_generation"),
+@pytest.mark.parametrize(("sequence", "owner", "guard"), [
+    (dead_broker, ClusterControl, "is_stale_heartbeat"),
+    (dead_leader, ReplicationControl, "is_stale_broker_epoch"),
+    (dead_leader, ClusterControl, "is_duplicate_registration"),
 ])
 def test_a_cluster_without_the_check_is_detected(
-    sequence: FaultSequence, seed: int, owner: type, guard: str, monkeypatch: pytest.MonkeyPatch
+    sequence: FaultSequence, owner: type, guard: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert repeated_run(sequence, seed).verdict == "valid"
+    spec = with_steady_workload(repeating(sequence, 1))
+    assert run(spec).verdict == "valid"
     monkeypatch.setattr(owner, guard, lambda *_: False)
-    assert "EpochFencing" in broken(repeated_run(sequence, seed, until_failure=True))
+    assert run_until_broken(spec, "EpochFencing")
 
 
-@pytest.mark.parametrize(("sequence", "seed", "mode", "bug"), [
-    (replaced_process, 1, "kraft", "LATE-REGISTRATION"),
-    (lost_response, 1, "zk", "ZK-LOST-ALTER-PARTITION"),
-    (late_fencing, 1, "kraft", "KIP-841"),
-    (unanswered_change, 4, "zk", "ZK-LOST-NEW-PARTITION"),
-    (paused_controller, 3, "kraft", "KAFKA-14154"),
-    (repeated_deletion, 2, "kraft", "LATE-FORWARDED-REQUEST"),
-    (deaf_follower, 10, "kraft", "KAFKA-7164"),
-    (repeated_deletion, 2, "zk", "LATE-CONTROL-REQUEST"),
-    (uncommitted_change, 1, "kraft", "KAFKA-14457"),
-    (busy_controller, 1, "kraft", "KAFKA-15019"),
-    (emptied_follower, 4, "kraft", "KAFKA-15221"),
-    (last_deletion, 1, "zk", "LATE-CONTROL-REQUEST"),
+def test_a_coordinator_that_accepts_an_old_generation_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The first member does not learn of the generation that the second one's join begins."""
+    spec = RunSpec(seed=4, shape=Shape(1, 3, 2), duration_us=2 * SECOND_US, steady=True)
+    timing = fault_timing_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec)))
+    (reset,) = left_behind_member(Stream(1, "story"), timing, "orders-0", 0)
+    assert reset.at_point is not None
+    second_rebalance = replace(reset, at_point=replace(reset.at_point, count=2))
+    spec = replace(spec, faults=[second_rebalance.to_data()], workload=[
+        {"at_us": 300_000, "client": 0, "f": "create-topic", "key": "orders", "partitions": 2, "replication_factor": 3,
+         "configs": {}, "retry": True},
+        *({"at_us": at_us, "client": client, "f": "poll", "group": "billing", "topics": ["orders"], "instance": None}
+          for client, at_us in enumerate((300_000, 800_000)))])
+    assert run(spec).verdict == "valid"
+    monkeypatch.setattr(GroupMembership, "is_other_generation", lambda *_: False)
+    assert run_until_broken(spec, "EpochFencing")
+
+
+@pytest.mark.parametrize(("sequence", "seed", "mode", "bug", "rule"), [
+    (replaced_process, 2, "kraft", "LATE-REGISTRATION", "EventuallyUnfenced"),
+    (lost_response, 1, "zk", "ZK-LOST-ALTER-PARTITION", "IsrEventuallyConverges"),
+    (late_fencing, 1, "kraft", "KIP-841", "NoFencedBrokerInIsr"),
+    (unanswered_change, 4, "zk", "ZK-LOST-NEW-PARTITION", "EventuallyMetadataConverges"),
+    (paused_controller, 3, "kraft", "KAFKA-14154", "IsrBoundedTime"),
+    (deaf_follower, 10, "kraft", "KAFKA-7164", "LogMatching"),
+    (repeated_deletion, 2, "zk", "LATE-CONTROL-REQUEST", "EventuallyMetadataConverges"),
+    (uncommitted_change, 1, "kraft", "KAFKA-14457", "AcknowledgedMetadataWrite"),
+    (busy_controller, 1, "kraft", "KAFKA-15019", "NoSpuriousFencing"),
+    (emptied_follower, 4, "kraft", "KAFKA-15221", "UncleanReplicaExcluded"),
+    (last_deletion, 1, "zk", "LATE-CONTROL-REQUEST", "EventuallyMetadataConverges"),
 ])
-def test_a_known_bug_is_found_by_its_sequence(sequence: FaultSequence, seed: int, mode: str, bug: str) -> None:
-    assert repeated_run(sequence, seed, mode=mode).verdict == "valid"
-    assert broken(repeated_run(sequence, seed, until_failure=True, mode=mode, bugs=(bug,)))
+def test_a_known_bug_is_found_by_its_sequence(
+    sequence: FaultSequence, seed: int, mode: str, bug: str, rule: str
+) -> None:
+    assert_detected(with_steady_workload(repeating(sequence, seed, mode)), bug, rule)
+
+
+def test_a_held_deletion_of_a_client_removes_the_next_topic_of_that_name() -> None:
+    spec = repeating(repeated_deletion, 2)
+    faults = (spec.faults or [])[:4]
+    (hold,) = [fault for fault in faults if fault["kind"] == "hold"]
+    creation = {"f": "create-topic", "key": "temporary-a", "partitions": 1, "replication_factor": 3, "configs": {},
+                "retry": True}
+    workload = [
+        {"at_us": 500_000, "client": 4, **creation},
+        {"at_us": hold["at_us"] + 100_000, "client": 4, "f": "delete-topic", "key": "temporary-a"},
+        {"at_us": hold["at_us"] + hold["duration_us"] - 400_000, "client": 5, **creation}]
+    spec = with_steady_workload(replace(spec, faults=faults, workload=workload))
+    assert_detected(spec, "LATE-FORWARDED-REQUEST", "TopicLastsUntilDeleted")
 
 
 @pytest.mark.parametrize(("sequences", "kinds"), [

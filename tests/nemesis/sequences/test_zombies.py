@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 import pytest
+from steady_workload import with_steady_workload
 
 from fencepost.harness.runs.run import run, run_until_broken
 from fencepost.harness.simulation.execution import Execution, fault_timing_of
@@ -14,7 +15,7 @@ from fencepost.nemesis.sequences.zombies import generate_zombies
 SPEC = RunSpec(seed=0, mode="zk", duration_us=6_000_000)
 TIMING = fault_timing_of(SPEC, config_of(SPEC), Execution(SPEC).phases)
 OPENINGS = [
-    replace(SPEC, seed=seed, faults=[fault.to_data() for fault in faults])
+    with_steady_workload(replace(SPEC, seed=seed, faults=[fault.to_data() for fault in faults]))
     for seed in range(24) if (faults := generate_zombies(Stream(seed, "zombies"), TIMING))]
 
 

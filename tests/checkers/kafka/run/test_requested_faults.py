@@ -17,6 +17,11 @@ from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data
 
 _DISKS = [{"kind": "wiped-disk", "at": "2s", "duration": "500ms", "target": f"node {node}"} for node in (1, 2, 3)]
+_LOAD = {"duration": "4s", "workload": [
+    {"at": "500ms", "client": 0, "f": "create-topic", "key": "orders", "partitions": 1, "replication_factor": 3,
+     "configs": {}, "retry": True},
+    {"at": "1s", "times": 12, "every": "500ms", "client": 0, "f": "produce", "topic": "orders", "partition": 0,
+     "count": 1, "acks": -1, "idempotent": False}]}
 
 
 @pytest.fixture
@@ -35,8 +40,8 @@ def inject(*faults: dict[str, Any]) -> list[tuple[str | None, list[int]]]:
 
 def test_every_disk_may_be_wiped_on_request(fencepost: Command, tmp_path: Path) -> None:
     path = tmp_path / "faults.json"
-    options = ("--schedule", path, "--duration", "4s", "--store", tmp_path / "store", "--json")
-    path.write_text(json.dumps(_DISKS))
+    options = ("--schedule", path, "--store", tmp_path / "store", "--json")
+    path.write_text(json.dumps({**_LOAD, "faults": _DISKS}))
     code, output, _ = fencepost("run", *options)
     report = json.loads(output)
     assert (code, report["skipped"], report["excused"]) == (1, [], [])
@@ -44,11 +49,11 @@ def test_every_disk_may_be_wiped_on_request(fencepost: Command, tmp_path: Path) 
     assert "the schedule forces the fault that caused it: wiped-disk at 2.000 s" in lost[0]["message"]
     assert any("an empty disk" in line for line in lost[0]["because"])
 
-    path.write_text(json.dumps([{**fault, "asked": False} for fault in _DISKS]))
+    path.write_text(json.dumps({**_LOAD, "faults": [{**fault, "asked": False} for fault in _DISKS]}))
     code, output, _ = fencepost("run", *options)
     report = json.loads(output)
     assert (code, report["violations"]) == (0, [])
-    assert ["last copy" in skip["why"] or "down" in skip["why"] for skip in report["skipped"]] == [True, True]
+    assert [skip["why"] for skip in report["skipped"]] == ["node 3 may have the last copy of orders-0"]
 
 
 def test_a_stored_schedule_and_a_generated_fault_stay_protected() -> None:

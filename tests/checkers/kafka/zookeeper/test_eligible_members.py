@@ -5,6 +5,7 @@ from written_history import WrittenHistory
 
 from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
+from fencepost.model.configuration.shape import Shape
 from fencepost.model.zk_controller.isr_events import IsrEvents
 
 
@@ -60,5 +61,11 @@ def test_a_broker_that_is_gone_joins_no_isr():
 
 def test_a_controller_that_skips_the_check_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(IsrEvents, "is_ineligible_member", lambda self, broker_id: False)
-    results = run(RunSpec(mode="zk", seed=3), until_failure=True).results
+    shutdown = {"kind": "shutdown", "at_us": 415_000, "duration_us": 10_000,
+                "target": {"role": "leader", "partition": "clicks-0"}}
+    creation = {"at_us": 400_000, "client": 0, "f": "create-topic", "key": "clicks", "partitions": 2,
+                "replication_factor": 3, "configs": {}, "retry": True}
+    spec = RunSpec(seed=5, mode="zk", shape=Shape(clients=1, zookeepers=1), duration_us=1_000_000, steady=True,
+                   faults=[shutdown], workload=[creation])
+    results = run(spec, until_failure=True).results
     assert [violation.rule for one in results for violation in one.violations] == ["IneligibleReplicaRefused"]
