@@ -145,7 +145,7 @@ class Partition(PartitionLog):
         return (
             request.fetch_offset == log.end_offset == self.high_watermark
             and request.current_leader_epoch == self.leader_epoch and self.role == LEADER
-            and request.last_fetched_epoch == log.latest_epoch
+            and (request.last_fetched_epoch == log.latest_epoch or self.divergence(request) is None)
             and request.topic_id == self.topic_id and request.replica_id in self.followers
             and not self._manager.image.is_stale_incarnation(request.replica_id, request.replica_epoch))
 
