@@ -8,6 +8,7 @@ The image is a few flat tables of immutable values. All changes go through `_set
 """
 
 import hashlib
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from fencepost.model.metadata.records import (
@@ -306,6 +307,7 @@ class MetadataImage:
         self._set("scalars", MIGRATION_STATE, record.zk_migration_state, undo)
 
 
+@lru_cache(maxsize=1024, typed=True)  # every node applies the same records
 def _entry_hash(table: str, key: Any, value: Any) -> int:
     """Return a stable 64-bit hash of the entry. Its parts are plain data, so their repr is stable."""
     return int.from_bytes(hashlib.blake2b(f"{table}{key!r}{value!r}".encode(), digest_size=8).digest(), "big")

@@ -7,6 +7,7 @@ created. Clients see `2 * cversion - current children` (DataNode.copyStat).
 
 import hashlib
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from fencepost.model.protocol.zookeeper import (
@@ -235,6 +236,7 @@ class DataTree:
         return self._put(path, *new[:-1])
 
 
+@lru_cache(maxsize=256)  # every server applies the same transactions
 def _digest_of(path: str, content: tuple[Any, ...]) -> int:
     return int.from_bytes(hashlib.blake2b(repr((path, content)).encode(), digest_size=8).digest(), "big")
 

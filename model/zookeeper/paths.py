@@ -1,9 +1,12 @@
 """Paths of znodes (org.apache.zookeeper.common.PathUtils)."""
 
+from functools import lru_cache
+
 #: The znodes that every tree has and that cannot be deleted.
 SPECIAL_PATHS = ("/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config")
 
 
+@lru_cache(maxsize=1024)
 def is_valid_path(path: str) -> bool:
     """Return whether the path is absolute, without empty or relative parts, control characters or a final slash."""
     if path == "/":
