@@ -1,6 +1,6 @@
 """The record that defines a rule. `suite.registry` collects all of them."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 
 #: The modes of a history's header. In ENSEMBLE mode there is only ZooKeeper, with clients of its own.
@@ -42,4 +42,4 @@ class Rule:
     statement: str
     source: str
     modes: tuple[str, ...] = KAFKA_MODES
-    assumes: tuple[Assumption, ...] = INTACT_METADATA
+    assumes: tuple[Assumption, ...] = field(default=INTACT_METADATA, hash=False)  # an enum is slow to hash

@@ -158,13 +158,10 @@ def _run(spec: "RunSpec", until_failure: bool, until_rules: "Collection[str]", w
 
 def check_events(header: dict[str, Any], events: "Sequence[Event]", watch: ProgressListener) -> list[Result]:
     """Run all checkers over a complete history."""
-    return run_checkers(header, _with_progress(events, watch))
+    return run_checkers(header, events if watch is NO_PROGRESS else _with_progress(events, watch))
 
 
 def _with_progress(events: "Sequence[Event]", watch: ProgressListener) -> "Iterator[Event]":
-    if watch is NO_PROGRESS:
-        yield from events
-        return
     watch.begin("checking", "events", len(events))
     yield from watch.each(events)
     watch.begin("checking the clients' operations")

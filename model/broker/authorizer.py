@@ -27,25 +27,22 @@ class Authorizer:
         """Return whether the operation is allowed. The decision is recorded if the resource has an ACL."""
         if not self._enabled or principal in self._super_users:
             return True
-        if not self._image.acls:
-            return self._open_without_acl
-        allowed = self.is_allowed(principal, operation, resource_type, resource_name)
-        if self._matching(resource_type, resource_name):
-            value = {"principal": principal, "operation": operation, "allowed": allowed,
-                     "metadata_offset": self._image.acls_offset(resource_type, resource_name)}
-            self._node.observe("authorised", key=f"{resource_type}:{resource_name}", value=value)
-        return allowed
-
-    def is_allowed(self, principal: str, operation: str, resource_type: str, resource_name: str) -> bool:
-        """Return the decision of the ACLs, ignoring super users."""
-        entries = self._matching(resource_type, resource_name)
+        entries = [acl for acl in self._image.acls if acl[3] == resource_type and acl[4] in (resource_name, "*")]
         if not entries:
             return self._open_without_acl
-        mine = [acl for acl in entries if acl[0] in (principal, "User:*")]
-        if any(acl[2] == "DENY" and acl[1] in (operation, "ALL") for acl in mine):
-            return False
-        wanted = _IMPLY_DESCRIBE if operation == "DESCRIBE" else (operation, "ALL")
-        return any(acl[2] == "ALLOW" and acl[1] in wanted for acl in mine)
+        allowed = self.is_allowed(principal, operation, entries)
+        value = {"principal": principal, "operation": operation, "allowed": allowed,
+                 "metadata_offset": self._image.acls_offset(resource_type, resource_name)}
+        self._node.observe("authorised", key=f"{resource_type}:{resource_name}", value=value)
+        return allowed
 
-    def _matching(self, resource_type: str, resource_name: str) -> list[tuple[str, str, str, str, str]]:
-        return [acl for acl in self._image.acls if acl[3] == resource_type and acl[4] in (resource_name, "*")]
+    def is_allowed(self, principal: str, operation: str, entries: list[tuple[str, str, str, str, str]]) -> bool:
+        """Return the decision of a resource's ACLs: one of them must allow the operation, and none may deny it."""
+        wanted = _IMPLY_DESCRIBE if operation == "DESCRIBE" else (operation, "ALL")
+        allowed = False
+        for holder, granted, permission, _, _ in entries:
+            if holder in (principal, "User:*"):
+                if permission == "DENY" and granted in (operation, "ALL"):
+                    return False
+                allowed = allowed or (permission == "ALLOW" and granted in wanted)
+        return allowed

@@ -7,6 +7,7 @@ tried for the longest time. After a failure it avoids the broker for a backoff t
 In Kafka, producer, consumer and admin client have separate connections. Here they share this state.
 """
 
+from collections import defaultdict
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
@@ -38,11 +39,11 @@ class Connections:
 
     def __init__(self, client: "ClientNode") -> None:
         self._client = client
-        self._peers: dict[int, _Peer] = {}
+        self._peers: defaultdict[int, _Peer] = defaultdict(_Peer)
 
     def note_request(self, broker: int) -> None:
         """Record that a request was sent."""
-        peer = self._peers.setdefault(broker, _Peer())
+        peer = self._peers[broker]
         peer.in_flight += 1
         if not peer.is_ready:
             peer.tried_us = self._client.now_us
@@ -63,7 +64,7 @@ class Connections:
         """Return the best of the brokers. Ties are broken by order, from a random start."""
         first = self._client.stream.below(len(brokers))
         order = [*brokers[first:], *brokers[:first]]
-        peers = {broker: self._peers.setdefault(broker, _Peer()) for broker in order}
+        peers = self._peers
         ready = [broker for broker in order if peers[broker].is_ready]
         if ready:
             return min(ready, key=lambda broker: peers[broker].in_flight)

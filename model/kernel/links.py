@@ -67,8 +67,10 @@ class Links:
 
     def are_healthy(self, one: int, other: int) -> bool:
         """Return whether both links between two nodes are free of faults."""
-        links = (one, other), (other, one)
-        return not any(link in faults for faults in (self.cuts, self.loss, self.extra_latency_us) for link in links)
+        for faults in (self.cuts, self.loss, self.extra_latency_us):
+            if faults and ((one, other) in faults or (other, one) in faults):
+                return False
+        return True
 
     def cut(self, source: int, destination: int) -> None:
         """Block all traffic from source to destination."""
