@@ -54,12 +54,13 @@ def main(arguments: Sequence[str] | None = None) -> None:
              for seed in range(options.seed, options.seed + seeds)]
     recorded, results = [], []
     with suppress(KeyboardInterrupt):
-        _progress(f"running {len(specs)} seeds without a mutant")
-        recorded = list(baselines(code, mutants, specs, options.jobs))
+        recorded = list(baselines(code, mutants, specs, options.jobs, lambda index: _progress(
+            f"{index + 1}/{len(specs)} {specs[index].name} without a mutant")))
         with closing(try_mutants(code, mutants, recorded, options.runs, options.jobs)) as tried:
             for result in tried:
                 results.append(result)
-                _progress(f"{len(results)}/{len(mutants)} {result.mutant.name}: {result.outcome}, runs: {result.runs}")
+                _progress(f"{len(results)}/{len(mutants)} {result.mutant.name}: {result.outcome}, runs: {result.runs} "
+                          f"({cpu_used_s():.0f} of {60 * options.minutes} CPU-seconds used)")
                 if cpu_used_s() >= 60 * options.minutes:
                     break
     counts = Counter(result.outcome for result in results)
@@ -113,7 +114,7 @@ def _chosen(population: list[Mutant], options: argparse.Namespace, parser: argpa
 
 
 def _progress(line: str) -> None:
-    print(f"[{cpu_used_s():4.0f} CPU-s] {line}", file=sys.stderr, flush=True)
+    print(line, file=sys.stderr, flush=True)
 
 
 def _result_data(result: MutantResult) -> dict[str, Any]:

@@ -3,7 +3,7 @@
 import time
 import zlib
 from array import array
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from functools import partial
@@ -63,11 +63,17 @@ class MutantResult:
     detail: str | None = None
 
 
-def baselines(code: LoadedCode, mutants: Sequence[Mutant], specs: Sequence[RunSpec], jobs: int) -> Iterator[Baseline]:
-    """Run each spec once and record which mutants it reaches. Raises RuntimeError if a process dies."""
+def baselines(
+    code: LoadedCode, mutants: Sequence[Mutant], specs: Sequence[RunSpec], jobs: int, starting: Callable[[int], None]
+) -> Iterator[Baseline]:
+    """Run each spec once and record which mutants it reaches. Raises RuntimeError if a process dies.
+
+    starting: called in a forked process with the index of each spec.
+    """
     def share(first: int) -> Iterator[Baseline]:
         reached = code.add_probes(mutants)
-        for spec in specs[first::jobs]:
+        for index, spec in list(enumerate(specs))[first::jobs]:
+            starting(index)
             reached.clear()
             started_s = time.process_time()
             result = run_seeking(spec, ())

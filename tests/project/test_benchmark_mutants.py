@@ -104,7 +104,7 @@ def test_outcomes_are_kept_apart() -> None:
         drops["append_as_leader", "self._flush_if_due()"]: Outcome.UNCHANGED,
         drops["_flush_if_due", "self.log.flush()"]: Outcome.UNREACHED}
     mutants = list(expected)
-    recorded = baselines(code, mutants, [RunSpec(1, duration_us=1_000_000, faults=[])], jobs=1)
+    recorded = baselines(code, mutants, [RunSpec(1, duration_us=1_000_000, faults=[])], 1, print)
     assert {result.mutant: result.outcome for result in try_mutants(code, mutants, recorded, 1, jobs=1)} == expected
 
 
