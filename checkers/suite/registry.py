@@ -36,6 +36,7 @@ from fencepost.checkers.kafka.quorum.snapshots import RaftSnapshots
 from fencepost.checkers.kafka.recovery.during_faults import DuringFaults
 from fencepost.checkers.kafka.recovery.liveness import Liveness
 from fencepost.checkers.kafka.recovery.liveness_zookeeper import ZkLiveness
+from fencepost.checkers.kafka.recovery.unfinished_work import UnfinishedWork
 from fencepost.checkers.kafka.replication.commitment import Commitment
 from fencepost.checkers.kafka.replication.committed_records import CommittedRecords
 from fencepost.checkers.kafka.replication.configured_acks import ConfiguredAcks
@@ -64,7 +65,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     DenialEnforced, CommittedRecords, MinIsr, ConsistentRead, Replication, IsrMembership, CommittedOffsets, ClientLogs,
     ProducerOrder, ConfiguredAcks, Duplicates, Commitment, ClientOffsets, OffsetOwners,
     Refusals, ReadLogs, KeptWrites, ReportedLeaders, ReportedEpochs, Services, StaleRequests,
-    ClientMetadata, InvalidRequestRefused, DuringFaults, DuringMigration, Liveness, ZkLiveness,
+    ClientMetadata, InvalidRequestRefused, DuringFaults, DuringMigration, Liveness, ZkLiveness, UnfinishedWork,
     ZkRegistration, EligibleMembers, ZooKeeperLog, ZooKeeperSessions,
     Handover, DualWrites, MigrationProgress, StrayReplicas,
     ClientLosses, ClientWrites, ClientReads, ClientLocks, ClientService,

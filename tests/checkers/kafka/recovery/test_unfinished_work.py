@@ -1,0 +1,81 @@
+"""Reassignments, resignations of coordinators and rebalances finish by the end of the recovery period."""
+
+import pytest
+from partition_history import INFO, INVOKE, KEY, OK, TOPIC_ID, PartitionHistory
+
+from fencepost.checkers.kafka.recovery.unfinished_work import UnfinishedWork
+from fencepost.checkers.suite.checker_set import run_checkers
+from fencepost.histories.event import FAULT
+
+MOVE = {"replicas": [2, 3, 4]}
+MOVED = {**MOVE, "topic_id": TOPIC_ID}
+
+
+def healed(outside: tuple[int, ...] = ()) -> PartitionHistory:
+    history = PartitionHistory()
+    history.add(FAULT, "heal", value={"quiet_us": 0, "outside": list(outside)})
+    return history
+
+
+def violated(history: PartitionHistory, after_us: int = 3_000_000) -> list[str]:
+    end = history.add(FAULT, "quiet-end", value={"nodes": {}})
+    events = [*history.events[:-1], end._replace(time_us=end.time_us + after_us)]
+    (result,) = run_checkers(history.header, events, [UnfinishedWork])
+    assert not result.gaps
+    return [violation.rule for violation in result.violations]
+
+
+@pytest.mark.parametrize(("answer", "outside", "after_us", "rules"), [
+    (OK, (), 3_000_000, ["ReassignmentTakesEffect"]), (INFO, (), 3_000_000, []), (OK, (3,), 3_000_000, []),
+    (OK, (), 1_000, [])])
+def test_an_ignored_reassignment(answer: str, outside: tuple[int, ...], after_us: int, rules: list[str]) -> None:
+    history = healed(outside)
+    history.asks("reassign", KEY, MOVE, answer, MOVED)
+    assert violated(history, after_us) == rules
+
+
+@pytest.mark.parametrize("committed_at", range(3))
+def test_the_target_may_be_committed_before_the_request_or_after_the_response(committed_at: int) -> None:
+    history = healed()
+    steps = [lambda: history.add(INVOKE, "reassign", process=0, key=KEY, value=MOVE),
+             lambda: history.completes("reassign", KEY, OK, MOVED)]
+    steps.insert(committed_at, lambda: history.commit(
+        history.change(replicas=[2, 3, 4, 1], adding_replicas=[4], removing_replicas=[1])))
+    for step in steps:
+        step()
+    history.commit(history.change(replicas=[1, 2, 3], adding_replicas=[], removing_replicas=[]))
+    assert violated(history) == []
+
+
+def test_kafka_keeps_the_removals_of_an_earlier_reassignment() -> None:
+    history = healed()
+    history.commit(history.change(replicas=[2, 3, 4, 1], adding_replicas=[4], removing_replicas=[1]))
+    history.asks("reassign", KEY, {"replicas": [1, 2, 3, 4]}, OK, MOVED)
+    history.commit(history.change(replicas=[2, 3, 4], adding_replicas=[], removing_replicas=[]))
+    assert violated(history) == []
+
+
+@pytest.mark.parametrize(("then", "rules"), [
+    (lambda history: None, ["CoordinatorResigns"]),
+    (lambda history: history.observe("coordinator-unloaded", 1, coordinator_epoch=0), []),
+    (lambda history: history.observe("node-stopped", 1, None, {"how": "kill"}), []),
+    (lambda history: history.leads(1, 2, (1, 2, 3)), [])])
+def test_a_coordinator_that_became_a_follower(then, rules: list[str]) -> None:
+    history = healed()
+    history.leads(1, 0, (1, 2, 3))
+    history.observe("coordinator-loaded", 1, value={"loaded_to": 0, "log_end_offset": 0}, coordinator_epoch=0)
+    history.follows(1, 2, 1)
+    then(history)
+    assert violated(history) == rules
+
+
+@pytest.mark.parametrize(("generations", "members", "is_assigned", "rules"), [
+    (3, {"a": None}, False, ["RebalanceCompletes"]), (2, {"a": None}, False, []), (3, {}, False, []),
+    (4, {"a": None}, True, [])])
+def test_a_group_that_keeps_rebalancing(generations: int, members: dict, is_assigned: bool, rules: list[str]) -> None:
+    history = healed()
+    for generation in range(generations):
+        history.observe("group-generation", 1, "billing", {"members": members}, generation=generation)
+        if is_assigned and generation == 0:
+            history.observe("group-assignment", 1, "billing", {"assignment": {"a": []}}, generation=generation)
+    assert violated(history) == rules
