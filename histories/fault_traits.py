@@ -82,6 +82,7 @@ TRAITS: dict[str, Trait] = {
     "latency-spikes": Trait.DELAYS_MESSAGES,
     "loss": Trait.LOSES_PACKETS,
     "hold": Trait.HOLDS_MESSAGES,
+    "hold-message": Trait.HOLDS_MESSAGES | Trait.SIMULATION_ONLY,
     "reset": Trait.RESETS_CONNECTIONS | Trait.INSTANT,
     # Processes
     "pause": Trait.PAUSES_PROCESS,

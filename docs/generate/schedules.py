@@ -30,6 +30,7 @@ Any fault can have these fields. Other fields are refused unless its kind takes 
 - `at_us`: the time since the start of the run, in microseconds.
 - `at_point`: a [failpoint](#failpoints), instead of `at_us`.
 - `duration_us`: the fault is undone after this time, or at the heal, when all faults end.
+- `until`: a point that ends the fault earlier.
 - `target`: see [Targets](#targets).
 - `name`: a unique name, by which later faults refer to the node that this one hit.
 - `asked`: inject the fault even if it destroys the last copy of committed data; otherwise it is skipped then. The
@@ -54,15 +55,24 @@ A network fault on a rack spares the links inside it. After a fault on a rack, `
 with the highest id."""
 
 _POINTS = """\
-A failpoint is a named step in the simulated protocol. `fencepost faults points` prints the meaning and the modes of
-each. The fault is injected right after a node reaches the failpoint, before anything else happens.
-`at_point` has these fields:
+A point is a failpoint, which is a named step in the simulated protocol, or a general event. `fencepost faults points`
+lists them all. The fault is injected right after a node reaches the point, before anything else happens.
+`at_point` and `until` have these fields:
 
 - `point`: its name.
 - `count`: wait for the n-th occurrence. The default is 1.
 - `from_us`: ignore earlier occurrences.
 - `delay_us`: inject the fault this much later.
-- `by`: count only occurrences on the node that the named fault hit."""
+- `by`: count only occurrences on the node that the named fault hit.
+- `on`: count only on nodes that fit this target.
+- `after`: count only once the named fault has begun.
+
+The general points are:
+
+- `sent:TYPE`, `received:TYPE`: a message, such as `sent:VoteRequest`.
+- `syncing:FILE`, `synced:FILE`: an fsync begins or ends. `FILE` is `log`, `state` or `any`.
+- `observed:NAME`: a node records this observation.
+- `fault:began`, `fault:ended`: the fault that `after` names."""
 
 _BEYOND = """\
 Committed metadata survives only while a majority of the quorum keeps its disks. An acknowledged record survives only
@@ -92,7 +102,7 @@ def render() -> str:
     return page(
         "Schedules", _FILE, "## Faults", _FAULTS, "## Kinds", _KINDS, *planes, "## Fields", "\n".join(fields),
         "## Targets", "\n".join(roles), _TARGETS, "## Failpoints", _POINTS,
-        "These are reached constantly, so choose the moment with `count` or `from_us`: "
+        "These failpoints are reached constantly, so choose the moment with `count` or `from_us`: "
         + names_in_code(name for name, point in POINTS.items() if point.often == OFTEN) + ".",
         "These are reached occasionally: "
         + names_in_code(name for name, point in POINTS.items() if point.often != OFTEN) + ".",

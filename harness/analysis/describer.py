@@ -32,6 +32,7 @@ class Describer:
         self.session_owners: dict[int, int] = {}
         #: (node, "node-started" or "node-resumed") -> the times of these events
         self._recoveries_us: dict[tuple[int, str], list[int]] = {}
+        self._early_ends_us: dict[int | None, int] = {}
         self._heal_us = events[-1].time_us if events else 0
         for event in events:
             self._index(event)
@@ -40,6 +41,8 @@ class Describer:
         if event.type == FAULT:
             if event.f == "heal":
                 self._heal_us = event.time_us
+            elif event.f == "ended-early":
+                self._early_ends_us[event.value["ended"]] = event.time_us
             elif event.f not in MARKS and event.error is None:
                 self.faults.append(event)
         elif event.f == "broker-registered" and event.node is not None:
@@ -55,6 +58,8 @@ class Describer:
             recovery = "node-resumed" if has_trait(fault.f, Trait.PAUSES_PROCESS) else "node-started"
             times_us = self._recoveries_us.get((nodes[0], recovery), ())
             return next((time_us for time_us in times_us if time_us > fault.time_us), None)
+        if value.get("fault") in self._early_ends_us:
+            return self._early_ends_us[value["fault"]]
         return None if value.get("remains") else min(fault.time_us + int(value.get("duration_us", 0)), self._heal_us)
 
     def fault_words(self, fault: Event) -> str:

@@ -171,6 +171,8 @@ class _Placeholders(dict[str, Any]):
 def _fault(event: Event, describer: Describer) -> str:
     if event.f == "heal":
         return "all faults are healed, and the recovery period begins"
+    if event.f == "ended-early":
+        return f"fault {event.value['ended']} ends, because its `until` was reached"
     if event.f == "recovered":
         return "the cluster has recovered: all servers run and agree"
     if event.f == "quiet-end":

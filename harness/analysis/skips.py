@@ -36,8 +36,9 @@ def _untriggered_reason(fault: Mapping[str, Any], heal_us: int) -> str:
     trigger = fault["at_point"]
     often = "" if trigger.get("count", 1) == 1 else f" {trigger['count']} times"
     by = f" by the target of {trigger['by']!r}" if "by" in trigger else ""
+    after = f" after {trigger['after']!r}" if "after" in trigger else ""
     since = f" from {duration(trigger['from_us'])} on" if trigger.get("from_us") else ""
-    return f"{trigger['point']} was not hit{often}{by}{since} in the fault period"
+    return f"{trigger['point']} was not hit{often}{by}{after}{since} in the fault period"
 
 
 def skip_line(skip: Mapping[str, Any]) -> str:

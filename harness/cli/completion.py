@@ -19,11 +19,11 @@ def bug_ids(context: click.Context) -> Iterable[str]:
 
 def fault_kinds(context: click.Context) -> Iterable[str]:
     """Return the values of --faults."""
-    from fencepost.nemesis.generators.selection import ALL, CORE
+    from fencepost.nemesis.generators.selection import MIXES
     from fencepost.nemesis.schedule.reading import kinds_of
     from fencepost.nemesis.sequences.beyond import BEYOND
 
-    return [ALL, CORE, BEYOND, *kinds_of(context.params.get("mode") or "kraft")]
+    return [*MIXES, BEYOND, *kinds_of(context.params.get("mode") or "kraft")]
 
 
 def schedules(context: click.Context) -> Iterable[str]:

@@ -52,9 +52,10 @@ _SPEC_OPTIONS = (
     click.option("--bug", "bugs", type=Name("id", completion.bug_ids, "KAFKA-1211"), multiple=True,
                  help="Switch on a known bug (see `fencepost bugs`)."),
     click.option("--faults", type=Name("kinds", completion.fault_kinds, "kill,pause", many=True), default="all",
-                 show_default=True, metavar="all|core|beyond|KIND,...",
-                 help="The kinds of fault to generate (see `fencepost faults`). `beyond` generates faults that no "
-                 "cluster survives, and checks the rules that must still hold."),
+                 show_default=True, metavar="all|general|core|beyond|KIND,...",
+                 help="The kinds of fault to generate (see `fencepost faults`). `general` leaves out the hand-written "
+                 "sequences. `beyond` generates faults that no cluster survives, and checks the rules that must "
+                 "still hold."),
     click.option("--schedule", type=FileOrName(completion.schedules), metavar="FILE|EXAMPLE",
                  help="A JSON file with the faults, the name of an example (see `fencepost faults examples`), or the "
                  "spec.json of a stored run, which repeats that run."),

@@ -72,7 +72,8 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
     config = config_of(spec)
     settings = key_settings(
         config, spec.profile, spec.properties, spec.sources, spec.topic_config, spec.producer_properties)
-    drawn = [f"{name}={value}" for name, value in spec.properties.items() if spec.sources.get(name) == GENERATED]
+    given = {**spec.properties, **spec.zookeeper_properties, **spec.consumer_properties}
+    drawn = [f"{name}={value}" for name, value in given.items() if spec.sources.get(name) == GENERATED]
     is_own = spec.profile in (AS_CONFIGURED, SHORTENED) or len(spec.sources) > len(drawn) or bool(spec.topic_config)
     if drawn or spec.draws_cluster:
         drawn.insert(0, f"{BROKERS_WORDS}, and some timeouts and features" if spec.draws_cluster else

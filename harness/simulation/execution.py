@@ -61,10 +61,19 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
         if spec.mode == "migration":
             workload += generate_client_settings(Stream(spec.seed, "client settings"), spec.shape.clients, times)
             workload.sort(key=lambda operation: operation["at_us"])
+        if any("draws" in fault and fault_from_data(fault, "fault").begin_us < times.faults_us for fault in faults):
+            workload = _creating_topics_again(workload, times.heal_us)
         workload = keeping_placement(workload, spec.shape, spec.assignments)
         if spec.producer_properties:
             workload = sent_as_configured(workload, config.producer)
     return replace(spec, faults=faults, workload=workload, draws_cluster=False)
+
+
+def _creating_topics_again(workload: list[dict[str, Any]], at_us: int) -> list[dict[str, Any]]:
+    """Repeat the first creation of each topic at `at_us`, because faults during the warm-up may make it time out."""
+    first = {operation["key"]: operation for operation in reversed(workload) if operation["f"] == "create-topic"}
+    again = [{**first[topic], "at_us": at_us + place} for place, topic in enumerate(TOPICS)]
+    return sorted([*workload, *again], key=lambda operation: operation["at_us"])
 
 
 def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> FaultTiming:
@@ -82,6 +91,7 @@ def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Fa
         partitions=(*topics, *offsets), quorum="zookeepers" if on_zookeeper else "controllers",
         is_migration=spec.mode == "migration",
         request_timeout_us=kafka.request_timeout_us if on_zookeeper else kafka.controller_socket_timeout_us,
+        sync_limit_us=config.zookeeper.tick_time_us * config.zookeeper.sync_limit_ticks,
     )
 
 

@@ -1,14 +1,15 @@
 """Vary the cluster from seed to seed, so that a campaign tests many clusters.
 
 Some failures need one timeout to exceed another, a partition with two replicas, or a feature that is off by default. So
-each seed keeps most settings and gives a few another realistic value. This happens only if the user does not describe
+each seed keeps most settings and chooses others from `setting_ranges`. This happens only if the user does not describe
 the cluster, and never to a setting that an enabled bug needs. The chosen values are stored in the spec, with the source
 `GENERATED`, so a replay has them.
 """
 
 from dataclasses import replace
 
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.simulation.setting_ranges import CONSUMER_RANGES, ENSEMBLE_RANGES, SERVER_RANGES, random_settings
+from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec
 from fencepost.model.bugs.catalogue import kafka_config_with
 from fencepost.model.configuration.known import RELEASE_OF_MODE
 from fencepost.model.configuration.shape import Shape
@@ -22,22 +23,6 @@ GENERATED_WORDS = "chosen by the seed"
 #: The only modelled setting whose default differs between Kafka 4.0 and 4.1 (KIP-966).
 _ELR_SETTING = "eligible.leader.replicas.enable"
 
-#: Alternative values that are safe. Changing their order changes the cluster of every seed.
-_SETTINGS: dict[str, tuple[str, ...]] = {
-    "auto.leader.rebalance.enable": ("false",),
-    "controller.socket.timeout.ms": ("500", "1000"),
-    "default.replication.factor": ("2", "4"),
-    "offsets.commit.timeout.ms": ("2000", "5000"),
-    "replica.fetch.max.bytes": ("64", "256"),
-    "replica.lag.time.max.ms": ("1000", "2000"),
-    "replica.socket.timeout.ms": ("1000",),
-}
-_SETTINGS_BY_MODE: dict[str, dict[str, tuple[str, ...]]] = {
-    "kraft": {"broker.session.timeout.ms": ("2000",), _ELR_SETTING: ("true",)},
-    "zk": {"zookeeper.session.timeout.ms": ("900", "3600"), "inter.broker.protocol.version": ("2.6",),
-           "request.timeout.ms": ("500", "1000")},
-    "migration": {"broker.session.timeout.ms": ("2000",), "zookeeper.session.timeout.ms": ("900", "3600")},
-}
 #: Settings that make one wait outlast another; a third of the seeds get one. An offset commit outlasts a change of
 #: coordinator, a client outlasts the broker that forwards its request, or idle replicas fetch as rarely as allowed.
 _WAITS: tuple[dict[str, str], ...] = (
@@ -45,6 +30,17 @@ _WAITS: tuple[dict[str, str], ...] = (
     {"controller.socket.timeout.ms": "1000"},
     {"replica.fetch.wait.max.ms": "1000", "replica.lag.time.max.ms": "2000"},
 )
+#: Settings that are not a timeout or a size: their other values, and one in how many seeds has one.
+_CHOICES: dict[str, tuple[tuple[str, ...], int]] = {
+    "auto.leader.rebalance.enable": (("false",), 6),
+    "controlled.shutdown.enable": (("false",), 12),
+    "default.replication.factor": (("2", "4"), 6),
+    "offsets.retention.check.interval.ms": (("200", "500", "2000"), 2),
+}
+_CHOICES_BY_MODE: dict[str, dict[str, tuple[tuple[str, ...], int]]] = {
+    "kraft": {_ELR_SETTING: (("true",), 6)}, "zk": {"inter.broker.protocol.version": (("2.6",), 6)}, "migration": {}}
+#: A seed changes one in this many of the timeouts and sizes.
+_ONE_IN = (2, 4, 8)
 _BROKERS = ((3, 6), (4, 2), (5, 1), (6, 1))
 #: The ranges of brokers and replicas, for the terminal output.
 BROKERS_WORDS, REPLICAS_WORDS = "3 to 6 brokers", "2 to 4 replicas"
@@ -67,16 +63,25 @@ def with_generated_cluster(spec: RunSpec) -> RunSpec:
         return spec
     rng = Stream(spec.seed, "cluster")
     brokers, combined = rng.weighted(_BROKERS), rng.chance(1, 8)
-    needed = kafka_config_with(spec.bugs, spec.mode, {})
-    generated = {}
-    for name, values in {**_SETTINGS, **_SETTINGS_BY_MODE[spec.mode]}.items():
-        value = rng.choice(values)
-        if rng.chance(1, 6) and name not in needed:
-            generated[name] = value
+    shape = Shape(brokers=brokers, clients=spec.shape.clients, combined=combined and spec.mode == "kraft")
+    return _with_settings(replace(spec, shape=shape), rng, kafka_config_with(spec.bugs, spec.mode, {}))
+
+
+def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpec:
+    """Return the spec with random settings, except for those that its bugs need."""
+    one_in = rng.choice(_ONE_IN)
+    servers = random_settings(rng, SERVER_RANGES[spec.mode], one_in, needed)
     waits = rng.choice(_WAITS)
     if rng.chance(1, 3) and not needed.keys() & waits.keys():
-        generated.update(waits)
-    if int(generated.get("default.replication.factor", 0)) > brokers:
-        del generated["default.replication.factor"]
-    shape = Shape(brokers=brokers, clients=spec.shape.clients, combined=combined and spec.mode == "kraft")
-    return replace(spec, shape=shape, properties=generated, sources=dict.fromkeys(generated, GENERATED))
+        servers.pop("replica.socket.timeout.ms", None)  # it might be shorter than the wait of a fetch
+        servers.update(waits)
+    for name, (values, rarity) in {**_CHOICES, **_CHOICES_BY_MODE[spec.mode]}.items():
+        value = rng.choice(values)
+        if rng.chance(1, rarity) and name not in needed:
+            servers[name] = value
+    if int(servers.get("default.replication.factor", 0)) > spec.shape.brokers:
+        del servers["default.replication.factor"]
+    consumers = random_settings(rng, CONSUMER_RANGES, one_in)
+    ensemble = random_settings(rng, ENSEMBLE_RANGES, one_in) if spec.mode in ON_ZOOKEEPER else {}
+    return replace(spec, properties=servers, consumer_properties=consumers, zookeeper_properties=ensemble,
+                   sources=dict.fromkeys((*servers, *consumers, *ensemble), GENERATED))

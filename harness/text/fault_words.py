@@ -13,7 +13,8 @@ _TARGETS = {
     "zookeeper": "a ZooKeeper server", "zookeeper-leader": "the ZooKeeper leader",
     "zookeeper-follower": "a ZooKeeper follower", "leader": "the leader of {partition}",
     "follower": "a follower of {partition}", "coordinator": "the coordinator of {partition}", "node": "node {id}",
-    "here": "the node that hit the failpoint", "previous": "the node of the previous fault", "struck": "{name}",
+    "here": "the node that hit the failpoint", "peer": "the other end of the message",
+    "previous": "the node of the previous fault", "struck": "{name}",
 }
 
 
@@ -30,6 +31,8 @@ def scheduled_fault_words(fault: Mapping[str, Any], schedule: Sequence[Mapping[s
         words += " until the end"
     elif fault.get("duration_us"):
         words += f" for {rounded_duration(fault['duration_us'])}"
+    if "until" in fault:
+        words += f" or until {fault['until']['point']}"
     details = [
         f"{name.removesuffix('_us').replace('_', ' ')}: " + (
             _target_words(value, names) if name == "other"

@@ -34,5 +34,5 @@ class HighWatermarkCheckpoint:
             return False
         kept = {name: self._cell.value.get(name, 0) for name in offline}
         self._cell.write(kept | {partition.log.name: partition.high_watermark for partition in partitions})
-        self._cell.synced(self._cell.written())
+        self._disk.sync_now(self._cell)
         return True

@@ -76,7 +76,7 @@ class ReplicaLog:
 
     def flush(self) -> None:
         """Sync the log at once; Kafka sends no response during a flush. The time that it takes is not modelled."""
-        self._file.synced(self._file.written())
+        self._node.disk.sync_now(self._file)
         self.flushed_us = self._node.wall_us
 
     def assign_epoch(self, epoch: int, start_offset: int) -> None:
@@ -118,7 +118,7 @@ class ReplicaLog:
     def _write_checkpoint(self) -> None:
         """Write and sync the epoch checkpoint."""
         self._checkpoint.write(tuple(self.epochs))
-        self._checkpoint.synced(self._checkpoint.written())
+        self._node.disk.sync_now(self._checkpoint)
 
     # --- reading --------------------------------------------------------------------------------------------------
 

@@ -11,8 +11,10 @@ from fencepost.model.client.client_node import ClientNode
 from fencepost.model.cluster.disk_faults import DiskFaults
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
 from fencepost.model.configuration.shape import FIRST_CLIENT_ID, Shape
+from fencepost.model.kernel.connection import Connection
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
+from fencepost.model.kernel.probes import ProbeHook, Probes
 from fencepost.model.kernel.scheduler import Timer
 from fencepost.model.kernel.simulation import Physics, Simulation
 from fencepost.model.kernel.stalls import Stalls
@@ -83,8 +85,14 @@ class SimulatedCluster(DiskFaults):
         return self.simulation.scheduler.schedule(delay_us, callback, *args)
 
     def on_point(self, hook: Callable[[str, int], None] | None) -> None:
-        """Call `hook(failpoint, node id)` whenever the model hits a failpoint."""
+        """Call `hook(failpoint, node id)` whenever the model hits a failpoint. None also removes the probes."""
         self.simulation.failpoint_hook = hook
+        if hook is None:
+            self.simulation.scheduler.probes = None
+
+    def on_general_points(self, points: Sequence[str], hook: ProbeHook) -> None:
+        """Call the hook at these messages, fsyncs and observations."""
+        self.simulation.scheduler.probes = Probes(points, hook)
 
     # --- faults ---------------------------------------------------------------------------------------------------
 
@@ -180,6 +188,14 @@ class SimulatedCluster(DiskFaults):
     def release(self, source: int, destination: int) -> None:
         """Undo one hold of a directed link. The held messages are handled at once."""
         self.network.release(source, destination)
+
+    def hold_socket(self, socket: tuple[Connection, int]) -> bool:
+        """Hold the messages in one socket. Returns False if it is held already, or its connection is gone."""
+        return socket[0].stop_reading(socket[1])
+
+    def release_socket(self, socket: tuple[Connection, int]) -> None:
+        """Undo `hold_socket`. The held messages are handled at once."""
+        socket[0].resume_reading(socket[1])
 
     def reset_connections(self, one: int, other: int) -> None:
         """Break every connection between two nodes."""

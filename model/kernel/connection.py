@@ -97,12 +97,15 @@ class Connection(Transport):
 
     def deliver(self, direction: int, item: Item) -> None:
         """Put an item into the receiver's socket. The receiver handles it unless its reader is stuck."""
-        if self.links.scheduler.tracer is not None:
-            self.links.scheduler.tracer.arrived(self, direction, item)
+        scheduler = self.links.scheduler
+        if scheduler.tracer is not None:
+            scheduler.tracer.arrived(self, direction, item)
         stuck = self.stuck[direction]
         if stuck is not None:
             stuck.append(item)
             return
+        if scheduler.probes is not None and self._has_reader(direction):
+            scheduler.probes.received(self, direction, item)
         client = self.client
         if direction == TO_SERVER:
             self._arrive_at_server(self.server, item)
@@ -113,6 +116,26 @@ class Connection(Transport):
                 client.schedule(0, self.deliver_response, *item)
             else:
                 self.deliver_response(*item)
+
+    def _has_reader(self, direction: int) -> bool:
+        if direction == TO_SERVER:
+            return self.server_incarnation == self.server.incarnation
+        return self.alive and self.client_incarnation == self.client.incarnation
+
+    def stop_reading(self, direction: int) -> bool:
+        """Make the receiver leave all data in its socket. Return False if it already does, or nothing can arrive."""
+        if self.lost or self.stuck[direction] is not None:
+            return False
+        self.stuck[direction] = []
+        if self.idle_poll is not None:
+            self.idle_poll.wake()
+        return True
+
+    def resume_reading(self, direction: int) -> None:
+        """Deliver the data that waits in the socket, including requests that have timed out."""
+        items, self.stuck[direction] = self.stuck[direction], None
+        for item in items or ():
+            self.deliver(direction, item)
 
     def _arrive_at_server(self, server: "Node", item: Item) -> None:
         if self.server_incarnation != server.incarnation:

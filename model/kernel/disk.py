@@ -15,7 +15,7 @@ could reappear after a power loss. Kafka's recovery treats it like any other unc
 """
 
 from collections.abc import Callable, Iterable
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, ClassVar, Generic, Protocol, TypeVar
 
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.kernel.scheduler import Scheduler, Timer
@@ -25,6 +25,9 @@ V = TypeVar("V")
 
 class DurableFile(Protocol):
     """A file on a disk: a `LogFile` or a `Cell`."""
+
+    #: "log" or "state", as in the names of points.
+    CONTENT: ClassVar[str]
 
     @property
     def is_synced(self) -> bool:
@@ -48,6 +51,7 @@ class LogFile(Generic[V]):
     damaged_from: the offset of the first entry with a wrong checksum, or None.
     """
 
+    CONTENT: ClassVar[str] = "log"
     __slots__ = (
         "_dirty_expire_us", "_marks", "_truncations", "_write_offset", "_write_us", "damaged_from", "entries",
         "start_offset", "synced_end_offset",
@@ -180,6 +184,7 @@ class LogFile(Generic[V]):
 class Cell(Generic[V]):
     """A small file that is replaced as a whole (temporary file, fsync, atomic rename)."""
 
+    CONTENT: ClassVar[str] = "state"
     __slots__ = ("_synced", "_synced_version", "_version", "value")
 
     def __init__(self, value: V) -> None:
@@ -233,12 +238,14 @@ class Disk:
 
     __slots__ = (
         "_held", "_jitter", "_scheduler", "_stalls", "_stream", "dirty_expire_us", "failed_directories", "failure",
-        "files", "fsync_latency_us", "on_failure", "slowdown_us",
+        "files", "fsync_latency_us", "node_id", "on_failure", "slowdown_us",
     )
 
     def __init__(
-        self, scheduler: Scheduler, stream: Stream, fsync_latency_us: int, dirty_expire_us: int, jitter: bool = True
+        self, scheduler: Scheduler, stream: Stream, fsync_latency_us: int, dirty_expire_us: int, jitter: bool = True,
+        node_id: int = 0,
     ) -> None:
+        self.node_id = node_id
         self._scheduler = scheduler
         self._stream = stream
         self._jitter = jitter
@@ -284,6 +291,8 @@ class Disk:
         if self._jitter:
             latency_us += self._stream.below(latency_us + 1)
         latency_us += self.slowdown_us
+        if self._scheduler.probes is not None:
+            self._scheduler.probes.fsync(file, self.node_id, False)
         if self.failure is not None:
             self.write_fails(next((name for name, other in self.files.items() if other is file), ""))
         elif self._stalls:
@@ -292,10 +301,20 @@ class Disk:
         else:
             schedule(latency_us, self._finish_fsync, file, file.written(), callback, args)
 
-    @staticmethod
-    def _finish_fsync(file: DurableFile, token: Any, callback: Callable[..., None], args: tuple[Any, ...]) -> None:
-        file.synced(token)
+    def sync_now(self, file: DurableFile) -> None:
+        """Make the current content of `file` durable, for an fsync whose time is not modelled."""
+        self._synced(file, file.written())
+
+    def _finish_fsync(
+        self, file: DurableFile, token: Any, callback: Callable[..., None], args: tuple[Any, ...]
+    ) -> None:
+        self._synced(file, token)
         callback(*args)
+
+    def _synced(self, file: DurableFile, token: Any) -> None:
+        file.synced(token)
+        if self._scheduler.probes is not None:
+            self._scheduler.probes.fsync(file, self.node_id, True)
 
     # --- faults -------------------------------------------------------------------------------------------------------
 

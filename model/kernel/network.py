@@ -103,8 +103,7 @@ class Network:
         stuck = self._stuck.setdefault(link, [])
         for connection in self._connections.values():
             for direction in (TO_SERVER, TO_CLIENT):
-                if connection.alive and connection.routes[direction] == link and connection.stuck[direction] is None:
-                    connection.stuck[direction] = []
+                if connection.alive and connection.routes[direction] == link and connection.stop_reading(direction):
                     stuck.append((connection, direction))
 
     def release(self, source: int, destination: int) -> None:
@@ -115,9 +114,7 @@ class Network:
             return
         del self._holds[link]
         for connection, direction in self._stuck.pop(link):
-            items, connection.stuck[direction] = connection.stuck[direction], None
-            for item in items or ():
-                connection.deliver(direction, item)
+            connection.resume_reading(direction)
 
     def reset(self, one: int, other: int) -> None:
         """Reset all connections between two nodes. Data in flight is lost."""

@@ -295,6 +295,8 @@ class Node:
         self.simulation.recorder.observe(
             self.scheduler.now_us, f, self.node_id, key, value, error, epochs if epochs else None
         )
+        if self.scheduler.probes is not None:
+            self.scheduler.probes.observed(f, self.node_id)
 
     def at_point(self, name: str) -> None:
         """Report that the node has hit a failpoint. The nemesis may have a fault waiting for it.

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from fencepost.model.kernel.node import Node
+    from fencepost.model.kernel.probes import Probes
     from fencepost.model.kernel.tracer import Tracer
 
 #: A scheduled entry. Outside the kernel, treat it as a handle for `cancel`.
@@ -37,15 +38,17 @@ class Scheduler:
     sequence: the number of entries scheduled so far.
     stopped: set this to end `run_until` after the current callback.
     tracer: if set, it is notified of every callback and every message.
+    probes: set if a fault waits for a message, an fsync or an observation.
     """
 
-    __slots__ = ("_heap", "events", "now_us", "sequence", "stopped", "tracer")
+    __slots__ = ("_heap", "events", "now_us", "probes", "sequence", "stopped", "tracer")
 
     def __init__(self) -> None:
         self.now_us = 0
         self.events = 0
         self.stopped = False
         self.tracer: Tracer | None = None
+        self.probes: Probes | None = None
         self._heap: list[Timer] = []
         self.sequence = 0
 

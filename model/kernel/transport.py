@@ -112,6 +112,8 @@ class Transport:
         links, last_us = self.links, self._last_arrival_us
         if links.scheduler.tracer is not None:
             links.scheduler.tracer.sent(self, direction, item)
+        if links.scheduler.probes is not None:
+            links.scheduler.probes.sent(self, direction, item)
         arrival_us = last_us[direction] = links.arrival_us(self.routes[direction], last_us[direction])
         links.scheduler.schedule(arrival_us - links.scheduler.now_us, self._arrive, direction, item)
 

@@ -49,7 +49,10 @@ class Cluster(Protocol):
         """Call `callback(*args)` after `delay_us`."""
 
     def on_point(self, hook: Callable[[str, int], None] | None) -> None:
-        """Call `hook(point, node id)` whenever a node reaches a failpoint. None removes the hook."""
+        """Call `hook(point, node id)` whenever a node reaches a failpoint. None removes all hooks."""
+
+    def on_general_points(self, points: Sequence[str], hook: Callable[[str, int, int | None, Any], None]) -> None:
+        """Call `hook(point, node id, peer, socket)` at these points (see `events` and `targets.Occurrence`)."""
 
     def cannot(self, kind: str, node_id: int | None) -> str | None:
         """Return why this kind of fault is not possible in this cluster or on that node, or None."""
@@ -194,6 +197,12 @@ class Cluster(Protocol):
 
     def release(self, source: int, destination: int) -> None:
         """Undo one `hold`. The held messages are handled at once, even if their sender has timed out."""
+
+    def hold_socket(self, socket: Any) -> bool:
+        """Keep messages unread in one socket. Return False if it is held already, or its connection is gone."""
+
+    def release_socket(self, socket: Any) -> None:
+        """Undo `hold_socket`. The held messages are handled at once."""
 
     def reset_connections(self, one: int, other: int) -> None:
         """Break every connection between two nodes. Both ends notice it."""

@@ -91,7 +91,7 @@ _TABLE = (
 #: Every point by its name.
 POINTS: dict[str, Point] = {point.name: point for point in _TABLE}
 
-#: The failpoints at which a generated episode can start. Changing their order changes the schedule of every seed.
+#: The failpoints that the Hypothesis strategies use for single faults.
 QUORUM_POINTS = (
     "raft.became-candidate", "raft.vote-granted", "raft.became-leader", "raft.appended", "raft.leader-appended",
     "raft.high-watermark", "raft.snapshot-created", "controller.claimed", "controller.appended",

@@ -13,6 +13,7 @@ class FaultTiming:
     partitions: the partitions to target, including some of __consumer_offsets.
     quorum: the nodes that store the metadata, "controllers" or "zookeepers". In a migration, the side to target.
     request_timeout_us: after this time, brokers and controllers retry a request to each other.
+    sync_limit_us: after this time, ZooKeeper servers give up a silent leader or follower.
     """
 
     begin_us: int
@@ -25,6 +26,12 @@ class FaultTiming:
     quorum: str = "controllers"
     is_migration: bool = False
     request_timeout_us: int = 3_000_000
+    sync_limit_us: int = 1_000_000
+
+    @property
+    def side(self) -> str:
+        """The mode whose nodes the faults target: `kraft` or `zk`."""
+        return "zk" if self.quorum == "zookeepers" else "kraft"
 
     def normalized(self) -> "FaultTiming":
         """Return a copy whose timeouts are ordered as in Kafka's defaults, so that they form valid ranges.

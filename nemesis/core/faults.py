@@ -11,20 +11,25 @@ from typing import Any
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import TRAITS, Trait, has_trait
 from fencepost.histories.suggestions import did_you_mean
+from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.fields import AT, FIELDS, FaultError
-from fencepost.nemesis.core.spellings import stored_form
+from fencepost.nemesis.core.spellings import TRIGGER_FIELDS, stored_form
+from fencepost.nemesis.core.targets import check_target
 
-_TRIGGER = ("point", "count", "from_us", "delay_us", "by")
+_TRIGGER = ("point", "count", "from_us", "delay_us", "by", "after", "on")
 #: The default of an argument for which "not given" differs from every value.
 NOT_GIVEN: Any = None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, repr=False)
 class Trigger:
-    """Triggers a fault `delay_us` after the failpoint `point` is reached for the `count`-th time since `from_us`.
+    """Triggers a fault `delay_us` after `point` is reached for the `count`-th time since `from_us`.
 
+    point: a failpoint (`failpoints`), or a general point (`events`).
     by: count only on the node that the fault with this name hit; None counts on every node.
     is_generated: a Hypothesis strategy chose this trigger, so the test does not fail if it never fires.
+    after: count only once the fault with this name was injected or skipped.
+    on: count only on nodes that fit this target.
     """
 
     point: str
@@ -33,6 +38,14 @@ class Trigger:
     delay_us: int = 0
     by: str | None = None
     is_generated: bool = field(default=False, compare=False, repr=False)
+    after: str | None = None
+    on: Mapping[str, Any] | None = field(default=None, hash=False)
+
+    def __repr__(self) -> str:
+        """Return the constructor call, without `after` and `on` if they are not set."""
+        given = [f"{name}={getattr(self, name)!r}" for name in _TRIGGER
+                 if name not in ("after", "on") or getattr(self, name) is not None]
+        return f"Trigger({', '.join(given)})"
 
     def to_data(self) -> dict[str, Any]:
         """Return the trigger as a schedule stores it."""
@@ -41,6 +54,10 @@ class Trigger:
             data["delay_us"] = self.delay_us
         if self.by is not None:
             data["by"] = self.by
+        if self.after is not None:
+            data["after"] = self.after
+        if self.on is not None:
+            data["on"] = dict(self.on)
         return data
 
 
@@ -49,6 +66,7 @@ class Fault:
     """One fault of a schedule. Times are virtual microseconds since the start of the run.
 
     Exactly one of `at_us` and `at_point` is set.
+    until: the fault ends when this trigger fires, if that is before the end of its duration.
     name: lets later faults target the node that this fault hit.
     draws: the number of the random stream for the fault's own choices; None means its position in the schedule.
     asked: inject the fault even if it destroys the last copy of committed data; None if not given.
@@ -92,6 +110,7 @@ class Fault:
     latency: InitVar[str | None] = None
     period: InitVar[str | None] = None
     offset: InitVar[str | None] = None
+    until: Trigger | None = None
 
     def __post_init__(
         self, at: str | None, duration: str | None, delay: str | None, latency: str | None, period: str | None,
@@ -100,16 +119,18 @@ class Fault:
         times = {"at": at, "duration": duration, "delay": delay, "latency": latency, "period": period, "offset": offset}
         written: dict[str, Any] = {name: text for name, text in times.items() if text is not None}
         written |= {f"{name}_us": value for name in written if (value := getattr(self, f"{name}_us")) is not None}
-        written |= {name: value for name in ("target", "other", "at_point")
-                    if isinstance(value := getattr(self, name), dict if name == "at_point" else str)}
+        written |= {name: value for name in ("target", "other", *TRIGGER_FIELDS)
+                    if isinstance(value := getattr(self, name), dict if name in TRIGGER_FIELDS else str)}
         where = f"Fault({self.kind!r})"
-        for name, value in stored_form(written, where).items():
+        for name, value in (stored_form(written, where) if written else {}).items():
             try:
-                object.__setattr__(self, name, trigger_from_data(value, where) if name == "at_point" else value)
+                object.__setattr__(
+                    self, name, trigger_from_data(value, where, name) if name in TRIGGER_FIELDS else value)
             except FaultError as error:
                 raise InputError(str(error)) from None
-        if not isinstance(self.at_point, Trigger | None):
-            raise InputError(f'{where}: at_point must be a Trigger or a dict, such as {{"point": "broker.appended"}}')
+        for name in TRIGGER_FIELDS:
+            if not isinstance(getattr(self, name), Trigger | None):
+                raise InputError(f'{where}: {name} must be a Trigger or a dict, such as {{"point": "broker.appended"}}')
         if self.duration_us is NOT_GIVEN:
             if not self.remains and self.kind in TRAITS and not has_trait(self.kind, Trait.INSTANT):
                 raise InputError(f'{where}: the fault has no duration; give it one, such as duration="1s"')
@@ -127,6 +148,11 @@ class Fault:
             return self.at_us
         assert self.at_point is not None
         return self.at_point.from_us
+
+    @property
+    def triggers(self) -> dict[str, Trigger]:
+        """The triggers that the fault has, by their field."""
+        return {name: trigger for name in TRIGGER_FIELDS if (trigger := getattr(self, name)) is not None}
 
     def __repr__(self) -> str:
         """Return the constructor call, without the fields that have their defaults."""
@@ -148,6 +174,8 @@ class Fault:
         if self.at_point is not None:
             data["at_point"] = self.at_point.to_data()
         data["duration_us"] = self.duration_us
+        if self.until is not None:
+            data["until"] = self.until.to_data()
         if self.target:
             data["target"] = dict(self.target) if isinstance(self.target, Mapping) else self.target
         for name in FIELDS:
@@ -163,18 +191,31 @@ class Fault:
         return data
 
 
-def trigger_from_data(data: Any, where: str) -> Trigger:
-    """Read the field `at_point`. Raises FaultError, with a message that begins with `where`."""
+def sorted_by_time(faults: Sequence[Fault]) -> list[Fault]:
+    """Return the faults sorted by the earliest time at which they can be injected."""
+    return sorted(faults, key=lambda fault: fault.begin_us)
+
+
+def trigger_from_data(data: Any, where: str, field_name: str = "at_point") -> Trigger:
+    """Read the field `at_point` or `until`. Raises FaultError, with a message that begins with `where`."""
+    inside = f"{where}: {field_name}"
     if not isinstance(data, dict) or not isinstance(data.get("point"), str):
-        raise FaultError(f"{where}: at_point needs a point, such as {{\"point\": \"broker.appended\"}}")
+        raise FaultError(f"{inside} needs a point, such as {{\"point\": \"broker.appended\"}}")
     for name in data:
         if name not in _TRIGGER:
-            raise FaultError(f"{where}: at_point: unknown field {name!r}; {did_you_mean(name, _TRIGGER)}")
-    by = data.get("by")
-    if by is not None and not isinstance(by, str):
-        raise FaultError(f"{where}: at_point: by must be the name of a fault, not {by!r:.60}")
+            raise FaultError(f"{inside}: unknown field {name!r}; {did_you_mean(name, _TRIGGER)}")
+    for name in ("by", "after"):
+        if not isinstance(data.get(name), str | None):
+            raise FaultError(f"{inside}: {name} must be the name of a fault, not {data[name]!r:.60}")
     count = data.get("count", 1)
     if not isinstance(count, int) or isinstance(count, bool) or count < 1:
-        raise FaultError(f"{where}: at_point: count must be a whole number from 1, not {count!r:.60}")
+        raise FaultError(f"{inside}: count must be a whole number from 1, not {count!r:.60}")
+    if data["point"] in (FAULT_BEGAN, FAULT_ENDED) and (data.get("after") is None or count > 1):
+        raise FaultError(f"{inside}: {data['point']} happens once; give the fault's name as after, and no count")
+    on = data.get("on")
+    if on is not None and (wrong := check_target(on)) is not None:
+        raise FaultError(f"{inside}: on: {wrong}")
+    if on is not None and on["role"] in ("here", "peer"):
+        raise FaultError(f"{inside}: on: {on['role']} is not known before the point is reached; use another target")
     return Trigger(data["point"], count, AT.read(data.get("from_us", 0), "from_us", where),
-                   AT.read(data.get("delay_us", 0), "delay_us", where), by)
+                   AT.read(data.get("delay_us", 0), "delay_us", where), data.get("by"), after=data.get("after"), on=on)

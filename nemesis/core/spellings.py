@@ -15,6 +15,8 @@ from fencepost.nemesis.core.targets import ROLE_NEEDS, ROLES
 _TIMES = {
     name.removesuffix("_us"): name for name in ("at_us", "duration_us", *FIELDS) if name.endswith("_us")}
 _TRIGGER_TIMES = {"from": "from_us", "delay": "delay_us"}
+#: The fields of a fault that hold a trigger.
+TRIGGER_FIELDS = ("at_point", "until")
 
 
 def stored_form(data: Any, where: str) -> Any:
@@ -25,8 +27,11 @@ def stored_form(data: Any, where: str) -> Any:
     if not isinstance(data, dict):
         return data
     fault = stored_times(data, _TIMES, where)
-    if isinstance(fault.get("at_point"), dict):
-        fault["at_point"] = stored_times(fault["at_point"], _TRIGGER_TIMES, f"{where}: at_point")
+    for name in TRIGGER_FIELDS:
+        if isinstance(fault.get(name), dict):
+            trigger = fault[name] = stored_times(fault[name], _TRIGGER_TIMES, f"{where}: {name}")
+            if isinstance(trigger.get("on"), str):
+                trigger["on"] = _target(trigger["on"], f"{where}: {name}: on")
     for name in ("target", "other"):
         if isinstance(fault.get(name), str):
             fault[name] = _target(fault[name], f"{where}: {name}")

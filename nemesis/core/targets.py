@@ -10,7 +10,7 @@ with the highest id.
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.suggestions import did_you_mean
@@ -32,7 +32,8 @@ ROLES = {
     "coordinator": "the leader of that partition of __consumer_offsets",
     "node": "the node with that id",
     "rack": "all servers of the rack (`broker.rack`) at once",
-    "here": "the node that reached the fault's failpoint",
+    "here": "the node that reached the fault's point",
+    "peer": "the other end of that point's message",
     "previous": "the node that the last fault with a target hit",
     "struck": "the node that the named fault hit",
 }
@@ -105,16 +106,29 @@ class RandomSource(Protocol):
         """Return a shuffled copy."""
 
 
+class Occurrence(NamedTuple):
+    """Where a point was reached.
+
+    node: the node that reached it. peer: the other end of its message.
+    socket: the cluster's handle for the socket that a message was just sent to.
+    """
+
+    node: int | None = None
+    peer: int | None = None
+    socket: Any = None
+
+
 @dataclass(slots=True)
 class TargetBindings:
-    """The nodes that the roles `here`, `previous` and `struck` refer to.
+    """The nodes that the roles `here`, `peer`, `previous` and `struck` refer to.
 
-    here: the node that reached the failpoint of the current fault.
+    here: the node that reached the point of the current fault. peer: the other end of that point's message.
     previous: the node that the last fault hit.
     named: the node that each named fault hit.
     """
 
     here: int | None = None
+    peer: int | None = None
     previous: int | None = None
     named: dict[str, int] = field(default_factory=dict)
 
@@ -131,7 +145,7 @@ def _fitting(target: Mapping[str, Any], cluster: Cluster, bindings: TargetBindin
         return [int(target["id"])]
     if role == "rack":
         return sorted(node for node, rack in cluster.racks.items() if rack == target["rack"])
-    if role in ("here", "previous", "struck"):
+    if role in ("here", "peer", "previous", "struck"):
         node = bindings.named.get(str(target.get("name"))) if role == "struck" else getattr(bindings, role)
         return [] if node is None else [node]
     if role in ("active-controller", "standby-controller"):

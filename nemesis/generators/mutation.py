@@ -7,12 +7,12 @@ end of another schedule. It does not read which bug is enabled.
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
+from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.faults import Fault, sorted_by_time
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.generators.core_faults import sorted_by_time
 from fencepost.nemesis.generators.selection import generate_episode
-from fencepost.nemesis.schedule.reading import without_dangling
+from fencepost.nemesis.schedule.reading import renamed, without_dangling
 
 #: A schedule with this many faults gets no more, because they would mask each other.
 _MOST_FAULTS = 50
@@ -65,8 +65,7 @@ class Mutation:
         end_us = begin_us + self._timing.replica_lag_us
         together = [fault for fault in self.faults if begin_us <= fault.begin_us <= end_us]
         shift_us = self._moment_us() - begin_us
-        self.faults += [replace(self._shifted(fault, shift_us), name=fault.name and f"{fault.name} again")
-                        for fault in together]
+        self.faults += renamed([self._shifted(fault, shift_us) for fault in together], " again")
 
     def _cross_over(self) -> None:
         """Keep this schedule up to a random time, and continue with the other schedule."""
@@ -90,7 +89,8 @@ class Mutation:
         if fault.at_point is None:
             assert fault.at_us is not None
             return replace(fault, at_us=within(fault.at_us + shift_us))
-        count = max(1, fault.at_point.count + self._rng.between(-2, 2))
+        happens_once = fault.at_point.point in (FAULT_BEGAN, FAULT_ENDED)
+        count = 1 if happens_once else max(1, fault.at_point.count + self._rng.between(-2, 2))
         return replace(fault, at_point=replace(
             fault.at_point, from_us=within(fault.at_point.from_us + shift_us), count=count))
 

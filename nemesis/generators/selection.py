@@ -1,53 +1,43 @@
 """Turn the value of `--faults` into the schedule of a seed.
 
-`core` uses only `core_faults`. A list of kinds uses only those kinds; after `all` or `core` it adds episodes of them.
-`beyond`, alone or in a list, adds faults that the protocol does not promise to survive.
-
-`all` is the default. Every fourth seed repeats a single sequence (`single_sequence`), except in a migration. Each other
-seed has a core schedule, plus each of these with the given probability, from a random stream of its own:
-
-- 1/2: episodes of the kinds outside the core. Each kind is enabled with probability 1/2.
-- 1/5: a fault that remains after the heal. Not in a migration, which needs every node.
-- 1/4: `stale_senders`.
-- 1/4: `interrupted_changes`.
-- 1/3: `stale_state`.
-- 1/16, in KRaft mode: faults during the first elections of the quorum.
-- 1/2, in ZooKeeper mode: `zombies`.
-
-A migration also has the sequences of `sequences.migration`.
+- `general`: only the general episodes of the `registry`.
+- `all`, the default: three seeds in five are general. One has several hand-written sequences. One repeats a single
+  sequence without other faults, because a narrow time window needs a healthy cluster and no later repair.
+- `core`: like `all`, but only with `core_kinds`, and no fault hits the warm-up or remains.
+- A list of kinds: episodes of those kinds. After one of the names above, it adds such episodes.
+- `beyond`, alone or in a list, adds faults that the protocol does not promise to survive.
 """
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.faults import Fault, Trigger
+from fencepost.nemesis.core.faults import Fault, sorted_by_time
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.core.modes import supports_mode
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.generators.core_faults import (
-    CORE_ZOOKEEPER_KINDS,
-    CoreGenerator,
-    core_kinds,
-    generate_core_faults,
-    sorted_by_time,
-)
-from fencepost.nemesis.generators.single_sequence import generate_single_sequence
+from fencepost.nemesis.generators import registry
+from fencepost.nemesis.generators.swarm import Swarm
 from fencepost.nemesis.kinds import KINDS
-from fencepost.nemesis.schedule.reading import kinds_of, unknown_kind
+from fencepost.nemesis.schedule.reading import kinds_of, unknown_kind, without_dangling
 from fencepost.nemesis.sequences.beyond import BEYOND, BEYOND_KINDS, generate_beyond
-from fencepost.nemesis.sequences.choices import Choices
-from fencepost.nemesis.sequences.handovers import failed_first_elections
-from fencepost.nemesis.sequences.interrupted_changes import INTERRUPTED_CHANGES
-from fencepost.nemesis.sequences.kraft import generate_sequences
-from fencepost.nemesis.sequences.migration import generate_migration_faults
-from fencepost.nemesis.sequences.stale_senders import STALE_SENDERS
-from fencepost.nemesis.sequences.stale_state import STALE_STATE, ZK_STALE_STATE
-from fencepost.nemesis.sequences.zombies import generate_zombies
 
-CORE, ALL = "core", "all"
+CORE, ALL, GENERAL = "core", "all", "general"
+#: The selections that are not a list of kinds.
+MIXES = (CORE, ALL, GENERAL)
+CORE_KINDS = (
+    "isolate", "one-way", "cut-roles", "link", "slow", "halves", "majorities-ring", "bridge",
+    "pause", "kill", "power-loss", "shutdown",
+)
+#: The additional core kinds in ZooKeeper mode.
+CORE_ZOOKEEPER_KINDS = ("expire-session", "slow-controller", "delete-controller")
 #: The kinds that can remain after the heal.
 REMAINING = tuple(kind.name for kind in KINDS.values() if "remains" in kind.may)
+
+
+def core_kinds(mode: str) -> tuple[str, ...]:
+    """Return the kinds of `--faults core` in this mode."""
+    return (*CORE_KINDS, *CORE_ZOOKEEPER_KINDS) if mode == "zk" else CORE_KINDS
 
 
 def selected_kinds(selection: str, mode: str) -> tuple[str, ...]:
@@ -64,7 +54,7 @@ def selected_kinds(selection: str, mode: str) -> tuple[str, ...]:
     if selection == CORE:
         return core_kinds(mode)
     known = kinds_of(mode)
-    if selection == ALL:
+    if selection in (ALL, GENERAL):
         return known
     known += tuple(name for name, kind in KINDS.items() if supports_mode(kind.modes, mode) and kind.only_if_named)
     names = tuple(dict.fromkeys(name.strip() for name in selection.split(",")))
@@ -72,7 +62,7 @@ def selected_kinds(selection: str, mode: str) -> tuple[str, ...]:
         if name not in known:
             if name in KINDS and KINDS[name].modes:
                 raise FaultError(f"{name} is a kind of fault of --mode {KINDS[name].modes[0]} only")
-            raise FaultError(unknown_kind(name, (CORE, ALL, BEYOND, *known)))
+            raise FaultError(unknown_kind(name, (*MIXES, BEYOND, *known)))
     return names
 
 
@@ -86,7 +76,7 @@ def _without_beyond(selection: str) -> tuple[str, bool]:
 def _with_more(selection: str) -> tuple[str, str]:
     """Split a selection such as `all,flap` into `all` and `flap`. For other selections the second part is empty."""
     first, _, named = selection.partition(",")
-    return (first.strip(), named) if first.strip() in (CORE, ALL) else (selection, "")
+    return (first.strip(), named) if first.strip() in MIXES else (selection, "")
 
 
 def generate_schedule(
@@ -94,120 +84,86 @@ def generate_schedule(
 ) -> list[Fault]:
     """Return the schedule of a run, with `draws` set on each fault. `streams` returns the random stream of a name."""
     selection, is_beyond = _without_beyond(selection)
-    selection, named = _with_more(selection)
-    if selection == ALL and not timing.is_migration and seed % 4 == 3:
-        faults = generate_single_sequence(streams("single story"), timing.normalized(), seed // 4)
-    else:
-        faults = _generate(streams, timing, selection) if selection else []
+    mix, named = _with_more(selection)
+    if mix not in MIXES:
+        mix, named = "", mix
+    faults = _generate_mix(streams("schedule"), timing, mix, seed) if mix else []
     if is_beyond:
         faults += generate_beyond(streams("beyond"), timing.normalized())
     if named:
-        kinds = selected_kinds(named, _mode(timing, named))
-        faults += _generate_extra(streams("named faults"), timing.normalized(), kinds)
-    return sorted_by_time([replace(fault, draws=place) for place, fault in enumerate(faults)])
-
-
-def _mode(timing: FaultTiming, selection: str) -> str:
-    """Return the mode whose kinds are used. In a migration it is the targeted side, unless kinds are named."""
-    if timing.is_migration and selection not in (CORE, ALL):
-        return "migration"
-    return "zk" if timing.quorum == "zookeepers" else "kraft"
-
-
-def _generate(streams: Callable[[str], RandomSource], timing: FaultTiming, selection: str) -> list[Fault]:
-    mode = _mode(timing, selection)
-    kinds = selected_kinds(selection, mode)
-    core: list[Fault] = []
-    if selection in (CORE, ALL):
-        core = generate_core_faults(streams("schedule"), timing)
-    more: list[Fault] = []
-    if selection != CORE:
-        rng = streams("more faults")
-        if selection == ALL:
-            # In KRaft mode, slow-controller appears only in hand-written sequences.
-            beyond = [kind for kind in kinds if kind not in (*core_kinds(mode), *CORE_ZOOKEEPER_KINDS)]
-            kinds = tuple(kind for kind in beyond if rng.chance(1, 2)) or (rng.choice(beyond),)
-        if selection != ALL or rng.chance(1, 2):
-            more = _generate_extra(rng, timing.normalized(), kinds)
-    if selection == ALL:
-        if not timing.is_migration:
-            more += _generate_remaining(streams("remaining faults"), timing)
-        more += generate_sequences(streams("stale senders"), timing.normalized(), STALE_SENDERS, 3)
-        more += generate_sequences(streams("interrupted changes"), timing.normalized(), INTERRUPTED_CHANGES, 2)
-        stale_state = ZK_STALE_STATE if mode == "zk" else STALE_STATE
-        more += generate_sequences(streams("old knowledge"), timing.normalized(), stale_state, 3, 3)
-        if mode == "kraft":
-            more += generate_sequences(streams("birth"), timing.normalized(), (failed_first_elections,), 1, 16)
-        if mode == "zk" and not timing.is_migration:
-            more += generate_zombies(streams("zombies"), timing.normalized())
-        if timing.is_migration:
-            more += generate_migration_faults(streams("migration faults"), timing.normalized())
-    return [*core, *more]
+        rng = streams("named faults")
+        faults += _swarm_of(rng, timing, named).scattered(rng.weighted(((1, 2), (2, 3), (4, 3), (7, 2))))
+    return sorted_by_time([replace(fault, draws=place) for place, fault in enumerate(without_dangling(faults))])
 
 
 def generate_episode(rng: RandomSource, timing: FaultTiming, selection: str, at_us: int) -> list[Fault]:
-    """Return one more episode that starts at `at_us`, or at a failpoint after that time."""
-    mode = _mode(timing, selection)
-    generator: CoreGenerator | ExtraFaultGenerator
-    if selection == CORE or (selection == ALL and rng.chance(1, 2)):
-        generator = CoreGenerator(rng, timing.normalized())
-    else:
-        generator = ExtraFaultGenerator(rng, timing.normalized(), selected_kinds(selection, mode))
-    generator.episode(at_us)
-    return generator.faults
+    """Return one more episode that starts at `at_us`, or at a point after that time."""
+    selection = _without_beyond(selection)[0] or ",".join(BEYOND_KINDS)
+    return _only(_swarm_of(rng, timing, selection).episode(at_us)[0], _kinds(timing, selection))
 
 
-def _generate_extra(rng: RandomSource, timing: FaultTiming, kinds: Sequence[str]) -> list[Fault]:
-    generator = ExtraFaultGenerator(rng, timing, kinds)
-    for _ in range(rng.weighted(((1, 2), (2, 3), (4, 3), (7, 2)))):
-        generator.episode(rng.between(timing.begin_us, timing.end_us))
-    return sorted_by_time(generator.faults)
+def _kinds(timing: FaultTiming, selection: str) -> tuple[str, ...]:
+    """Return the selected kinds. In a migration, a mix has those of the targeted side and those of the operator."""
+    if not timing.is_migration:
+        return selected_kinds(selection, timing.side)
+    if selection in (ALL, GENERAL):
+        return (*kinds_of(timing.side), *(name for name, kind in KINDS.items() if kind.modes == ("migration",)))
+    return selected_kinds(selection, timing.side if selection == CORE else "migration")
+
+
+def _only(faults: Sequence[Fault], kinds: Sequence[str]) -> list[Fault]:
+    return without_dangling(fault for fault in faults if fault.kind in kinds)
+
+
+def _swarm_of(rng: RandomSource, timing: FaultTiming, selection: str) -> Swarm:
+    """Return all general episodes for a mix. For a list of kinds, return those that work with any kind."""
+    entries = registry.GENERAL if selection in MIXES else (registry.TIMED, registry.CAUSAL_CHAIN)
+    return Swarm.of_all(rng, timing, entries, _kinds(timing, selection))
+
+
+def _generate_mix(rng: RandomSource, timing: FaultTiming, mix: str, seed: int) -> list[Fault]:
+    turn, place = divmod(seed, len(registry.ROUND))
+    use = registry.GENERAL_SEED if mix == GENERAL else registry.ROUND[place]
+    swarm = _swarm_of(rng, timing, mix)
+    if use == registry.SINGLE_SEED and mix == ALL and not timing.is_migration:
+        turns = [entry for entry in registry.SEQUENCES if timing.side in entry.modes for _ in range(entry.turns)]
+        return swarm.repeated(turns[turn % len(turns)])
+    faults = _generate_general(swarm, mix != CORE) if use == registry.GENERAL_SEED else _generate_sequences(swarm)
+    if mix == CORE:
+        return _only(faults, _kinds(timing, mix))
+    if not timing.is_migration and rng.chance(1, registry.PERMANENT_LOSS_ONE_IN):
+        faults += _generate_remaining(rng, timing)
+    return faults
+
+
+def _generate_general(swarm: Swarm, may_hit_start: bool) -> list[Fault]:
+    """Return a few episodes, or one or two independent series of them."""
+    rng, timing = swarm.rng, swarm.timing
+    is_hit_early = may_hit_start and not timing.is_migration and rng.chance(1, registry.FIRST_START_ONE_IN[timing.side])
+    faults, from_us = swarm.narrowed().at_first_start() if is_hit_early else ([], 0)
+    series = rng.weighted(((0, 1), (1, 3), (2, 5)))
+    for _ in range(series):
+        faults += swarm.narrowed().back_to_back(from_us)
+    return faults if series else [*faults, *swarm.narrowed().scattered(rng.between(2, 5))]
+
+
+def _generate_sequences(swarm: Swarm) -> list[Fault]:
+    """Return hand-written sequences at random times."""
+    rng, timing = swarm.rng, swarm.timing
+    entries = [(entry, entry.weight) for entry in registry.SEQUENCES if entry.weight and timing.side in entry.modes]
+    count = rng.between(1, 6) if timing.is_migration else rng.between(4, 12)
+    faults = replace(swarm, entries=entries).narrowed().scattered(count)
+    for entry in registry.MIGRATION_SEQUENCES if timing.is_migration else ():
+        if rng.chance(entry.weight, 6):
+            faults += replace(swarm, entries=[(entry, 1)]).episode(timing.begin_us)[0]
+    return faults
 
 
 def _generate_remaining(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
-    """Return, with probability 1/5, faults that permanently remove a broker, a quorum member or one of each."""
-    if not rng.chance(1, 5):
-        return []
+    """Return faults that permanently remove a broker, a quorum member or one of each."""
     roles = rng.choice((("broker",), ("quorum",), ("broker", "quorum")))
     names = {"broker": "broker", "quorum": timing.quorum.removesuffix("s")}
     return [
         Fault(rng.choice(REMAINING), 0, rng.between(timing.begin_us, timing.end_us - 1), None,
               {"role": names[role]}, remains=True)
         for role in roles]
-
-
-class ExtraFaultGenerator(Choices):
-    """Generates episodes of the given kinds: one to three faults in quick succession, on the quorum or a partition."""
-
-    def __init__(self, rng: RandomSource, timing: FaultTiming, kinds: Sequence[str]) -> None:
-        super().__init__(rng, timing)
-        self._kinds = kinds
-        self.faults: list[Fault] = []
-
-    def episode(self, at_us: int) -> None:
-        """Add one episode that starts at `at_us`, or at a failpoint after that time."""
-        rng = self._rng
-        quorum = rng.chance(1, 2)
-        partition = rng.choice(self._timing.partitions)
-        trigger = self._trigger(at_us, quorum) if rng.chance(1, 4) else None
-        for number in range(rng.weighted(((1, 3), (2, 3), (3, 2)))):
-            if trigger is None or number:
-                at_us += self._gap_us()
-                self._add(at_us, None, quorum, partition, number == 0)
-            else:
-                self._add(None, trigger, quorum, partition, True)
-
-    def _add(self, at_us: int | None, trigger: Trigger | None, quorum: bool, partition: str, first: bool) -> None:
-        rng = self._rng
-        kind = KINDS[rng.choice(self._kinds)]
-        target = self._target(quorum, partition, first) if kind.has_target else {}
-        if trigger is not None and kind.has_target and rng.chance(2, 3):
-            target = {"role": "here"}
-        elif kind.has_target and kind.plane in ("network", "process") and rng.chance(1, 10):
-            target = {"role": "client"}
-        fields = kind.random_fields(rng, self._timing)
-        target = fields.pop("target", target)
-        duration_us = fields.pop("duration_us", None)
-        if duration_us is None:
-            duration_us = self._duration_us(kind.name) if kind.lasts else 0
-        self.faults.append(Fault(kind.name, duration_us, at_us, trigger, target, **fields))

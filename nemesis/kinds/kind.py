@@ -27,9 +27,9 @@ from typing import Any, ClassVar, TypeVar
 from fencepost.histories.fault_traits import TRAITS, Trait
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.fields import FIELDS
-from fencepost.nemesis.core.targets import RandomSource, TargetBindings, resolve_all
+from fencepost.nemesis.core.targets import Occurrence, RandomSource, TargetBindings, resolve_all
 
 #: The parts of a cluster that faults affect, the mildest first.
 PLANES = ("network", "process", "clock", "disk", "administration")
@@ -43,6 +43,7 @@ class Injection:
 
     node: the target; None for a kind without one.
     nodes: the target as a list, or all servers of a rack if the kind `hits_together`.
+    occurrence: where the fault's point was reached.
     links: the links that the fault affects.
     remaining, state: a list and a number for the kind's own use, such as the nodes that it has yet to restart.
     is_injected: the fault was recorded as injected, not as skipped.
@@ -51,7 +52,7 @@ class Injection:
 
     __slots__ = (
         "_bindings", "_holds", "cluster", "fault", "index", "is_injected", "is_over", "links", "node", "nodes",
-        "remaining", "rng", "state")
+        "occurrence", "remaining", "rng", "state")
 
     def __init__(
         self, cluster: Cluster, index: int, fault: Fault, rng: RandomSource, bindings: TargetBindings,
@@ -63,6 +64,7 @@ class Injection:
         self.rng = rng
         self.node: int | None = None
         self.nodes: list[int] = []
+        self.occurrence = Occurrence()
         self.links: list[Link] = []
         self.remaining: list[int] = []
         self.state = 0
@@ -186,6 +188,10 @@ class Kind:
 
     def refusal(self, fields: Mapping[str, Any]) -> str | None:
         """Return why this combination of well-formed fields is not allowed, or None."""
+        return None
+
+    def trigger_refusal(self, trigger: Trigger | None) -> str | None:
+        """Return why a fault of this kind cannot begin at this trigger (None: at a fixed time), or None."""
         return None
 
     def applies_to(self, cluster: Cluster, node: int) -> bool:

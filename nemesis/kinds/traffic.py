@@ -5,11 +5,14 @@ request whose connection broke is sent again over a new one. The first copy may 
 unread in a socket until after the second.
 """
 
-from typing import Any
+from collections.abc import Mapping
+from typing import Any, ClassVar
 
+from fencepost.nemesis.core.events import SENT
 from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.faults import Trigger
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.kinds.kind import Injection, kind
+from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 from fencepost.nemesis.kinds.partitions import OthersKind
 
 
@@ -133,6 +136,40 @@ class Hold(OthersKind):
     def undo(self, injection: Injection) -> None:
         for source, destination in injection.links:
             injection.cluster.release(source, destination)
+
+
+@kind
+class HoldMessage(Kind):
+    """At a `sent:` point: holds that message, and all behind it on its connection. Other connections work.
+
+    Stands for: a stuck network thread or proxy, or lost packets of one connection.
+    """
+
+    name = "hold-message"
+    plane = "network"
+    default_target: ClassVar[Mapping[str, Any]] = {"role": "here"}
+    heal_rank = 0
+    description = "a {message} of {nodes} to {others} was held"
+
+    def trigger_refusal(self, trigger: Trigger | None) -> str | None:
+        if trigger is not None and trigger.point.startswith(SENT) and not trigger.delay_us:
+            return None
+        return f'{self.name} needs a message without a delay, such as "at_point": {{"point": "sent:ProduceRequest"}}'
+
+    def inject(self, injection: Injection) -> None:
+        """The message is still in flight, because every link has a latency."""
+        sender, receiver, socket = injection.occurrence
+        assert injection.fault.at_point is not None
+        if sender != injection.target or receiver is None:
+            injection.skip(f"node {injection.target} did not send the message")
+        elif injection.cluster.hold_socket(socket):
+            message = injection.fault.at_point.point.removeprefix(SENT)
+            injection.record([injection.target], [(injection.target, receiver)], message=message)
+        else:
+            injection.skip("the connection is held already, or broken")
+
+    def undo(self, injection: Injection) -> None:
+        injection.cluster.release_socket(injection.occurrence.socket)
 
 
 @kind

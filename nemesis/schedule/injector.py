@@ -12,9 +12,10 @@ from typing import Any
 
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.faults import Fault
-from fencepost.nemesis.core.targets import RandomSource, TargetBindings, resolve_all
+from fencepost.nemesis.core.targets import Occurrence, RandomSource, TargetBindings, resolve_all
 from fencepost.nemesis.kinds import KINDS, Injection
 from fencepost.nemesis.kinds.kind import servers
+from fencepost.nemesis.schedule.triggers import Triggers
 
 
 class Injector:
@@ -26,8 +27,7 @@ class Injector:
         self._rng = rng
         self._healed = False
         self._bindings = TargetBindings()
-        self._point_counts: dict[str, int] = {}
-        self._waiting: dict[str, list[int]] = {}
+        self._triggers = Triggers(cluster, self._bindings)
         #: The injections still to be undone, by the fault's index. A fault on a rack can have several.
         self._active: dict[int, list[Injection]] = {}
         #: The faults that were already injected, skipped or left out.
@@ -36,14 +36,13 @@ class Injector:
         self._holds: dict[tuple[str, int], int] = {}
 
     def start(self) -> None:
-        """Schedule the timed faults, and start to wait for the failpoints of the others."""
+        """Schedule the timed faults, and start to wait for the points of the others."""
         for index, fault in enumerate(self._faults):
             if fault.at_us is not None:
-                self._cluster.schedule(max(0, fault.at_us - self._cluster.now_us), self._inject, index, None)
+                self._cluster.schedule(max(0, fault.at_us - self._cluster.now_us), self._inject, index, Occurrence())
             elif fault.at_point is not None:
-                self._waiting.setdefault(fault.at_point.point, []).append(index)
-        if self._waiting:
-            self._cluster.on_point(self._on_point)
+                self._triggers.wait(fault.at_point, self._inject, index)
+        self._triggers.listen(trigger for fault in self._faults for trigger in fault.triggers.values())
 
     def leave_out(self, index: int) -> bool:
         """Cancel a fault, or end it now if it is active. Return whether that changed anything."""
@@ -56,7 +55,7 @@ class Injector:
     def heal(self, quiet_us: int) -> None:
         """End all faults except those that remain. The surviving nodes must recover within `quiet_us`."""
         self._healed = True
-        self._cluster.on_point(None)
+        self._triggers.clear()
         for index in sorted(self._active, key=lambda index: KINDS[self._faults[index].kind].heal_rank):
             if not self._faults[index].remains:
                 self._undo(index)
@@ -93,38 +92,21 @@ class Injector:
                 return f"a majority of the {name} is to be left"
         return None
 
-    def _on_point(self, point: str, node: int) -> None:
-        waiting = self._waiting.get(point)
-        if not waiting:
-            return
-        for index in list(waiting):
-            trigger = self._faults[index].at_point
-            assert trigger is not None
-            if self._cluster.now_us < trigger.from_us:
-                continue
-            if trigger.by is not None and self._bindings.named.get(trigger.by) != node:
-                continue
-            key = f"{point}/{index}"
-            self._point_counts[key] = self._point_counts.get(key, 0) + 1
-            if self._point_counts[key] >= trigger.count:
-                waiting.remove(index)
-                # Do not inject it directly: the failpoint is in the middle of a handler, which must finish first.
-                self._cluster.schedule(trigger.delay_us, self._inject, index, node)
-
-    def _inject(self, index: int, here: int | None) -> None:
+    def _inject(self, index: int, occurrence: Occurrence) -> None:
         if self._healed or index in self._done:
             return
         self._done[index] = None
         fault = self._faults[index]
         kind = KINDS[fault.kind]
         rng = self._rng(index if fault.draws is None else fault.draws)
-        self._bindings.here = here
+        self._bindings.here, self._bindings.peer = occurrence.node, occurrence.peer
         nodes = resolve_all(fault.target, self._cluster, rng, self._bindings, fault.destroys) if kind.has_target else []
         if fault.target.get("role") == "rack":
             nodes = [node for node in nodes if kind.applies_to(self._cluster, node)]
         for part in [nodes] if kind.hits_together or not nodes else [[node] for node in nodes]:
             injection = Injection(self._cluster, index, fault, rng, self._bindings, self._holds)
             injection.nodes, injection.node = part, part[-1] if part else None
+            injection.occurrence = occurrence
             why = self._why_skipped(injection)
             if why is not None:
                 injection.skip(why)
@@ -134,6 +116,18 @@ class Injector:
                 self._active.setdefault(index, []).append(injection)
         if index in self._active and not fault.remains:
             self._cluster.schedule(fault.duration_us, self._undo, index)
+            if fault.until is not None:
+                self._triggers.wait(fault.until, self._end_early, index)
+        if fault.name is not None:
+            hit = _hit(nodes[-1] if nodes else None, occurrence)
+            self._triggers.fault_began(fault.name, hit)
+            if index not in self._active:
+                self._triggers.fault_ended(fault.name, hit)
+
+    def _end_early(self, index: int, _: Occurrence) -> None:
+        if index in self._active:
+            self._cluster.recorder.fault(self._cluster.now_us, "ended-early", None, {"ended": index})
+            self._undo(index)
 
     def _why_skipped(self, injection: Injection) -> str | None:
         fault = injection.fault
@@ -146,3 +140,10 @@ class Injector:
         for injection in self._active.pop(index, ()):
             injection.is_over = True
             KINDS[injection.fault.kind].undo(injection)
+            if injection.fault.name is not None:
+                self._triggers.fault_ended(injection.fault.name, _hit(injection.node, injection.occurrence))
+
+
+def _hit(node: int | None, occurrence: Occurrence) -> Occurrence:
+    """Return the occurrence for a fault's own beginning or end: its target, and the other end of its message."""
+    return Occurrence(node, occurrence.node if node == occurrence.peer else occurrence.peer)

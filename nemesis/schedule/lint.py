@@ -63,11 +63,14 @@ def _unresolved_reference(index: int, faults: Sequence[Fault]) -> str | None:
         if target["role"] == "previous" and not any(
                 _may_precede(place, index, faults) for place in range(len(faults))):
             return f"{name}: previous is the node that the last fault hit, but no fault before this one has a target"
-        if target["role"] == "struck" and not _may_precede(places[target["name"]], index, faults):
+        if target["role"] == "struck" and name != "until: on" and not _may_precede(
+                places[target["name"]], index, faults):
             return f"{name}: struck is {target['name']!r}, but {_why_not(places[target['name']], index, faults)}"
     by = None if fault.at_point is None else fault.at_point.by
     if by is not None and (places[by] == index or not KINDS[faults[places[by]].kind].has_target):
         return f"at_point: by is {by!r}, but {_why_not(places[by], index, faults)}"
+    if fault.at_point is not None and fault.at_point.after is not None and places[fault.at_point.after] == index:
+        return f"at_point: after is {fault.at_point.after!r}, but that is the fault itself"
     return None
 
 

@@ -1,18 +1,19 @@
 """Read faults from the data of a spec or a schedule file, and check their fields against their kinds."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.nemesis.core.aliases import KIND_ALIASES
-from fencepost.nemesis.core.faults import NOT_GIVEN, Fault, trigger_from_data
+from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED
+from fencepost.nemesis.core.faults import NOT_GIVEN, Fault, Trigger, trigger_from_data
 from fencepost.nemesis.core.fields import ASKED, AT, BEYOND, DRAWS, DURATION, FIELDS, FaultError
 from fencepost.nemesis.core.modes import supports_mode
 from fencepost.nemesis.core.targets import check_target
 from fencepost.nemesis.kinds import KINDS
 
-_COMMON = ("kind", "name", "at_us", "at_point", "duration_us", "target", "draws", "asked", "beyond")
+_COMMON = ("kind", "name", "at_us", "at_point", "duration_us", "until", "target", "draws", "asked", "beyond")
 
 
 def kinds_of(mode: str) -> tuple[str, ...]:
@@ -55,13 +56,20 @@ def fault_from_data(data: Any, where: str) -> Fault:
     needs_none = "remains" in data or not KINDS[data["kind"]].lasts
     if "duration_us" not in data and not needs_none:
         raise FaultError(f'{where}: the fault has no duration; give it one, such as "duration": "1s"')
-    return Fault(
+    if "until" in data and needs_none:
+        raise FaultError(f"{where}: until ends a fault early, but this one has no duration; take it out")
+    fault = Fault(
         data["kind"], DURATION.read(data.get("duration_us", 0 if needs_none else None), "duration_us", where),
         AT.read(data["at_us"], "at_us", where) if "at_us" in data else None,
         trigger_from_data(data["at_point"], where) if "at_point" in data else None, _target(data, where), name=name,
         draws=DRAWS.read(data["draws"], "draws", where) if "draws" in data else None,
         asked=ASKED.read(data["asked"], "asked", where) if "asked" in data else NOT_GIVEN,
-        beyond=BEYOND.read(data.get("beyond", False), "beyond", where), **_own_fields(data, where))
+        beyond=BEYOND.read(data.get("beyond", False), "beyond", where),
+        until=trigger_from_data(data["until"], where, "until") if "until" in data else None, **_own_fields(data, where))
+    refusal = KINDS[fault.kind].trigger_refusal(fault.at_point)
+    if refusal is not None:
+        raise FaultError(f"{where}: {refusal}")
+    return fault
 
 
 def schedule_from_data(data: Sequence[Any], where: str) -> list[Fault]:
@@ -82,41 +90,73 @@ def schedule_from_data(data: Sequence[Any], where: str) -> list[Fault]:
 
 def references(fault: Fault) -> list[tuple[str, str]]:
     """Return (field, name) for each other fault that this fault refers to."""
-    found = [("by", fault.at_point.by)] if fault.at_point is not None and fault.at_point.by is not None else []
-    for target in (fault.target, fault.other or {}):
+    triggers = fault.triggers.values()
+    found = [(name, value) for trigger in triggers for name in ("by", "after")
+             if (value := getattr(trigger, name)) is not None]
+    for target in (fault.target, fault.other or {}, *(trigger.on or {} for trigger in triggers)):
         found += [(name, target[name]) for name in ("name", "but") if name in target]
     return found
+
+
+def renamed(faults: Sequence[Fault], suffix: str) -> list[Fault]:
+    """Return the faults with a suffix on their names, and on their references to each other."""
+    names = [fault.name for fault in faults]
+
+    def changed(data: dict[str, Any]) -> dict[str, Any]:
+        return {field: changed(value) if isinstance(value, dict)
+                else value + suffix if field in ("name", "but", "by", "after") and value in names else value
+                for field, value in data.items()}
+
+    return [fault_from_data(changed(fault.to_data()), "renaming") for fault in faults]
 
 
 def without_dangling(faults: Iterable[Fault]) -> list[Fault]:
     """Return a readable schedule from faults whose references may be broken, such as after shrinking.
 
-    Faults that target the node of a missing fault are dropped. A `but` or `by` that names a missing fault is removed.
-    If two faults have the same name, the later one loses it.
+    Faults that target the node of a missing fault are dropped. Other references to it are removed, and a fault that
+    waits for its beginning or end gets a fixed time. If two faults have the same name, the later one loses it.
     """
-    kept = list(faults)
-    for place, fault in enumerate(kept):
-        if fault.name is not None and any(earlier.name == fault.name for earlier in kept[:place]):
-            kept[place] = replace(fault, name=None)
-    before = None
-    while before != kept:
-        before = kept
-        names = tuple(fault.name for fault in kept)
-        kept = [_without_missing_names(fault, names) for fault in kept
-                if all(target.get("name") in (None, *names) for target in (fault.target, fault.other or {}))]
-    return kept
+    kept: list[Fault] = []
+    taken: dict[str | None, None] = {}
+    for fault in faults:
+        kept.append(replace(fault, name=None) if fault.name is not None and fault.name in taken else fault)
+        taken[fault.name] = None
+    while True:
+        names = dict.fromkeys((None, *(fault.name for fault in kept)))
+        if all(name in names for fault in kept for _, name in references(fault)):
+            return kept
+        kept = [_without_missing_names(fault, names) for fault in kept if _has_targets(fault, names)]
 
 
-def _without_missing_names(fault: Fault, names: tuple[str | None, ...]) -> Fault:
-    """Return the fault without any `but` and `by` that are not among `names`."""
+def _has_targets(fault: Fault, names: Container[str | None]) -> bool:
+    """Return whether the fault's targets can still be resolved if only the faults with these names exist."""
+    has_occurrence = fault.at_point is None or _can_fire(fault.at_point, names)
+    return all(target.get("name") in names and (has_occurrence or target.get("role") not in ("here", "peer"))
+               for target in (fault.target, fault.other or {}))
+
+
+def _can_fire(trigger: Trigger, names: Container[str | None]) -> bool:
+    return trigger.point not in (FAULT_BEGAN, FAULT_ENDED) or trigger.after in names
+
+
+def _without_missing_names(fault: Fault, names: Container[str | None]) -> Fault:
+    """Return the fault without its references to faults that are not among `names`."""
     def without_missing_but(target: Mapping[str, Any]) -> dict[str, Any]:
         return {name: value for name, value in target.items() if name != "but" or value in names}
 
-    trigger = fault.at_point
-    if trigger is not None and trigger.by not in (None, *names):
-        trigger = replace(trigger, by=None)
-    other = None if fault.other is None else without_missing_but(fault.other)
-    return replace(fault, target=without_missing_but(fault.target), other=other, at_point=trigger)
+    def repaired(trigger: Trigger | None) -> Trigger | None:
+        if trigger is None or not _can_fire(trigger, names):
+            return None
+        on = without_missing_but(trigger.on) if trigger.on and trigger.on.get("name") in names else None
+        return replace(trigger, by=trigger.by if trigger.by in names else None,
+                       after=trigger.after if trigger.after in names else None, on=on)
+
+    at_us, at_point = fault.at_us, repaired(fault.at_point)
+    if fault.at_point is not None and at_point is None:
+        at_us = fault.at_point.from_us + fault.at_point.delay_us
+    return replace(
+        fault, target=without_missing_but(fault.target), at_us=at_us, at_point=at_point, until=repaired(fault.until),
+        other=None if fault.other is None else without_missing_but(fault.other))
 
 
 def _target(data: dict[str, Any], where: str) -> dict[str, Any]:

@@ -8,7 +8,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.histories.suggestions import did_you_mean
-from fencepost.nemesis.core.failpoints import POINTS, points_of
+from fencepost.nemesis.core.events import general_points, has_peer, is_general
+from fencepost.nemesis.core.failpoints import points_of
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.core.modes import MODE_WORDS, supports_mode
@@ -55,6 +56,9 @@ def targets_of(fault: Fault) -> Iterator[tuple[str, Mapping[str, Any]]]:
         yield "target", fault.target
     if fault.other is not None and "other" in KINDS[fault.kind].needs:
         yield "other", fault.other
+    for name, trigger in fault.triggers.items():
+        if trigger.on is not None:
+            yield f"{name}: on", trigger.on
 
 
 def check_schedule(faults: Sequence[Fault], topology: Topology, where: str) -> None:
@@ -75,10 +79,13 @@ def _wrong_mode(fault: Fault, mode: str) -> str | None:
     kind = KINDS[fault.kind]
     if kind.modes and not supports_mode(kind.modes, mode):
         return f"{kind.name} is a fault of {_modes(kind.modes)} mode; use it with --mode {kind.modes[0]}"
-    if fault.at_point is not None and fault.at_point.point not in points_of(mode):
-        point, listed_by = fault.at_point.point, f"fencepost faults points --mode {mode}"
-        what = f"is never reached in {_modes((mode,))} mode" if point in POINTS else "is not known"
-        return f"at_point: point {point!r:.60} {what}; {did_you_mean(point, points_of(mode), listed_by=listed_by)}"
+    for name, trigger in fault.triggers.items():
+        points = general_points if is_general(trigger.point) else points_of
+        if trigger.point not in points(mode):
+            what = f"is never reached in {_modes((mode,))} mode" if trigger.point in points("migration") else (
+                "is not known")
+            hint = did_you_mean(trigger.point, points(mode), listed_by=f"fencepost faults points --mode {mode}")
+            return f"{name}: point {trigger.point!r:.60} {what}; {hint}"
     if mode == "kraft":
         for name, target in targets_of(fault):
             if str(target["role"]).startswith("zookeeper"):
@@ -116,7 +123,9 @@ def _impossible_target(fault: Fault) -> str | None:
     for name, target in targets_of(fault):
         if target["role"] == "here" and fault.at_point is None:
             return f"{name}: here is the node that reaches the fault's point; use it with at_point"
-    one_node = fault.target.get("role") in ("node", "rack", "here", "previous", "struck")
+        if target["role"] == "peer" and (fault.at_point is None or not has_peer(fault.at_point.point)):
+            return f"{name}: peer is the other end of a message; use it with a point such as received:VoteRequest"
+    one_node = fault.target.get("role") in ("node", "rack", "here", "peer", "previous", "struck")
     if fault.kind == "link" and fault.other == fault.target and one_node:
         return "other is the target itself; a link needs two different ends"
     return None

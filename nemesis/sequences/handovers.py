@@ -10,15 +10,6 @@ from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.sequences.kraft import HERE, follower_of, hit_by, leader_of
 
 
-def failed_first_elections(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """Each of the first active controllers of a new cluster loses its quorum as it becomes active."""
-    timeout_us = timing.fetch_timeout_us
-    return [
-        Fault("cut-roles", rng.between(timeout_us * 2, timeout_us * 3), None,
-              Trigger("controller.claimed", count + 1, 0), HERE, others=timing.quorum)
-        for count in range(rng.between(1, 3))]
-
-
 def alternating_leaders(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """A broker restarts, catches up, and is cut off from the other brokers. Leadership moves to it and away again.
 

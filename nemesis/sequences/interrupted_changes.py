@@ -10,7 +10,7 @@ from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.administration import OPERATORS_TOPICS
-from fencepost.nemesis.sequences.kraft import ACTIVE, HERE, FaultSequence, follower_of, hit_by, leader_of
+from fencepost.nemesis.sequences.kraft import ACTIVE, HERE, follower_of, hit_by, leader_of
 
 
 def unanswered_change(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
@@ -136,8 +136,3 @@ def changed_reassignment(rng: RandomSource, timing: FaultTiming, partition: str,
         *(Fault("elect-leader", 0, at_us + steps * step_us, None, {}, partition=partition, election="preferred")
           for steps in (2, 4, 6)),
     ]
-
-
-INTERRUPTED_CHANGES: tuple[FaultSequence, ...] = (
-    unanswered_change, repeated_deletion, unread_requests, paused_controller, deaf_follower, cut_coordinator,
-)

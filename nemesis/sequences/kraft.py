@@ -1,11 +1,11 @@
-"""The fault sequences of core schedules in KRaft mode, and the helpers that all sequences share.
+"""Fault sequences for partitions and the Raft quorum, and the helpers that all sequences share.
 
 Random episodes reach the states that one or two independent faults can cause. Other states need a specific order: a
 follower falls behind and then its leader dies, or a request is in flight while the replica that it names restarts. Each
 use of a sequence chooses new targets, kinds and times.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from fencepost.nemesis.core.fault_timing import FaultTiming
@@ -17,19 +17,6 @@ Target = Mapping[str, Any]
 
 ACTIVE: Target = {"role": "active-controller"}
 HERE: Target = {"role": "here"}
-
-
-def generate_sequences(
-    rng: RandomSource, timing: FaultTiming, sequences: Sequence[FaultSequence], most: int, one_of: int = 4
-) -> list[Fault]:
-    """With probability 1/`one_of`, return the faults of 1 to `most` of the sequences, at random times."""
-    faults: list[Fault] = []
-    if rng.chance(1, one_of):
-        for _ in range(rng.between(1, most)):
-            sequence = rng.choice(sequences)
-            faults += sequence(rng, timing, rng.choice(timing.partitions), rng.between(
-                timing.begin_us, timing.end_us - 1))
-    return faults
 
 
 def leader_of(partition: str) -> Target:
@@ -344,13 +331,6 @@ def zombie_consumer(rng: RandomSource, timing: FaultTiming, partition: str, at_u
     if rng.chance(1, 3):
         faults.append(_failed(rng, at_us + rng.between(0, session_us), leader_of(partition), session_us))
     return faults
-
-
-KRAFT_SEQUENCES: tuple[FaultSequence, ...] = (
-    successive_leaders, moved_leadership, request_under_way, returning_follower, slow_reboot, stale_follower,
-    slow_learner, lagging_metadata, unsynced, thin_majority, contested_elections, three_leaders, split_vote,
-    forgetful_winner, deaf_leader, last_replica_standing, zombie_consumer, late_request,
-)
 
 
 def _failed(rng: RandomSource, at_us: int, target: Target, duration_us: int) -> Fault:

@@ -1,8 +1,6 @@
 """Fault sequences for a migration, triggered by the failpoints of the migration driver.
 
-A run has up to four such moments, each with one to three faults. They hit the controller that drives the migration, the
-ZooKeeper ensemble, the links between the two, or a broker. The operator may also delay a step while topics and replicas
-change, forget a broker, restart one too early, finalise too early, or (1 run in 20) roll back.
+They ignore `at_us`, because the states of the migration decide when they happen. A run has each at most once.
 """
 
 from fencepost.nemesis.core.failpoints import MIGRATION_POINTS, OFTEN, POINTS
@@ -16,30 +14,33 @@ _DRIVER_KINDS = (("kill", 3), ("power-loss", 2), ("pause", 4), ("cut-roles", 3),
 _OTHER_KINDS = (("kill", 3), ("power-loss", 2), ("pause", 2), ("isolate", 2), ("shutdown", 1))
 
 
-def generate_migration_faults(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
-    """Return the migration faults of one seed."""
+def faults_at_states(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """At some states of the driver, faults hit its controller, the ensemble, the links between the two, or a broker."""
     faults: list[Fault] = []
-    for _ in range(rng.weighted(((0, 2), (1, 3), (2, 2), (4, 1)))):
+    for _ in range(rng.weighted(((1, 3), (2, 2), (4, 1)))):
         point = rng.choice(MIGRATION_POINTS)
         count = rng.between(1, 20) if POINTS[point].often == OFTEN else rng.weighted(((1, 4), (2, 1)))
         for number in range(rng.weighted(((1, 3), (2, 2), (3, 1)))):
             later_us = 0 if number == 0 else rng.between(0, timing.session_timeout_us)
             faults.append(_fault_at(rng, timing, Trigger(point, count, timing.begin_us, later_us)))
-    for kind in ("delay-migration", "forget-broker"):
-        if rng.chance(1, 4):
-            trigger = Trigger(rng.choice(MIGRATION_POINTS), 1, timing.begin_us, 0)
-            target = {"role": "broker"} if kind == "forget-broker" else {}
-            faults.append(Fault(kind, rng.between(timing.session_timeout_us, timing.end_us), None, trigger, target))
-    if rng.chance(1, 20):
-        trigger = Trigger(rng.choice(MIGRATION_POINTS), 1, timing.begin_us, rng.between(0, timing.end_us // 2))
-        faults.append(Fault(rng.weighted((("roll-back", 3), ("hasty-roll-back", 1))), 0, None, trigger, {}))
-    for sequence in (_between_two_steps, _too_early, _unreachable_zookeeper, _last_write, _long_dual_write):
-        if rng.chance(1, 6):
-            faults += sequence(rng, timing)
     return faults
 
 
-def _too_early(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
+def slow_operator(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """The operator delays a step, or forgets a broker."""
+    kind = rng.choice(("delay-migration", "forget-broker"))
+    trigger = Trigger(rng.choice(MIGRATION_POINTS), 1, timing.begin_us, 0)
+    target = {"role": "broker"} if kind == "forget-broker" else {}
+    return [Fault(kind, rng.between(timing.session_timeout_us, timing.end_us), None, trigger, target)]
+
+
+def rollback(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """The operator returns to ZooKeeper, sometimes in the wrong order."""
+    trigger = Trigger(rng.choice(MIGRATION_POINTS), 1, timing.begin_us, rng.between(0, timing.end_us // 2))
+    return [Fault(rng.weighted((("roll-back", 3), ("hasty-roll-back", 1))), 0, None, trigger, {})]
+
+
+def too_early(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """The operator takes a step too early, and notices after a while."""
     unnoticed_us = timing.session_timeout_us + rng.between(0, timing.end_us // 2)
     if rng.chance(1, 2):
@@ -48,7 +49,7 @@ def _too_early(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
     return [Fault("finalise-early", unnoticed_us, None, taken_over)]
 
 
-def _long_dual_write(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
+def long_dual_write(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """The cluster stays in dual-write mode and gets a new topic. No restart repairs an update that a broker missed."""
     taken_over, settled = (Trigger("migration.dual-write", 1, timing.begin_us, delay_us)
                            for delay_us in (0, rng.between(0, timing.end_us // 6)))
@@ -56,14 +57,14 @@ def _long_dual_write(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
             Fault("create-topic", 0, None, settled, topic=rng.choice(OPERATORS_TOPICS))]
 
 
-def _unreachable_zookeeper(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
+def unreachable_zookeeper(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """The controllers start before they can reach ZooKeeper."""
     closed_us = timing.begin_us + rng.between(timing.session_timeout_us, timing.session_timeout_us * 3)
     return [Fault("cut-roles", closed_us, timing.begin_us // 2, None, target, others="controllers", name=name)
             for name, target in _three("closed", {"role": "zookeeper-leader"}, "zookeeper-follower")]
 
 
-def _last_write(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
+def last_write(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """The links to ZooKeeper are slow, and the active controller is deposed in the middle of its writes.
 
     The writes arrive while its successor reads the migration state.
@@ -84,7 +85,7 @@ def _three(name: str, leader: Target, follower: str) -> list[tuple[str, Target]]
             (f"{name} 3", {"role": follower, "but": f"{name} 2"})]
 
 
-def _between_two_steps(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
+def between_two_steps(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """The operator waits after the quorum has taken over.
 
     Meanwhile a broker is down, a topic is deleted and perhaps created again, and a partition is reassigned.

@@ -8,7 +8,7 @@ request until then, or lose the response that carries the new epoch.
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.targets import RandomSource
-from fencepost.nemesis.sequences.kraft import ACTIVE, HERE, FaultSequence, follower_of, hit_by, leader_of
+from fencepost.nemesis.sequences.kraft import ACTIVE, HERE, follower_of, hit_by, leader_of
 
 
 def _controller_nodes(timing: FaultTiming) -> str:
@@ -130,9 +130,3 @@ def overtaken_proposal(rng: RandomSource, timing: FaultTiming, partition: str, a
         Fault("pause", down_us, None, asked, hit_by(name)),
         Fault("link", down_us + session_us * 2, None, asked, hit_by(name), HERE),
     ]
-
-
-STALE_SENDERS: tuple[FaultSequence, ...] = (
-    dead_broker, dead_leader, dead_follower, slow_client, left_behind_member, replaced_process, lost_response,
-    late_fencing,
-)

@@ -2,8 +2,7 @@
 
 Examples are a leader's view of a follower's log, a controller's uncommitted writes, and a coordinator that has been
 replaced. Such a moment is short and leaves no trace once the update has arrived. So each sequence delays or blocks the
-update, and lets the node continue. The lists also repeat some sequences of `interrupted_changes`, to make them more
-frequent.
+update, and lets the node continue.
 """
 
 from fencepost.nemesis.core.fault_timing import FaultTiming
@@ -11,12 +10,9 @@ from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.kinds.administration import OPERATORS_TOPICS
 from fencepost.nemesis.sequences.interrupted_changes import (
-    cut_coordinator,
-    paused_controller,
     repeated_deletion,
-    unread_requests,
 )
-from fencepost.nemesis.sequences.kraft import ACTIVE, HERE, FaultSequence, follower_of, hit_by
+from fencepost.nemesis.sequences.kraft import ACTIVE, HERE, follower_of, hit_by
 
 #: The workload topic whose configuration these sequences change.
 _TOPIC = "orders"
@@ -87,11 +83,3 @@ def missed_change(rng: RandomSource, timing: FaultTiming, partition: str, at_us:
         Fault("delete-topic", 0, at_us + step_us * 2, None, {}, topic=topic),
         Fault("create-topic", 0, at_us + step_us * 3, None, {}, topic=topic),
     ]
-
-
-STALE_STATE: tuple[FaultSequence, ...] = (
-    emptied_follower, uncommitted_change, busy_controller, paused_controller, cut_coordinator, repeated_deletion,
-    last_deletion,
-)
-#: In ZooKeeper mode the controller has no uncommitted state, and other sequences already slow its queue.
-ZK_STALE_STATE: tuple[FaultSequence, ...] = (cut_coordinator, last_deletion, unread_requests)

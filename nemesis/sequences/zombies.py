@@ -1,8 +1,7 @@
 """Sequences for ZooKeeper mode in which a controller, or the broker that it sends to, is replaced during a request.
 
 Every epoch check of that mode guards against one of these two cases. A check is exercised only if a request is in
-flight at that moment, so these sequences cause the requests themselves. They come at the start of a run, because later
-there is often no controller to replace.
+flight at that moment, so these sequences cause the requests themselves.
 """
 
 from fencepost.nemesis.core.fault_timing import FaultTiming
@@ -11,20 +10,7 @@ from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.sequences.kraft import ACTIVE, hit_by
 
 
-def generate_zombies(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
-    """Return, with probability 1/2, the faults that open a run."""
-    if rng.chance(1, 2):
-        return []
-    faults: list[Fault] = []
-    at_us = timing.begin_us + rng.between(0, timing.session_timeout_us // 2)
-    for sequence in (replaced_controller, replaced_receiver, replaced_controller, replaced_controller):
-        if at_us < timing.end_us:
-            faults += sequence(rng, timing, at_us)
-            at_us += timing.session_timeout_us // 2
-    return faults
-
-
-def replaced_controller(rng: RandomSource, timing: FaultTiming, at_us: int) -> list[Fault]:
+def replaced_controller(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """A broker's session expires and it registers again, which gives a slow controller much to write and send.
 
     Meanwhile /controller is deleted. The old controller's requests arrive after those of the new one.
@@ -42,7 +28,7 @@ def replaced_controller(rng: RandomSource, timing: FaultTiming, at_us: int) -> l
     ]
 
 
-def replaced_receiver(rng: RandomSource, timing: FaultTiming, at_us: int) -> list[Fault]:
+def replaced_receiver(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """A broker's session expires, and the controller's resulting requests are held.
 
     Another broker registers again before they arrive, and the controller is too slow to cancel them.

@@ -1,4 +1,4 @@
-"""The fault sequences of core schedules in ZooKeeper mode.
+"""Fault sequences for ZooKeeper mode.
 
 Sessions expire unnoticed, brokers return with a new session, and a replaced controller keeps working.
 """
@@ -9,19 +9,9 @@ from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.sequences.kraft import (
     ACTIVE,
     HERE,
-    FaultSequence,
-    deaf_leader,
     follower_of,
     hit_by,
-    last_replica_standing,
     leader_of,
-    moved_leadership,
-    request_under_way,
-    returning_follower,
-    slow_reboot,
-    stale_follower,
-    successive_leaders,
-    zombie_consumer,
 )
 
 
@@ -202,11 +192,3 @@ def _broker_fault(rng: RandomSource, timing: FaultTiming, partition: str, at_us:
     target = rng.choice((leader_of(partition), follower_of(partition)))
     kind = rng.choice(("kill", "power-loss", "expire-session", "shutdown"))
     return Fault(kind, rng.between(500, timing.session_timeout_us), at_us, None, target)
-
-
-ZK_SEQUENCES: tuple[FaultSequence, ...] = (
-    zombie_controller, zombie_requests, zombie_requests, unseen_bounce, quick_restart, lost_sessions, late_requests,
-    lost_answers, deleted_controller, deleted_controller, delayed_deletion, half_synchronised, successive_leaders,
-    moved_leadership, request_under_way, returning_follower, slow_reboot, stale_follower, deaf_leader,
-    last_replica_standing, zombie_consumer,
-)

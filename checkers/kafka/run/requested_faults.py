@@ -48,7 +48,7 @@ class RequestedFaults(BaseChecker):
             self._skipped += [f"fault {index}, which was never triggered" for index in self._waiting]
             self._skipped += [f"{fault}, when all faults end" for fault in self._lasting.get(event.time_us, ())]
             self._waiting.clear()
-        elif event.type == FAULT:
+        elif event.type == FAULT and event.f != "ended-early":
             fault = Injected(event)
             description = f"fault {fault.fault}, {event.f} at {seconds(event.time_us)}"
             self._waiting.pop(fault.fault, None)

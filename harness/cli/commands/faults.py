@@ -70,10 +70,15 @@ def _targets() -> list[dict[str, Any]]:
 
 
 def _points() -> list[dict[str, Any]]:
+    from fencepost.nemesis.core.events import general_points, meaning_of
     from fencepost.nemesis.core.failpoints import POINTS
 
-    return [{"name": point.name, "heading": "points", "modes": point.modes, "meaning": point.meaning}
-            for point in POINTS.values()]
+    in_mode = {mode: general_points(mode) for mode in ("kraft", "zk")}
+    return [
+        *({"name": point.name, "heading": "points", "modes": point.modes, "meaning": point.meaning}
+          for point in POINTS.values()),
+        *({"name": name, "heading": "general points", "modes": [mode for mode in in_mode if name in in_mode[mode]],
+           "meaning": meaning_of(name)} for name in general_points("migration"))]
 
 
 def _examples() -> list[dict[str, Any]]:

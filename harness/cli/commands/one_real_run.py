@@ -185,10 +185,15 @@ def _run_settings(options: dict[str, Any]) -> _RunSettings:
             raise InputError("--faults: cannot be used with --schedule, which lists all faults; use one of them")
         from fencepost.harness.schedules.schedule_file import asked, is_spec, read_schedule
         from fencepost.harness.simulation.spec import check_faults
+        from fencepost.nemesis.core.events import is_general
 
         data, where = given_schedule(path)
         faults = read_schedule(data, where)
-        check_faults(faults, where)
+        for index, fault in enumerate(check_faults(faults, where)):
+            for name, trigger in fault.triggers.items():
+                if name == "until" or is_general(trigger.point):
+                    raise InputError(f"{where}: fault {index}: {name}: real servers do not report {trigger.point}; "
+                                     "give the fault a fixed time and duration")
         stored, faults = (data, faults) if is_spec(data) else ({}, asked(faults))
     ends_us = [fault.get("at_us", 0) + fault.get("duration_us", 0) for fault in faults or ()]
     length_us = max(ends_us) + 1_000_000 if ends_us else 30_000_000

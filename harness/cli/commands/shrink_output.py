@@ -77,7 +77,10 @@ def _when(record: dict[str, Any]) -> str:
 
 def _trigger(fault: dict[str, Any]) -> str:
     trigger = fault.get("at_point")
-    return "" if trigger is None else f", at hit {trigger['count']} of the failpoint {trigger['point']}"
+    if trigger is None:
+        return ""
+    delay = f", {rounded_duration(trigger['delay_us'])} later" if trigger.get("delay_us") else ""
+    return f", at hit {trigger['count']} of the failpoint {trigger['point']}{delay}"
 
 
 def _rest(record: dict[str, Any]) -> str:

@@ -22,15 +22,15 @@ from fencepost.harness.simulation.timing import phases
 from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.nemesis.core.events import MESSAGES, SENT
 from fencepost.nemesis.core.failpoints import PARTITION_POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.faults import Fault, Trigger
+from fencepost.nemesis.core.faults import Fault, Trigger, sorted_by_time
 from fencepost.nemesis.core.fields import FIELDS
-from fencepost.nemesis.generators.core_faults import sorted_by_time
+from fencepost.nemesis.generators import registry
+from fencepost.nemesis.generators.swarm import Swarm
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.reading import kinds_of, unknown_kind, without_dangling
-from fencepost.nemesis.sequences.kraft import KRAFT_SEQUENCES
-from fencepost.nemesis.sequences.zookeeper import ZK_SEQUENCES
 
 #: Start times and durations are multiples of these.
 _AT_US, _DURATION_US = 10_000, 50_000
@@ -117,6 +117,10 @@ def _variants(
             raise InputError(f"kinds: {unknown_kind(name, KINDS)}")
     fields = {kind: _own_fields(kind, mode) for kind in KINDS if KINDS[kind].needs}
     longest = max(len(variants) for variants in fields.values())
+    at_messages = [
+        (kind, {"target": {"role": "here"}}, (SENT + message, 1))
+        for kind in kinds if KINDS[kind].trigger_refusal(None) for message in MESSAGES[mode]]
+    kinds = tuple(kind for kind in kinds if not KINDS[kind].trigger_refusal(None))
     # Each kind has the same number of variants, and three faults in four have no failpoint.
     plain = [
         (kind, variants[place % len(variants)], None) for place in range(longest) for kind in kinds
@@ -125,8 +129,8 @@ def _variants(
         (kind, {"target": {"role": "here"}} if place % 4 == 0 and KINDS[kind].has_target else {}, point)
         for kind in kinds if kind not in fields
         for place, point in enumerate((name, count) for count in _COUNTS for name in points)]
-    often = 1 + 3 * len(at_points) // len(plain)
-    return [*(variant for _ in range(often) for variant in plain), *at_points]
+    often = 1 + 3 * len(at_points) // max(1, len(plain))
+    return [*(variant for _ in range(often) for variant in (*plain, *at_messages[:longest])), *at_points, *at_messages]
 
 
 def _own_fields(kind: str, mode: str) -> list[dict[str, Any]]:
@@ -145,12 +149,13 @@ def _points(mode: str) -> tuple[str, ...]:
 def stories(
     draw: st.DrawFn, mode: str = "kraft", duration: str = DURATION, topics: Sequence[str] = TOPICS
 ) -> list[Fault]:
-    """Generate one of the nemesis' fault sequences: a few faults that belong together."""
+    """Generate one episode of the nemesis, general or hand-written: a few faults that belong together."""
     duration_us = read_duration(duration)
-    partition = draw(st.sampled_from([*partition_names(tuple(topics)), _OFFSETS_PARTITION]))
-    generate = draw(st.sampled_from(ZK_SEQUENCES if mode == "zk" else KRAFT_SEQUENCES))
+    timing = replace(_fault_timing(mode, duration_us), partitions=(*partition_names(tuple(topics)), _OFFSETS_PARTITION))
+    swarm = Swarm.of_all(
+        HypothesisRandomSource(draw), timing, (*registry.GENERAL, *registry.SEQUENCES), kinds_of(timing.side))
     at_us = draw(_grid(BEGIN_US, max(BEGIN_US, duration_us // 2), _AT_US))
-    sequence = generate(HypothesisRandomSource(draw), _fault_timing(mode, duration_us), partition, at_us)
+    sequence = swarm.episode(at_us)[0]
     return numbered(without_dangling(fault for fault in sequence if draw(st.integers(0, _DROP_ONE_IN))))
 
 

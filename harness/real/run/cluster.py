@@ -164,6 +164,15 @@ class RealCluster:
     def on_point(self, hook: Callable[[str, int], None] | None) -> None:
         """Do nothing: real servers have no failpoints."""
 
+    def on_general_points(self, points: Sequence[str], hook: Callable[[str, int, int | None, Any], None]) -> None:
+        """Do nothing: the messages and fsyncs of real servers are not visible."""
+
+    def hold_socket(self, socket: Any) -> bool:
+        return False
+
+    def release_socket(self, socket: Any) -> None:
+        """Do nothing, because no socket is held."""
+
     # --- supported faults ---------------------------------------------------------------------------------------------
 
     def cannot(self, kind: str, node_id: int | None) -> str | None:

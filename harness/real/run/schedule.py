@@ -7,10 +7,12 @@ from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.faults import Fault, sorted_by_time
 from fencepost.nemesis.core.fields import FaultError
-from fencepost.nemesis.generators.core_faults import sorted_by_time
-from fencepost.nemesis.generators.selection import ExtraFaultGenerator, selected_kinds
+from fencepost.nemesis.generators.registry import TIMED
+from fencepost.nemesis.generators.selection import GENERAL, selected_kinds
+from fencepost.nemesis.generators.swarm import Swarm
+from fencepost.nemesis.schedule.reading import without_dangling
 from fencepost.nemesis.sequences.beyond import BEYOND
 
 #: One episode of faults begins in each interval of this length.
@@ -21,10 +23,11 @@ def kinds_for(cluster: RealCluster, selection: str, mode: str) -> tuple[str, ...
     """Return the selected kinds that the cluster supports, or all of them if they were named one by one.
 
     `hold` must be named, because no release of Kafka withstands late requests.
-    Raises FaultError for an unknown kind, and for `beyond`.
+    Raises FaultError for an unknown kind, and for `beyond` and `general`.
     """
-    if BEYOND in selection.split(","):
-        raise FaultError(f"{BEYOND} is for the simulation only")
+    for name in (BEYOND, GENERAL):
+        if name in selection.split(","):
+            raise FaultError(f"{name} is for the simulation only")
     selected = selected_kinds(selection, mode)
     if selection not in ("all", "core"):
         return selected
@@ -37,16 +40,11 @@ def kinds_for(cluster: RealCluster, selection: str, mode: str) -> tuple[str, ...
 def random_schedule(seed: int, timing: FaultTiming, kinds: Sequence[str]) -> list[Fault]:
     """Return episodes of these kinds for the whole fault period. Each fault has its own random stream."""
     rng = Stream(seed, "schedule")
-    generator = ExtraFaultGenerator(rng, timing.normalized(), kinds)
+    swarm = Swarm.of_all(rng, timing, (TIMED,), kinds)
+    faults: list[Fault] = []
     for begin_us in range(timing.begin_us, timing.end_us, _EPISODE_US):
-        generator.episode(rng.between(begin_us, min(begin_us + _EPISODE_US, timing.end_us) - 1))
-    return sorted_by_time([replace(_timed(fault), draws=index) for index, fault in enumerate(generator.faults)
-                     if fault.begin_us < timing.end_us])
-
-
-def _timed(fault: Fault) -> Fault:
-    """Return the fault with a fixed time in place of its failpoint: the time from which it would have waited."""
-    if fault.at_point is None:
-        return fault
-    target = {"role": "active-controller"} if fault.target.get("role") == "here" else fault.target
-    return replace(fault, at_us=fault.at_point.from_us, at_point=None, target=target)
+        faults += swarm.episode(rng.between(begin_us, min(begin_us + _EPISODE_US, timing.end_us) - 1))[0]
+    longest_us = 2 * swarm.timing.replica_lag_us
+    return sorted_by_time([
+        replace(fault, duration_us=min(fault.duration_us, longest_us), draws=index)
+        for index, fault in enumerate(without_dangling(fault for fault in faults if fault.begin_us < timing.end_us))])

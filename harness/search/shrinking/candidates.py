@@ -27,13 +27,13 @@ class Failure:
     """A run that broke the rule.
 
     spec: the complete spec. end_us: when the run ended. detected_early: it was stopped at the violation.
-    injected: the schedule positions of the faults that were injected.
+    injected: the time and the node of each fault that was injected, by its position in the schedule.
     """
 
     spec: RunSpec
     end_us: int
     detected_early: bool
-    injected: frozenset[int]
+    injected: dict[int, tuple[int, int | None]]
 
 
 def attempt(candidate: Candidate) -> Failure | None:
@@ -47,9 +47,9 @@ def attempt(candidate: Candidate) -> Failure | None:
 
 
 def _failure(result: RunResult) -> Failure:
-    injected = frozenset(
-        event.value["fault"] for event in result.events
-        if event.type == FAULT and event.error is None and isinstance(event.value, dict) and "fault" in event.value)
+    injected = {
+        event.value["fault"]: (event.time_us, event.node) for event in result.events
+        if event.type == FAULT and event.error is None and isinstance(event.value, dict) and "fault" in event.value}
     return Failure(result.spec, result.end_us, result.stopped_at is not None, injected)
 
 

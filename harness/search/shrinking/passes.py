@@ -1,6 +1,6 @@
 """The shrinking passes. Each makes one aspect of a failing run smaller or simpler. They repeat until none helps."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from itertools import pairwise, takewhile
 from typing import Any
@@ -8,6 +8,7 @@ from typing import Any
 from fencepost.harness.search.shrinking.minimise import minimise
 from fencepost.harness.search.shrinking.shrinker import Shrinker
 from fencepost.harness.simulation.generated_cluster import GENERATED
+from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.kinds import KINDS
 
@@ -21,7 +22,7 @@ _PARTS = 8
 #: The gap that `close_gaps` leaves between two start times, and how many of the longest gaps it tries.
 _SHORT_GAP_US, _GAPS_TRIED = 300_000, 3
 #: Optional fields of a fault; the fault is simpler without them.
-_EXTRAS = ("delay_us", "direction", "name")
+_EXTRAS = ("delay_us", "direction", "until", "name")
 #: Numeric fields of a fault, which are rounded to one significant digit.
 _QUANTITIES = tuple(name for name, field in FIELDS.items() if isinstance(field.examples[0], int))
 
@@ -32,8 +33,8 @@ def shrink(shrinker: Shrinker) -> None:
         before = None
         while before != shrinker.spec and shrinker.seconds_left:
             before = shrinker.spec
-            for one in (drop_after_violation, drop_the_beginning, make_steady, drop_generated_settings, drop_faults,
-                        drop_operations, close_gaps, drop_nodes, simplify_faults, simplify_operations):
+            for one in (drop_after_violation, fix_times, drop_the_beginning, make_steady, drop_generated_settings,
+                        drop_faults, drop_operations, close_gaps, drop_nodes, simplify_faults, simplify_operations):
                 one(shrinker)
 
 
@@ -49,6 +50,24 @@ def drop_after_violation(shrinker: Shrinker) -> None:
     whole_seconds_us = max(_SECOND_US, -(-until_us // _SECOND_US) * _SECOND_US)
     if whole_seconds_us < spec.duration_us:
         shrinker.accepts(duration_us=whole_seconds_us)
+
+
+def fix_times(shrinker: Shrinker) -> None:
+    """Give each fault of a causal chain the time at which it was injected, so that it needs no other fault."""
+    injected = shrinker.best.injected
+    faults = [_at_fixed_time(fault, *injected[place]) if place in injected else fault
+              for place, fault in enumerate(shrinker.spec.faults or ())]
+    if faults != shrinker.spec.faults:
+        shrinker.accepts(faults=faults)
+
+
+def _at_fixed_time(fault: Record, time_us: int, node: int | None) -> Record:
+    """Return the fault at this time and node, if it waits for another fault's beginning or end."""
+    if fault.get("at_point", {}).get("point") not in (FAULT_BEGAN, FAULT_ENDED):
+        return fault
+    is_relative = fault.get("target", {}).get("role") in ("here", "peer")
+    return {**{name: value for name, value in fault.items() if name != "at_point"}, "at_us": time_us,
+            **({"target": {"role": "node", "id": node}} if is_relative else {})}
 
 
 def drop_the_beginning(shrinker: Shrinker) -> None:
@@ -85,12 +104,15 @@ def make_steady(shrinker: Shrinker) -> None:
 
 def drop_generated_settings(shrinker: Shrinker) -> None:
     """Remove the generated cluster settings that the failure does not need."""
-    generated = [name for name, source in shrinker.spec.sources.items() if source == GENERATED]
-    for name in generated:
-        spec = shrinker.spec
-        shrinker.accepts(
-            properties={other: value for other, value in spec.properties.items() if other != name},
-            sources={other: source for other, source in spec.sources.items() if other != name})
+    spec = shrinker.spec
+    generated = [name for name, source in spec.sources.items() if source == GENERATED]
+
+    def keeping(names: Sequence[str]) -> dict[str, Any]:
+        return {field: {name: value for name, value in getattr(spec, field).items()
+                        if name in names or name not in generated}
+                for field in ("properties", "consumer_properties", "zookeeper_properties", "sources")}
+
+    minimise(generated, lambda lists: shrinker.first_accepted(map(keeping, lists)))
 
 
 def drop_faults(shrinker: Shrinker) -> None:

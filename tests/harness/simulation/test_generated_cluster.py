@@ -10,7 +10,8 @@ from command_line import Command, in_process
 
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.generated_cluster import GENERATED, with_generated_cluster
-from fencepost.harness.simulation.spec import RunSpec, config_of, spec_from_data
+from fencepost.harness.simulation.setting_ranges import SERVER_RANGES
+from fencepost.harness.simulation.spec import RunSpec, check_spec, config_of, spec_from_data
 
 SEEDS = range(200)
 
@@ -25,10 +26,11 @@ def test_clusters_differ_in_size_and_settings(mode: str) -> None:
     generated = [with_generated_cluster(RunSpec(seed, mode=mode, draws_cluster=True)) for seed in SEEDS]
     assert {spec.shape.brokers for spec in generated} == {3, 4, 5, 6}
     assert {spec.shape.combined for spec in generated} == ({False, True} if mode == "kraft" else {False})
-    assert len({name for spec in generated for name in spec.properties}) == {"kraft": 10, "zk": 11}[mode]
-    assert sum(not spec.properties for spec in generated) > len(SEEDS) // 20
+    assert {name for spec in generated for name in spec.properties} >= set(SERVER_RANGES[mode])
     for spec in generated:
-        assert spec.sources == dict.fromkeys(spec.properties, GENERATED)
+        check_spec(spec, "generated")
+        assert spec.sources == dict.fromkeys(
+            (*spec.properties, *spec.consumer_properties, *spec.zookeeper_properties), GENERATED)
         assert config_of(spec).kafka.default_replication_factor <= spec.shape.brokers
 
 

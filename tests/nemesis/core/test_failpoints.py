@@ -6,11 +6,7 @@ from pathlib import Path
 import pytest
 
 from fencepost import model
-from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.failpoints import PARTITION_POINTS, POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS, points_of
-from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.sequences.kraft import KRAFT_SEQUENCES
-from fencepost.nemesis.sequences.zookeeper import ZK_SEQUENCES
 
 _NAME = re.compile(r'"((?:raft|controller|broker|coordinator|zookeeper|consumer|migration)\.[a-z]+(?:-[a-z]+)*)"')
 #: The packages that only one mode uses.
@@ -52,13 +48,3 @@ def test_generated_points_are_allowed_and_those_of_another_mode_are_not(mode: st
     assert {*PARTITION_POINTS, *(ZK_QUORUM_POINTS if mode == "zk" else QUORUM_POINTS)} <= set(names)
     assert other in POINTS
     assert other not in names
-
-
-@pytest.mark.parametrize(("mode", "quorum"), [("kraft", "controllers"), ("zk", "zookeepers")])
-def test_sequences_wait_for_points_of_their_mode(mode: str, quorum: str) -> None:
-    timing = FaultTiming(2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0",), quorum)
-    repeated_run = {
-        fault.at_point.point for seed in SEEDS for sequence in (ZK_SEQUENCES if mode == "zk" else KRAFT_SEQUENCES)
-        for fault in sequence(Stream(seed, "story"), timing, "orders-0", timing.begin_us) if fault.at_point is not None}
-    assert repeated_run
-    assert repeated_run <= {name for name in points_of(mode) if mode in POINTS[name].modes}

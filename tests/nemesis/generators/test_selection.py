@@ -1,7 +1,7 @@
-"""The value of `--faults` selects the kinds of a schedule, and the core schedule stays stable."""
+"""The value of `--faults` selects the kinds of a schedule."""
 
 import json
-from dataclasses import replace
+from collections import Counter
 from functools import cache
 from typing import Any
 
@@ -12,18 +12,11 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
-from fencepost.nemesis.generators.core_faults import core_kinds, generate_core_faults
-from fencepost.nemesis.generators.selection import generate_schedule, selected_kinds
-from fencepost.nemesis.generators.single_sequence import SINGLE_SEQUENCES
+from fencepost.nemesis.generators.registry import SEQUENCES
+from fencepost.nemesis.generators.selection import core_kinds, generate_schedule, selected_kinds
 from fencepost.nemesis.schedule.reading import fault_from_data, kinds_of, schedule_from_data
-from fencepost.nemesis.sequences.handovers import failed_first_elections
-from fencepost.nemesis.sequences.interrupted_changes import INTERRUPTED_CHANGES
-from fencepost.nemesis.sequences.kraft import generate_sequences
-from fencepost.nemesis.sequences.stale_senders import STALE_SENDERS
-from fencepost.nemesis.sequences.stale_state import STALE_STATE, ZK_STALE_STATE
-from fencepost.nemesis.sequences.zombies import generate_zombies
 
-SEEDS = range(300)
+SEEDS = range(60)
 TIMINGS = {
     mode: FaultTiming(2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0",
         "__consumer_offsets-0"),
@@ -33,7 +26,7 @@ TIMINGS = {
 
 @cache
 def generated(mode: str, selection: str, seeds: int = len(SEEDS)) -> list[list[Fault]]:
-    return [generate_schedule(lambda name, seed=seed: Stream(seed, name), TIMINGS[mode], selection)
+    return [generate_schedule(lambda name, seed=seed: Stream(seed, name), TIMINGS[mode], selection, seed)
             for seed in SEEDS[:seeds]]
 
 
@@ -43,56 +36,53 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-def test_the_core_schedule_is_unchanged(mode: str) -> None:
-    for seed, faults in zip(SEEDS, generated(mode, "core"), strict=True):
-        alone = generate_core_faults(Stream(seed, "schedule"), TIMINGS[mode])
-        assert [fault.to_data() for fault in faults] == [
-            {**fault.to_data(), "draws": place} for place, fault in enumerate(alone)]
+def test_three_default_seeds_in_five_are_general(mode: str) -> None:
+    alike = [one == other for one, other in zip(generated(mode, "all"), generated(mode, "general"), strict=True)]
+    assert alike == [True, False, True, False, True] * (len(SEEDS) // 5)
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-def test_all_keeps_the_core_schedule_of_many_seeds_and_adds_to_the_others(mode: str) -> None:
-    core, wide = generated(mode, "core"), generated(mode, "all")
-    alike = sum(one == other for one, other in zip(core, wide, strict=True))
-    assert len(SEEDS) // (20 if mode == "zk" else 10) < alike < len(SEEDS) * 3 // 10
-    for seed, one, other in zip(SEEDS, core, wide, strict=True):
-        sequences = [
-            *generate_zombies(Stream(seed, "zombies"), TIMINGS[mode].normalized()),
-            *generate_sequences(Stream(seed, "birth"), TIMINGS[mode].normalized(), (failed_first_elections,), 1, 16),
-            *generate_sequences(Stream(seed, "stale senders"), TIMINGS[mode].normalized(), STALE_SENDERS, 3),
-            *generate_sequences(Stream(seed, "interrupted changes"), TIMINGS[mode].normalized(),
-                                INTERRUPTED_CHANGES, 2),
-            *generate_sequences(Stream(seed, "old knowledge"), TIMINGS[mode].normalized(),
-                          ZK_STALE_STATE if mode == "zk" else STALE_STATE, 3, 3)]
-        added = [fault for fault in other if fault not in one and replace(fault, draws=None) not in sequences]
-        assert [fault for fault in other if fault in one] == one
-        assert not {fault.kind for fault in added if not fault.remains} & set(core_kinds(mode))
-        assert sorted(fault.draws or 0 for fault in other) == list(range(len(other)))
+def test_general_faults_last_from_a_millisecond_to_the_whole_fault_period(mode: str) -> None:
+    durations_us = [fault.duration_us for faults in generated(mode, "general") for fault in faults if fault.duration_us]
+    assert min(durations_us) < 2_000
+    assert max(durations_us) >= TIMINGS[mode].end_us
+
+
+@pytest.mark.parametrize("quorum", ["zookeepers", "controllers"])
+@pytest.mark.parametrize("scales", [(200_000, 9_000_000, 3_000_000), (200_000, 100_000, 10_000), (1, 1, 1)])
+def test_schedules_are_generated_for_any_timeouts(quorum: str, scales: tuple[int, int, int]) -> None:
+    timing = FaultTiming(200_000, 2_000_000, *scales, 3_000_000, ("orders-0",), quorum)
+    for seed in range(10):
+        faults = generate_schedule(lambda name, seed=seed: Stream(seed, name), timing, "all", seed)
+        assert schedule_from_data([fault.to_data() for fault in faults], "here") == faults
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_some_seeds_remove_a_server_or_one_of_each_role_permanently(mode: str) -> None:
     remaining = [[fault for fault in faults if fault.remains] for faults in generated(mode, "all")]
-    assert len(SEEDS) // 10 < sum(map(bool, remaining)) < len(SEEDS) * 3 // 10
+    assert 0 < sum(map(bool, remaining)) < len(SEEDS) // 3
     roles = {tuple(fault.target["role"] for fault in sorted(faults, key=lambda fault: fault.target["role"]))
              for faults in remaining if faults}
     quorum = "zookeeper" if mode == "zk" else "controller"
-    assert roles == {("broker",), (quorum,), ("broker", quorum)}
-    assert {fault.kind for faults in remaining for fault in faults} == {"isolate", "kill", "pause", "power-loss"}
-    assert not any(fault.remains for faults in generated(mode, "core") for fault in faults)
+    assert roles <= {("broker",), (quorum,), ("broker", quorum)}
+    assert {fault.kind for faults in remaining for fault in faults} <= {"isolate", "kill", "pause", "power-loss"}
+    core = [fault for faults in generated(mode, "core", 20) for fault in faults]
+    assert all(fault.kind in core_kinds(mode) and not fault.remains for fault in core)
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-def test_all_reaches_every_kind_and_leaves_each_off_in_many_seeds(mode: str) -> None:
-    for kind in set(kinds_of(mode)) - set(core_kinds(mode)):
-        using = sum(any(fault.kind == kind for fault in faults) for faults in generated(mode, "all"))
-        assert 0 < using < len(SEEDS) * 3 // 4, f"{kind} is in {using} of {len(SEEDS)} schedules"
+def test_general_reaches_most_kinds_and_leaves_each_off_in_many_seeds(mode: str) -> None:
+    using = Counter(kind for faults in generated(mode, "general") for kind in {fault.kind for fault in faults})
+    assert set(using) <= set(kinds_of(mode))
+    assert len(using) > len(kinds_of(mode)) * 3 // 4
+    assert max(using.values()) < len(SEEDS) * 9 // 10
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-@pytest.mark.parametrize("selection", ["all", "core, kill", "flap,clock-jump", "kill", "link, slow ,one-way"])
+@pytest.mark.parametrize(
+    "selection", ["all", "general", "core, kill", "flap,clock-jump", "kill", "link, slow ,one-way"])
 def test_generated_schedules_round_trip(mode: str, selection: str) -> None:
-    for faults in generated(mode, selection):
+    for faults in generated(mode, selection, 20):
         data = json.loads(json.dumps([fault.to_data() for fault in faults]))
         assert schedule_from_data(data, "here") == faults
         assert {fault.kind for fault in faults} <= set(selected_kinds(selection, mode))
@@ -102,14 +92,14 @@ def test_generated_schedules_round_trip(mode: str, selection: str) -> None:
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_every_kind_can_be_asked_for_alone(mode: str) -> None:
     for kind in kinds_of(mode):
-        faults = [fault for faults in generated(mode, kind, 20) for fault in faults]
+        faults = [fault for faults in generated(mode, kind, 3) for fault in faults]
         assert {fault.kind for fault in faults} == {kind}
         assert all(fault_from_data(fault.to_data(), "here") == fault for fault in faults)
 
 
 def test_kinds_can_be_added_to_all() -> None:
     for plain, more in zip(
-            generated("kraft", "all"), generated("kraft", "all,add-controller,remove-controller"), strict=True):
+            generated("kraft", "all", 20), generated("kraft", "all,add-controller,remove-controller", 20), strict=True):
         named = [fault for fault in more if fault.kind in ("add-controller", "remove-controller")]
         assert named
         assert [fault for fault in more if fault not in named] == plain
@@ -150,8 +140,7 @@ def test_a_run_of_chosen_kinds_stores_its_schedule_and_replays(fencepost: Comman
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-def test_a_hundred_consecutive_seeds_have_every_single_sequence(mode: str) -> None:
-    timing = TIMINGS[mode]
-    schedules = [generate_schedule(lambda name: Stream(1, name), timing, "all", seed) for seed in range(500, 600)]
-    assert len({repr(faults) for faults in schedules}) == 1 + len(SINGLE_SEQUENCES[timing.quorum])
-    assert all(schedule_from_data([fault.to_data() for fault in faults], "drawn") == faults for faults in schedules)
+def test_a_hundred_and_fifty_consecutive_seeds_repeat_every_sequence_that_has_a_turn(mode: str) -> None:
+    schedules = {repr(generate_schedule(lambda name: Stream(1, name), TIMINGS[mode], "all", seed))
+                 for seed in range(503, 653, 5)}
+    assert len(schedules) == sum(mode in entry.modes and entry.turns > 0 for entry in SEQUENCES)

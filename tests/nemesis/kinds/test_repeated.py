@@ -7,7 +7,7 @@ from fake_cluster import FakeCluster
 
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fields import FIELDS, FaultError
-from fencepost.nemesis.generators.core_faults import CORE_KINDS, CORE_ZOOKEEPER_KINDS
+from fencepost.nemesis.generators.selection import CORE_KINDS, CORE_ZOOKEEPER_KINDS
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data
@@ -98,7 +98,7 @@ def test_two_of_a_kind_at_once_are_both_undone(fault: dict[str, Any], what: str)
 
 
 def test_every_kind_beyond_the_core_is_tried_here() -> None:
-    tried = {fault["kind"] for fault, _ in LASTING} | {"reset", "clock-jump"}
+    tried = {fault["kind"] for fault, _ in LASTING} | {"reset", "clock-jump", "hold-message"}
     beyond = {name for name, kind in KINDS.items() if kind.plane in ("network", "process", "clock")
               and kind.modes == ("kraft", "zk")} - {*CORE_KINDS, *CORE_ZOOKEEPER_KINDS}
     assert beyond <= tried, f"add a fault of {sorted(beyond - tried)} to LASTING"

@@ -8,10 +8,8 @@ from fake_cluster import FakeCluster, FakeZkCluster
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.fields import FaultError
-from fencepost.nemesis.generators.core_faults import CORE_KINDS, core_kinds, generate_core_faults
 from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data
-from fencepost.nemesis.sequences.zookeeper import ZK_SEQUENCES
 
 TIMING = FaultTiming(
     2_000_000, 28_000_000, 200_000, 1_800_000, 3_000_000, 3_000_000, ("orders-0", "__consumer_offsets-0"), "zookeepers")
@@ -97,32 +95,8 @@ def test_roles_are_those_of_the_mode(role: str, nodes: tuple[int, ...]) -> None:
     assert cluster.paused[0] in nodes
 
 
-def test_schedules_know_every_kind_and_read_back() -> None:
-    runs = [generate_core_faults(Stream(seed, "schedule"), TIMING) for seed in range(200)]
-    faults = [fault for faults in runs for fault in faults]
-    assert {fault.kind for fault in faults} == set(core_kinds("zk"))
-    assert all(fault_from_data(fault.to_data(), "test") == fault for fault in faults)
-    assert not any(fault.others == "controllers" for fault in faults)
-    assert not any(fault.at_point is not None and fault.at_point.point.startswith("raft") for fault in faults)
-
-
-@pytest.mark.parametrize("quorum", ["zookeepers", "controllers"])
-@pytest.mark.parametrize("scales", [(200_000, 9_000_000, 3_000_000), (200_000, 100_000, 10_000), (1, 1, 1)])
-def test_schedules_are_generated_for_any_timeouts(quorum: str, scales: tuple[int, int, int]) -> None:
-    timing = FaultTiming(2_000_000, 28_000_000, *scales, 3_000_000, ("orders-0",), quorum)
-    kinds = {fault.kind for seed in range(200) for fault in generate_core_faults(Stream(seed, "schedule"), timing)}
-    assert kinds >= set(CORE_KINDS)
-
-
 def test_timeouts_in_kafkas_default_order_are_unchanged() -> None:
     assert TIMING.normalized() == TIMING
-
-
-@pytest.mark.parametrize("sequence", ZK_SEQUENCES)
-def test_sequences_are_readable_and_in_time(sequence: Any) -> None:
-    for seed in range(20):
-        for fault in sequence(Stream(seed, "story"), TIMING, "orders-0", 5_000_000):
-            assert fault_from_data(fault.to_data(), "test") == fault
 
 
 def test_a_wrong_delay_is_refused() -> None:

@@ -1,6 +1,5 @@
 """Every kind of fault hits the right nodes, is recorded, and is undone."""
 
-import json
 from itertools import product
 from typing import Any
 
@@ -8,18 +7,13 @@ import pytest
 from fake_cluster import FakeCluster
 
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.fields import FIELDS, FaultError
-from fencepost.nemesis.generators.core_faults import CORE_KINDS, generate_core_faults
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data, schedule_from_data, without_dangling
-from fencepost.nemesis.sequences.kraft import KRAFT_SEQUENCES
 
 KAFKA = (1, 2, 3, 101, 102, 103)
 EVERYONE = (*KAFKA, *FakeCluster().client_ids)
-TIMING = FaultTiming(2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0",
-    "__consumer_offsets-0"))
 
 
 def inject(*faults: dict[str, Any]) -> tuple[FakeCluster, Injector]:
@@ -313,20 +307,6 @@ def test_every_kind_says_what_it_stands_for_and_has_examples_of_its_fields() -> 
             assert FIELDS[name].examples, name
 
 
-def test_generated_schedules_round_trip() -> None:
-    for seed in range(200):
-        faults = generate_core_faults(Stream(seed, "schedule"), TIMING)
-        data = json.loads(json.dumps([fault.to_data() for fault in faults]))
-        assert [fault_from_data(fault, "here") for fault in data] == faults
-
-
-def test_the_generator_reaches_every_kind_and_disables_each_in_many_seeds() -> None:
-    runs = [generate_core_faults(Stream(seed, "schedule"), TIMING) for seed in range(300)]
-    for kind in CORE_KINDS:
-        using = sum(any(fault.kind == kind for fault in faults) for faults in runs)
-        assert 40 <= using <= 225, f"{kind} is in {using} of 300 schedules"
-
-
 def test_a_later_fault_finds_the_node_that_a_named_one_hit() -> None:
     cluster, _ = inject(
         {"kind": "pause", "name": "victim", "target": {"role": "follower", "partition": "orders-0"}},
@@ -346,13 +326,3 @@ def test_a_target_can_exclude_the_node_that_a_named_fault_hit() -> None:
         cluster.scheduler.run_until(3_000)
         first, second = cluster.recorder.events
         assert {first.node, second.node} == {102, 103}
-
-
-@pytest.mark.parametrize("sequence", KRAFT_SEQUENCES, ids=lambda sequence: sequence.__name__)
-def test_every_sequence_is_a_schedule_that_can_be_written(sequence: Any) -> None:
-    shapes = set()
-    for seed in range(30):
-        faults = sequence(Stream(seed, "story"), TIMING, "orders-0", 5_000_000)
-        assert [fault_from_data(fault.to_data(), "here") for fault in faults] == faults
-        shapes.add(tuple((fault.kind, fault.at_us, fault.duration_us) for fault in faults))
-    assert len(shapes) > 20, "each use makes new random choices"

@@ -18,15 +18,13 @@ from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.replication_control import ReplicationControl
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.sequences.interrupted_changes import (
-    INTERRUPTED_CHANGES,
     deaf_follower,
     paused_controller,
     repeated_deletion,
     unanswered_change,
 )
-from fencepost.nemesis.sequences.kraft import FaultSequence, generate_sequences
+from fencepost.nemesis.sequences.kraft import FaultSequence
 from fencepost.nemesis.sequences.stale_senders import (
-    STALE_SENDERS,
     dead_broker,
     dead_leader,
     late_fencing,
@@ -117,17 +115,3 @@ def test_a_held_deletion_of_a_client_removes_the_next_topic_of_that_name() -> No
         {"at_us": hold["at_us"] + hold["duration_us"] - 400_000, "client": 5, **creation}]
     spec = with_steady_workload(replace(spec, faults=faults, workload=workload))
     assert_detected(spec, "LATE-FORWARDED-REQUEST", "TopicLastsUntilDeleted")
-
-
-@pytest.mark.parametrize(("sequences", "kinds"), [
-    (STALE_SENDERS, {"cut-roles", "hold", "kill", "link", "pause", "power-loss", "reset", "slow"}),
-    (INTERRUPTED_CHANGES, {
-        "create-topic", "cut-roles", "delete-topic", "elect-leader", "hold", "kill", "link", "pause",
-        "reassign-partition", "reset", "shutdown"}),
-])
-def test_one_seed_of_four_has_such_sequences(sequences: tuple[FaultSequence, ...], kinds: set[str]) -> None:
-    spec = RunSpec(seed=0)
-    timing = fault_timing_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec))).normalized()
-    generated = [generate_sequences(Stream(seed, "stories"), timing, sequences, 3) for seed in range(400)]
-    assert 80 < sum(map(bool, generated)) < 120
-    assert {fault.kind for faults in generated for fault in faults} == kinds

@@ -9,14 +9,16 @@ from fencepost.harness.runs.run import run, run_until_broken
 from fencepost.harness.simulation.execution import Execution, fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.generators.selection import generate_schedule
-from fencepost.nemesis.sequences.zombies import generate_zombies
+from fencepost.nemesis.sequences.zombies import replaced_controller, replaced_receiver
 
 SPEC = RunSpec(seed=0, mode="zk", duration_us=6_000_000)
 TIMING = fault_timing_of(SPEC, config_of(SPEC), Execution(SPEC).phases)
+_STEP_US = TIMING.session_timeout_us // 2
 OPENINGS = [
-    with_steady_workload(replace(SPEC, seed=seed, faults=[fault.to_data() for fault in faults]))
-    for seed in range(24) if (faults := generate_zombies(Stream(seed, "zombies"), TIMING))]
+    with_steady_workload(replace(SPEC, seed=seed, faults=[
+        fault.to_data() for turn, sequence in enumerate((replaced_controller, replaced_receiver, replaced_controller))
+        for fault in sequence(Stream(seed, f"turn {turn}"), TIMING, "orders-0", 1_000_000 + turn * _STEP_US)]))
+    for seed in range(16)]
 
 
 @pytest.mark.parametrize(("bug", "rule"), [
@@ -27,11 +29,3 @@ def test_a_missing_fence_is_found_by_a_few_openings_alone(bug, rule):
     found = next((spec for spec in OPENINGS if run_until_broken(replace(spec, bugs=(bug,)), rule, TIMING.end_us)), None)
     assert found is not None
     assert run(found).verdict == "valid"
-
-
-@pytest.mark.parametrize(("timing", "has_zombies"), [
-    (TIMING, True), (replace(TIMING, quorum="controllers"), False), (replace(TIMING, is_migration=True), False)])
-def test_only_runs_on_zookeeper_open_with_them(timing, has_zombies):
-    names = [fault.name or "" for seed in range(12)
-             for fault in generate_schedule(lambda name, seed=seed: Stream(seed, name), timing, seed=seed)]
-    assert any(name.startswith("deposed at work") for name in names) == has_zombies

@@ -1,0 +1,72 @@
+"""The general points: events of any node for which a fault can wait, without a named failpoint.
+
+A general point has the form `family:name`, such as `received:VoteRequest`, `observed:leader-start` or `synced:state`.
+"""
+
+from fencepost.histories.vocabulary import OBSERVATIONS
+
+SENT, RECEIVED, OBSERVED, SYNCING, SYNCED = "sent:", "received:", "observed:", "syncing:", "synced:"
+#: The beginning and the end of the fault that the trigger names in `after`. A skipped fault begins and ends at once.
+FAULT_BEGAN, FAULT_ENDED = "fault:began", "fault:ended"
+
+#: What an fsync makes durable: a log, a small file such as a vote, an epoch or a checkpoint, or either.
+FILES = ("log", "state", "any")
+
+
+def _with_responses(*apis: str) -> tuple[str, ...]:
+    return tuple(f"{api}{part}" for api in apis for part in ("Request", "Response"))
+
+
+# The types of message, by the protocol that they belong to. The names are the classes of the model.
+RAFT_MESSAGES = (
+    *_with_responses("Vote", "RaftFetch", "FetchSnapshot"), "BeginQuorumEpochRequest", "EndQuorumEpochRequest",
+    "QuorumEpochResponse")
+VOTER_MESSAGES = (*_with_responses("ApiVersions"), "UpdateVoterRequest")
+ZAB_MESSAGES = (
+    "Notification", "FollowerInfo", "LeaderInfo", "AckEpoch", "SyncBegin", "NewLeader", "UpToDate", "Proposal", "Ack",
+    "Commit", "Forward")
+ZAB_HOUSEKEEPING = ("Ping", "PingReply", "SyncAnswer", "Revalidate", "Revalidated")
+SESSION_MESSAGES = (*_with_responses("Connect"), "ClientRequest", "ClientReply", "ClientPing", "WatchEvent")
+KRAFT_CONTROLLER_MESSAGES = _with_responses("BrokerRegistration", "BrokerHeartbeat")
+ZK_CONTROLLER_MESSAGES = _with_responses("LeaderAndIsr", "UpdateMetadata", "StopReplica", "ControlledShutdown")
+ADMIN_MESSAGES = (*_with_responses("Admin", "AllocateProducerIds", "Describe", "Metadata"), "EnvelopeRequest")
+REPLICATION_MESSAGES = _with_responses("AlterPartition", "FollowerFetch", "OffsetsForLeaderEpoch")
+RECORD_MESSAGES = _with_responses("Produce", "Fetch", "ListOffsets", "InitProducerId")
+GROUP_MESSAGES = (
+    *_with_responses("FindCoordinator", "JoinGroup", "SyncGroup", "OffsetCommit", "OffsetFetch"),
+    "GroupHeartbeatRequest", "LeaveGroupRequest", "GroupResponse")
+
+_IN_EVERY_MODE = (*ADMIN_MESSAGES, *REPLICATION_MESSAGES, *RECORD_MESSAGES, *GROUP_MESSAGES)
+_KRAFT = (*RAFT_MESSAGES, *VOTER_MESSAGES, *KRAFT_CONTROLLER_MESSAGES)
+_ZK = (*ZAB_MESSAGES, *ZAB_HOUSEKEEPING, *SESSION_MESSAGES, *ZK_CONTROLLER_MESSAGES)
+#: The types of message of each mode.
+MESSAGES = {
+    "kraft": (*_KRAFT, *_IN_EVERY_MODE), "zk": (*_ZK, *_IN_EVERY_MODE), "migration": (*_KRAFT, *_ZK, *_IN_EVERY_MODE)}
+
+
+def general_points(mode: str) -> tuple[str, ...]:
+    """Return all general points of a mode."""
+    return (
+        *(family + message for message in MESSAGES[mode] for family in (SENT, RECEIVED)),
+        *(OBSERVED + name for name in OBSERVATIONS), *(family + file for file in FILES for family in (SYNCING, SYNCED)),
+        FAULT_BEGAN, FAULT_ENDED)
+
+
+def meaning_of(point: str) -> str:
+    """Return what has just happened at a general point."""
+    family, _, name = point.partition(":")
+    file = {"log": "a log", "state": "a vote, an epoch, a snapshot or a checkpoint"}.get(name, "any file")
+    return {
+        "sent": "a node has sent this message", "received": "a node has received this message",
+        "observed": "a node has recorded this observation", "syncing": f"a node has begun to sync {file}",
+        "synced": f"a node has synced {file}", "fault": f"the fault that `after` names {name}"}[family]
+
+
+def is_general(point: str) -> bool:
+    """Return whether the name has the form of a general point, not of a failpoint."""
+    return ":" in point
+
+
+def has_peer(point: str) -> bool:
+    """Return whether a second node can be involved: the other end of a message, or of the named fault's message."""
+    return point.startswith((SENT, RECEIVED)) or point in (FAULT_BEGAN, FAULT_ENDED)

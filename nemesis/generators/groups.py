@@ -1,0 +1,126 @@
+"""The groups of nodes that run a protocol together: a leader, its followers, and what they do and send.
+
+The general generators know only this shape, so each of them applies to every group.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.nemesis.core import events
+from fencepost.nemesis.core.failpoints import MIGRATION_POINTS, POINTS
+from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.modes import supports_mode
+from fencepost.nemesis.sequences.kraft import ACTIVE, Target, follower_of, leader_of
+
+_BROKER: Target = {"role": "broker"}
+_CHANGES = ("create-topic", "delete-topic", "alter-config", "reassign-partition")
+
+
+@dataclass(frozen=True, slots=True)
+class Group:
+    """One protocol and the nodes that run it.
+
+    partition: the partition that requests name. member: any node that can lead.
+    peers, upstream: the type of the followers, and of the nodes that the group depends on, as in the field `others`.
+    timeouts_us: its timeouts. After the first one, a silent leader is replaced.
+    election: the points that choose a new leader. takeover: the points that it then passes, in order.
+    steps: the points that mark progress or a change of state.
+    messages: the types of its messages. requests: the kinds of fault with which an operator gives it work.
+    """
+
+    partition: str
+    leader: Target
+    follower: Target
+    member: Target
+    peers: str
+    upstream: str
+    timeouts_us: tuple[int, ...]
+    election: tuple[str, ...]
+    takeover: tuple[str, ...]
+    steps: tuple[str, ...]
+    messages: tuple[str, ...]
+    requests: tuple[str, ...] = _CHANGES
+
+
+#: Returns the group in a cluster with these times, for one partition.
+GroupOf = Callable[[FaultTiming, str], Group]
+
+
+def _steps(timing: FaultTiming, prefix: str, *observations: str) -> tuple[str, ...]:
+    """Return the mode's failpoints with this prefix, and the points of these observations."""
+    return (*(name for name, point in POINTS.items()
+              if name.startswith(prefix) and supports_mode(point.modes, timing.side)),
+            *(events.OBSERVED + name for name in observations))
+
+
+def quorum(timing: FaultTiming, partition: str) -> Group:
+    """The nodes that store the metadata: the Raft quorum or the ZooKeeper ensemble."""
+    if timing.side == "kraft":
+        return Group(
+            partition, ACTIVE, {"role": "standby-controller"}, {"role": "controller"}, "controllers", "controllers",
+            (timing.fetch_timeout_us,),
+            ("raft.became-candidate", "raft.vote-granted", "raft.became-leader"),
+            ("raft.became-leader", "controller.claimed", "raft.leader-appended", "raft.high-watermark"),
+            tuple(step for step in _steps(timing, "raft.", "raft-state", "raft-truncate") if "voters" not in step),
+            events.RAFT_MESSAGES)
+    return Group(
+        partition, {"role": "zookeeper-leader"}, {"role": "zookeeper-follower"}, {"role": "zookeeper"}, "zookeepers",
+        "zookeepers", (timing.sync_limit_us, timing.sync_limit_us // 5),
+        ("sent:LeaderInfo", "sent:AckEpoch", "received:SyncBegin", "zookeeper.new-leader-acknowledged"),
+        ("sent:NewLeader", "zookeeper.leading", "zookeeper.proposed", "zookeeper.committed"),
+        _steps(timing, "zookeeper.", "zk-state", "zk-snapshot"), events.ZAB_MESSAGES)
+
+
+def controller(timing: FaultTiming, partition: str) -> Group:
+    """The active controller and the brokers that it manages."""
+    timeouts_us = (timing.session_timeout_us, timing.session_timeout_us, timing.request_timeout_us)
+    if timing.side == "kraft":
+        return Group(
+            partition, ACTIVE, _BROKER, {"role": "controller"}, "brokers", "controllers", timeouts_us,
+            ("controller.claimed", "controller.registered-broker"), ("controller.claimed", "controller.appended"),
+            _steps(timing, "controller.", "broker-state", "node-started", "controller-renounced"),
+            (*events.KRAFT_CONTROLLER_MESSAGES, *events.ADMIN_MESSAGES))
+    return Group(
+        partition, ACTIVE, {"role": "standby-controller"}, _BROKER, "brokers", "zookeepers", timeouts_us,
+        ("controller.claimed", "received:LeaderAndIsrRequest"),
+        ("controller.claimed", "controller.ready", "controller.appended"),
+        (*_steps(timing, "controller.", "broker-list", "zk-session-expired"), "broker.registered"),
+        (*events.ZK_CONTROLLER_MESSAGES, *events.SESSION_MESSAGES, "AdminRequest", "EnvelopeRequest"),
+        (*_CHANGES, "delete-controller"))
+
+
+def replicas(timing: FaultTiming, partition: str) -> Group:
+    """The replicas of one partition."""
+    return Group(
+        partition, leader_of(partition), follower_of(partition), _BROKER, "brokers", timing.quorum,
+        (timing.session_timeout_us, timing.session_timeout_us, timing.replica_lag_us),
+        ("broker.became-leader", "broker.became-follower", "broker.truncated"),
+        ("broker.became-leader", "broker.isr-proposed", "broker.appended", "broker.high-watermark"),
+        _steps(timing, "broker.", "broker-state"),
+        (*events.REPLICATION_MESSAGES, *events.REPLICATION_MESSAGES, *events.RECORD_MESSAGES),
+        ("elect-leader", "reassign-partition", "alter-config"))
+
+
+def consumers(timing: FaultTiming, partition: str) -> Group:
+    """A group coordinator and its clients."""
+    homes = [each for each in timing.partitions if each.startswith(OFFSETS_TOPIC)] or [partition]
+    home = homes[timing.partitions.index(partition) % len(homes)] if partition in timing.partitions else homes[0]
+    return Group(
+        home, leader_of(home), {"role": "client"}, _BROKER, "clients", timing.quorum,
+        (timing.session_timeout_us, timing.client_session_us),
+        ("coordinator.loading", "received:JoinGroupResponse", "received:SyncGroupRequest"),
+        ("coordinator.loading", "coordinator.loaded", "coordinator.commit-appended", "coordinator.rebalanced"),
+        _steps(timing, "coordinator.", "group-assignment", "group-member-removed", "offset-commit-accepted"),
+        events.GROUP_MESSAGES, ("elect-leader", "reassign-partition"))
+
+
+def migration(timing: FaultTiming, partition: str) -> Group:
+    """The controller that drives a migration, with the brokers and the ensemble."""
+    return Group(
+        partition, ACTIVE, _BROKER, {"role": "controller"}, "controllers", "zookeepers",
+        (timing.session_timeout_us, timing.fetch_timeout_us), MIGRATION_POINTS[1:5], MIGRATION_POINTS[1:],
+        (*MIGRATION_POINTS, "observed:migration-step"),
+        (*events.ZK_CONTROLLER_MESSAGES, "ClientRequest", "ClientReply", "BrokerRegistrationRequest"),
+        (*_CHANGES, "delay-migration", "forget-broker", "rush-broker", "finalise-early", "roll-back",
+         "hasty-roll-back"))

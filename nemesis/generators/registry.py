@@ -1,0 +1,207 @@
+"""The registry of generators, and the weights of all episodes, groups and kinds.
+
+Campaigns, coverage guidance and the Hypothesis strategies choose from these tables. A seed uses a random subset of each
+table (swarm testing; Groce et al., ISSTA 2012), so that no entry always masks another.
+"""
+
+from dataclasses import dataclass
+
+from fencepost.nemesis.generators import groups
+from fencepost.nemesis.generators.generator import Generator, chain, during, mix, repeat, scripted, sometimes
+from fencepost.nemesis.generators.groups import GroupOf
+from fencepost.nemesis.generators.steps import (
+    CRASH,
+    DISCONNECT,
+    LAG,
+    REQUEST,
+    SILENCE,
+    contest,
+    crash_at_write,
+    cut_controller,
+    depose,
+    disturb,
+    follow_up,
+    hinder,
+    hit_again,
+    hold_message,
+    interrupt,
+    lag,
+    move_back,
+    react,
+    remove_follower,
+    request,
+    restart,
+    stop_all,
+    timed_fault,
+)
+from fencepost.nemesis.sequences import (
+    handovers,
+    interrupted_changes,
+    kraft,
+    migration,
+    stale_senders,
+    stale_state,
+    zombies,
+    zookeeper,
+)
+from fencepost.nemesis.sequences.kraft import FaultSequence
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """A generator of episodes.
+
+    weight: 0 keeps a hand-written sequence out of campaigns, as an example for the Hypothesis strategies.
+    modes: where it applies. In a migration, `kraft` and `zk` mean the side that the seed targets.
+    turns: the number of seeds in a round that repeat only this sequence. Narrower time windows need more.
+    quorum_weight: the weight in a series of episodes that hits only the quorum, if it differs.
+    """
+
+    name: str
+    weight: int
+    generate: Generator
+    modes: tuple[str, ...] = ("kraft", "zk")
+    turns: int = 0
+    quorum_weight: int | None = None
+
+
+def _under_stress(episode: Generator) -> Generator:
+    """Run the episode in a healthy group, in a group without a follower, or while a member lags."""
+    return mix((episode, 4), (during(remove_follower, episode, spares=True), 1), (during(lag, episode), 2))
+
+
+def _general(name: str, in_quorum: int, elsewhere: int, generate: Generator) -> Entry:
+    return Entry(name, elsewhere, generate, quorum_weight=in_quorum)
+
+
+_BEGINNING = mix((disturb, 4), (request, 1))
+#: Episodes without triggers. Real clusters can run them too.
+TIMED = _general("timed-faults", 2, 4, repeat(timed_fault, 1, 3))
+CAUSAL_CHAIN = _general(
+    "causal-chain", 3, 4, _under_stress(chain(_BEGINNING, repeat(mix((react, 2), (follow_up, 1)), 1, 4))))
+
+#: The episodes that know no particular bug, with their weights in the quorum and in the other groups.
+GENERAL = (
+    TIMED,
+    CAUSAL_CHAIN,
+    _general("crash-at-write", 5, 2, _under_stress(
+        chain(sometimes(_BEGINNING, 3, 4), repeat(crash_at_write, 1, 2), sometimes(follow_up, 1, 2)))),
+    _general("late-message", 3, 5, chain(sometimes(_BEGINNING, 3, 4), hold_message, repeat(follow_up, 0, 3))),
+    _general("successive-leaders", 6, 2, _under_stress(repeat(depose, 2, 5))),
+    _general("contested-election", 8, 1, _under_stress(chain(depose, contest))),
+    _general("away-and-back", 1, 2, _under_stress(chain(sometimes(hold_message, 1, 2), depose, move_back))),
+    _general("repeated-failure", 1, 2, _under_stress(chain(disturb, repeat(hit_again, 1, 3)))),
+    _general("slow-recovery", 1, 4, repeat(chain(restart, sometimes(hinder, 2, 3)), 2, 3)),
+    _general("unnoticed-restart", 1, 4, during(lag, repeat(restart, 1, 2))),
+    _general("total-outage", 5, 1, repeat(stop_all, 1, 3)),
+    _general("interrupted-request", 1, 4, chain(sometimes(cut_controller, 1, 2), request, interrupt)),
+)
+#: The episode that hits the quorum while the cluster starts, and one in how many general seeds has it.
+FIRST_START = Entry(
+    "first-start", 1, mix((repeat(depose, 3, 6), 4), (repeat(mix((react, 1), (crash_at_write, 1)), 1, 3), 1)))
+FIRST_START_ONE_IN = {"kraft": 2, "zk": 8}
+#: One in this many seeds loses a node permanently. A migration needs every node.
+PERMANENT_LOSS_ONE_IN = 5
+
+
+def _name(sequence: FaultSequence) -> str:
+    return sequence.__name__.replace("_", "-")
+
+
+def _sequences(*rows: tuple[FaultSequence, int, int, int, int]) -> tuple[Entry, ...]:
+    """Return the entries for rows of a sequence, its weight and turns in KRaft mode, and those in ZooKeeper mode."""
+    return tuple(
+        Entry(_name(row[0]), weight, scripted(row[0]), (mode,), turns)
+        for row in rows for mode, weight, turns in (("kraft", row[1], row[2]), ("zk", row[3], row[4])) if weight != _NO)
+
+
+#: In a row of sequences: it does not apply to this mode.
+_NO = -1
+#: The hand-written sequences. Several re-enact one known bug.
+SEQUENCES = _sequences(
+    (kraft.successive_leaders, 2, 0, 2, 0),
+    (kraft.moved_leadership, 2, 0, 2, 0),
+    (kraft.request_under_way, 2, 0, 2, 0),
+    (kraft.returning_follower, 2, 0, 2, 0),
+    (kraft.slow_reboot, 2, 0, 2, 0),
+    (kraft.stale_follower, 2, 0, 2, 0),
+    (kraft.last_replica_standing, 2, 0, 2, 0),
+    (kraft.slow_learner, 2, 0, _NO, 0),
+    (kraft.lagging_metadata, 2, 0, _NO, 0),
+    (kraft.contested_elections, 1, 0, _NO, 0),
+    (kraft.three_leaders, 2, 2, _NO, 0),
+    (kraft.split_vote, 2, 1, _NO, 0),
+    (kraft.forgetful_winner, 2, 1, _NO, 0),
+    (kraft.late_request, 2, 0, _NO, 0),
+    (kraft.unsynced, 0, 0, _NO, 0),
+    (kraft.thin_majority, 0, 0, _NO, 0),
+    (kraft.deaf_leader, 0, 0, 0, 0),
+    (kraft.zombie_consumer, 1, 0, 1, 0),
+    (zookeeper.zombie_controller, _NO, 0, 2, 0),
+    (zookeeper.zombie_requests, _NO, 0, 4, 0),
+    (zookeeper.unseen_bounce, _NO, 0, 2, 0),
+    (zookeeper.late_requests, _NO, 0, 2, 0),
+    (zookeeper.lost_answers, _NO, 0, 2, 0),
+    (zookeeper.deleted_controller, _NO, 0, 4, 0),
+    (zookeeper.delayed_deletion, _NO, 0, 2, 1),
+    (zookeeper.half_synchronised, _NO, 0, 2, 1),
+    (zookeeper.quick_restart, _NO, 0, 0, 0),
+    (zookeeper.lost_sessions, _NO, 0, 0, 0),
+    (zombies.replaced_controller, _NO, 0, 6, 2),
+    (zombies.replaced_receiver, _NO, 0, 4, 1),
+    (handovers.alternating_leaders, 1, 2, 1, 1),
+    (handovers.brief_leadership, 1, 3, _NO, 0),
+    (handovers.deposed_by_election, 1, 1, 1, 1),
+    (handovers.isolated_commit, 1, 3, _NO, 0),
+    (handovers.slow_follower_disk, _NO, 0, 1, 1),
+    (interrupted_changes.unanswered_change, 1, 0, 1, 2),
+    (interrupted_changes.repeated_deletion, 2, 0, 1, 2),
+    (interrupted_changes.unread_requests, 1, 0, 4, 0),
+    (interrupted_changes.paused_controller, 2, 3, 1, 0),
+    (interrupted_changes.deaf_follower, 1, 0, 1, 0),
+    (interrupted_changes.cut_coordinator, 2, 0, 4, 0),
+    (interrupted_changes.change_while_leaderless, 1, 1, _NO, 0),
+    (interrupted_changes.changed_reassignment, _NO, 0, 1, 5),
+    (stale_senders.dead_broker, 1, 0, 1, 0),
+    (stale_senders.dead_leader, 1, 0, 1, 0),
+    (stale_senders.dead_follower, 1, 0, 1, 0),
+    (stale_senders.slow_client, 1, 0, 1, 0),
+    (stale_senders.left_behind_member, 1, 0, 1, 0),
+    (stale_senders.replaced_process, 1, 1, 1, 0),
+    (stale_senders.lost_response, 1, 0, 1, 3),
+    (stale_senders.late_fencing, 0, 0, 0, 0),
+    (stale_senders.overtaken_proposal, 1, 1, _NO, 0),
+    (stale_state.emptied_follower, 2, 3, _NO, 0),
+    (stale_state.uncommitted_change, 1, 0, _NO, 0),
+    (stale_state.busy_controller, 0, 0, _NO, 0),
+    (stale_state.last_deletion, 1, 0, 3, 0),
+    (stale_state.missed_change, 1, 1, _NO, 0),
+    (stale_state.long_absence, 1, 2, _NO, 0),
+)
+#: The hand-written sequences of a migration. A seed with sequences has each with the probability `weight` / 6.
+MIGRATION_SEQUENCES = tuple(
+    Entry(_name(sequence), weight, scripted(sequence)) for sequence, weight in (
+        (migration.faults_at_states, 5), (migration.slow_operator, 3), (migration.rollback, 1),
+        (migration.between_two_steps, 2), (migration.too_early, 2), (migration.unreachable_zookeeper, 2),
+        (migration.last_write, 2), (migration.long_dual_write, 2)))
+
+#: What consecutive seeds of the default campaign use: general episodes, several sequences, or one sequence repeatedly.
+GENERAL_SEED, SEQUENCES_SEED, SINGLE_SEED = "general", "sequences", "single"
+ROUND = (GENERAL_SEED, SEQUENCES_SEED, GENERAL_SEED, SINGLE_SEED, GENERAL_SEED)
+
+#: The weight of each group.
+GROUPS: tuple[tuple[GroupOf, int], ...] = (
+    (groups.quorum, 5), (groups.controller, 3), (groups.replicas, 4), (groups.consumers, 2))
+MIGRATION_GROUPS: tuple[tuple[GroupOf, int], ...] = (*GROUPS, (groups.migration, 13))
+
+#: The weight of each kind, by its effect. All other kinds have the effect `OTHER` and the weight 1.
+KIND_WEIGHTS: dict[str, dict[str, int]] = {
+    CRASH: {"kill": 8, "power-loss": 10, "shutdown": 4, "torn-tail": 1, "wiped-disk": 1},
+    SILENCE: {"isolate": 10, "cut-roles": 6, "pause": 5, "one-way": 2, "link": 2, "expire-session": 3},
+    LAG: {"slow": 6, "hold": 3, "slow-controller": 5, "slow-fsync": 2, "slow-node": 1, "stalled-disk": 1},
+    DISCONNECT: {"reset": 3},
+    REQUEST: {
+        "reassign-partition": 4, "elect-leader": 4, "create-topic": 3, "delete-topic": 3, "alter-config": 6,
+        "delete-controller": 4, "delay-migration": 4, "forget-broker": 3, "rush-broker": 2, "finalise-early": 2,
+        "roll-back": 1, "hasty-roll-back": 1},
+}

@@ -1,0 +1,95 @@
+"""Count the occurrences of points for the triggers that wait for them."""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from typing import Any
+
+from fencepost.nemesis.core.cluster import Cluster
+from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, is_general
+from fencepost.nemesis.core.faults import Trigger
+from fencepost.nemesis.core.targets import Occurrence, TargetBindings, candidates
+
+#: Called with the fault's index and the occurrence that fired its trigger.
+OnFire = Callable[[int, Occurrence], None]
+
+
+@dataclass(slots=True, eq=False)
+class _Wait:
+    """A trigger that has not fired yet. `seen` is the number of occurrences so far."""
+
+    trigger: Trigger
+    on_fire: OnFire
+    index: int
+    seen: int = 0
+
+
+class Triggers:
+    """The waiting triggers of one schedule."""
+
+    def __init__(self, cluster: Cluster, bindings: TargetBindings) -> None:
+        self._cluster = cluster
+        self._bindings = bindings
+        self._waiting: dict[str, list[_Wait]] = {}
+        #: The triggers that do not count yet, by the name of the fault that they come after.
+        self._dormant: dict[str, list[_Wait]] = {}
+        self._begun: dict[str, None] = {}
+
+    def listen(self, triggers: Iterable[Trigger]) -> None:
+        """Ask the cluster to report the points of these triggers, and no others. Call it once."""
+        points = dict.fromkeys(trigger.point for trigger in triggers if trigger.point not in (FAULT_BEGAN, FAULT_ENDED))
+        if not all(map(is_general, points)):
+            self._cluster.on_point(self._on_point)
+        if any(map(is_general, points)):
+            self._cluster.on_general_points(tuple(points), self._on_point)
+
+    def wait(self, trigger: Trigger, on_fire: OnFire, index: int) -> None:
+        """Call `on_fire` in an event of its own, once the trigger has fired and its delay has passed."""
+        self._add(_Wait(trigger, on_fire, index))
+
+    def fault_began(self, name: str, occurrence: Occurrence) -> None:
+        """Start to count for the triggers that come after the fault with this name."""
+        self._begun[name] = None
+        for wait in self._dormant.pop(name, ()):
+            self._add(wait)
+        self._reach(f"{FAULT_BEGAN} {name}", occurrence)
+
+    def fault_ended(self, name: str, occurrence: Occurrence) -> None:
+        self._reach(f"{FAULT_ENDED} {name}", occurrence)
+
+    def clear(self) -> None:
+        """Stop waiting."""
+        self._cluster.on_point(None)
+        self._waiting.clear()
+        self._dormant.clear()
+
+    def _add(self, wait: _Wait) -> None:
+        point, after = wait.trigger.point, wait.trigger.after
+        if after is not None and after not in self._begun:
+            self._dormant.setdefault(after, []).append(wait)
+        else:
+            key = f"{point} {after}" if point in (FAULT_BEGAN, FAULT_ENDED) else point
+            self._waiting.setdefault(key, []).append(wait)
+
+    def _on_point(self, point: str, node: int, peer: int | None = None, socket: Any = None) -> None:
+        if self._waiting.get(point) and self._can_be_hit(node):
+            self._reach(point, Occurrence(node, peer if self._can_be_hit(peer) else None, socket))
+
+    def _can_be_hit(self, node: int | None) -> bool:
+        """Return False for the operator's client, which must undo the faults that it has requested."""
+        cluster = self._cluster
+        return node in (*cluster.brokers, *cluster.controllers, *cluster.zookeepers, *cluster.client_ids)
+
+    def _reach(self, key: str, occurrence: Occurrence) -> None:
+        waiting = self._waiting.get(key, [])
+        for wait in list(waiting):
+            if self._counts(wait.trigger, occurrence.node):
+                wait.seen += 1
+                if wait.seen >= wait.trigger.count:
+                    waiting.remove(wait)
+                    # Do not call it directly: the point is in the middle of a handler, which must finish first.
+                    self._cluster.schedule(wait.trigger.delay_us, wait.on_fire, wait.index, occurrence)
+
+    def _counts(self, trigger: Trigger, node: int | None) -> bool:
+        return (self._cluster.now_us >= trigger.from_us
+                and (trigger.by is None or self._bindings.named.get(trigger.by) == node)
+                and (trigger.on is None or node in candidates(trigger.on, self._cluster, self._bindings)))
