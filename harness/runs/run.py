@@ -178,7 +178,8 @@ def _drive(execution: Execution, until_us: int | None = None) -> Crash | None:
 
 def _result(execution: Execution, results: list[Result], crash: Crash | None,
     checker: OnlineChecker | None) -> RunResult:
-    events = execution.recorder.events
+    # The cluster is full of cycles. Without its reference, the history is freed without the slow cycle collector.
+    events, execution.recorder.events = execution.recorder.events, []
     gaps = [] if crash is None else [crash.words()]
     if crash is None and not execution.finished and not any(result.violations for result in results):
         gaps.append("the run was stopped before its end")
