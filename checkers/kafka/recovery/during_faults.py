@@ -310,7 +310,7 @@ class DuringFaults(BaseChecker):
             return
         leader, epoch = self._leaders.get(name, (-1, -1))
         works = epoch >= state.leader_epoch and self._is_up(leader)
-        self._note_election(name, state.leader, event)
+        self._note_election(name, state.leader, state.leader_epoch, event)
         self._set_pending((LEADER, name, -1), not works, event)
         end_offset, high_watermark, _ = self._ends.get(name, (0, 0, 0))
         self._set_pending((COMMIT, name, -1), works and high_watermark < end_offset, event)
@@ -322,11 +322,16 @@ class DuringFaults(BaseChecker):
             loaded = self._loaded.get(name.partition("/")[0])
             self._set_pending((COORDINATOR, name, -1), works and loaded != (leader, epoch), event)
 
-    def _note_election(self, name: str, leader: int, event: Event) -> None:
+    def _note_election(self, name: str, leader: int, epoch: int, event: Event) -> None:
         former = self._elected.get(name, -1)
         self._elected[name] = leader
         if former >= 0 and former != leader:
             self._restart_leader_limit(name, former, event)
+        elif former != leader and (LEADER, name, -1) in self._pending:
+            election = self.state.metadata.elections.get((name, epoch))
+            if election is not None and election.before is not None and leader not in election.before.isr:
+                # Only members of the ISR are expected to lead, so the limit starts now for any other broker.
+                self._pending[LEADER, name, -1] = event.time_us
 
     def _restart_leader_limit(self, name: str, former: int, event: Event) -> None:
         """Restart the limit when an unhealthy leader stops or is replaced, so that its successor has the full time."""

@@ -165,6 +165,16 @@ def test_the_time_limit_restarts_when_an_unhealthy_leader_stops(until_us: int, b
     assert ("LeaderBoundedTime" in found(history, until_us)) is broken
 
 
+@pytest.mark.parametrize(("until_us", "broken"), [(21_900_000, False), (22_100_000, True)])
+def test_a_leader_from_outside_an_empty_isr_has_the_full_time(until_us: int, broken: bool) -> None:
+    history = running()
+    history.now_us = 10 * SECOND
+    change(history, [], leader=-1)
+    history.now_us = 20 * SECOND
+    change(history, [12], leader=12, offset=6)
+    assert found(history, until_us) == (["LeaderBoundedTime"] if broken else [])
+
+
 def test_a_leader_of_an_older_epoch_that_begins_late_changes_nothing() -> None:
     history = running()
     change(history, [12, 13, 11], leader=12)
