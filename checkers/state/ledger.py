@@ -249,6 +249,9 @@ class Ledger(ReplicaState):
         """Record that a client got an acknowledgement for these records, starting at offset `base`."""
         places = self.written(event.key or "", records[0])
         if not places:
+            # No replica wrote it. A leader took it for a duplicate, so there is no `produce-answered` either.
+            if event.key in self.named:
+                self._acknowledge(self.named[event.key], base, records, epoch, event)
             return
         # A batch that was retried after its topic was recreated is in both topics. Prefer the one whose leader
         # acknowledged it, and otherwise the newer one.

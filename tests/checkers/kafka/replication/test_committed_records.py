@@ -523,6 +523,14 @@ def test_two_reads_of_one_offset_that_differ_are_inconsistent() -> None:
     assert history.rules() == {"ConsistentRead": 1}
 
 
+@pytest.mark.parametrize(("record", "is_lost"), [("r1", False), ("r9", True)])
+def test_an_acknowledged_record_that_no_replica_wrote_is_lost(record: str, is_lost: bool) -> None:
+    history = committed()
+    history.asks("produce", KEY, {"records": [record], "acks": -1, "idempotent": True}, OK, {"base_offset": 1},
+                 leader_epoch=0)
+    assert bool(history.rules()) is is_lost
+
+
 def test_a_read_of_a_record_that_was_never_written_is_inconsistent() -> None:
     history = committed()
     polls(history, (1, "r9"))
