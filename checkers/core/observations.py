@@ -16,6 +16,10 @@ ACKS_ALL = -1
 KAFKA, ZOOKEEPER = "kafka", "zookeeper"
 #: The operations that read a group's committed offsets.
 OFFSET_FETCHES = ("fetch-offsets", "final-offsets")
+#: The operations that delete committed offsets.
+OFFSET_DELETIONS = ("delete-offsets", "delete-group")
+#: The operations that read a broker's metadata. Each response names a metadata offset.
+METADATA_READS = ("describe-topics", "describe-config", "describe-client", "describe-acls")
 
 
 class Reader:
@@ -222,12 +226,18 @@ class ZooKeeperOffsetCommit(OffsetCommitAccepted):
     zxid: int
 
 
-class OffsetExpired(Reader):
-    """A committed offset expired. of: the consumed partition. record_offset: the offset of the tombstone."""
+class Tombstone(Reader):
+    """A committed offset expired or was deleted.
 
-    reads = ("offset-expired",)
-    of: str
+    of: the consumed partition, or None for the group itself. partition, record_offset: where the tombstone is.
+    why: what a client deleted; None for an expiry.
+    """
+
+    reads = ("offset-expired", "offset-deleted")
+    of: str | None
+    partition: str
     record_offset: int
+    why: str | None = None
 
 
 # --- metadata ---------------------------------------------------------------------------------------------------------

@@ -11,6 +11,7 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.clients.access import DenialEnforced
 from fencepost.checkers.kafka.clients.consistent_read import ConsistentRead
 from fencepost.checkers.kafka.clients.duplicates import Duplicates
+from fencepost.checkers.kafka.clients.latest_offsets import LatestOffsets
 from fencepost.checkers.kafka.clients.logs import ClientLogs
 from fencepost.checkers.kafka.clients.metadata import ClientMetadata
 from fencepost.checkers.kafka.clients.offsets import ClientOffsets
@@ -19,6 +20,7 @@ from fencepost.checkers.kafka.clients.validation import InvalidRequestRefused
 from fencepost.checkers.kafka.metadata.authorisation import AclEnforced
 from fencepost.checkers.kafka.metadata.broker_admission import BrokerAdmission
 from fencepost.checkers.kafka.metadata.consistency import MetadataConsistency
+from fencepost.checkers.kafka.metadata.entries import MetadataEntries
 from fencepost.checkers.kafka.metadata.epoch_fencing import EpochFencing
 from fencepost.checkers.kafka.metadata.reads import MetadataReads
 from fencepost.checkers.kafka.metadata.single_controller import SingleController
@@ -27,6 +29,7 @@ from fencepost.checkers.kafka.migration.handover import Handover
 from fencepost.checkers.kafka.migration.progress import DuringMigration, MigrationProgress
 from fencepost.checkers.kafka.migration.strays import StrayReplicas
 from fencepost.checkers.kafka.offsets.committed_offsets import CommittedOffsets
+from fencepost.checkers.kafka.offsets.deletions import OffsetDeletions
 from fencepost.checkers.kafka.offsets.owners import OffsetOwners
 from fencepost.checkers.kafka.quorum.check_quorum import StaleLeader
 from fencepost.checkers.kafka.quorum.elections import RaftElections
@@ -64,6 +67,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     SingleController, ZkWriteFencing, EpochFencing, BrokerAdmission, MetadataConsistency, MetadataReads, AclEnforced,
     DenialEnforced, CommittedRecords, MinIsr, ConsistentRead, Replication, IsrMembership, CommittedOffsets, ClientLogs,
     ProducerOrder, ConfiguredAcks, Duplicates, Commitment, ClientOffsets, OffsetOwners,
+    MetadataEntries, OffsetDeletions, LatestOffsets,
     Refusals, ReadLogs, KeptWrites, ReportedLeaders, ReportedEpochs, Services, StaleRequests,
     ClientMetadata, InvalidRequestRefused, DuringFaults, DuringMigration, Liveness, ZkLiveness, UnfinishedWork,
     ZkRegistration, EligibleMembers, ZooKeeperLog, ZooKeeperSessions,

@@ -73,6 +73,7 @@ _SENTENCES = {
     "group-generation": "{who} started generation {generation} of group {key}",
     "group-assignment": "{who} stored the assignment of group {key} for generation {generation}",
     "offset-expired": "{who} expired the offset of group {key} for {of}",
+    "offset-deleted": "{who} wrote a tombstone for group {key} (deletion of {why})",
     "group-member-removed": "{who} removed the member {member} from group {key} ({why})",
     "offset-commit-accepted": "{who} accepted a commit of group {key}",
     "offset-commit-refused": "{who} refused a commit of group {key}",

@@ -9,6 +9,7 @@ from typing import Any, Self
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.client_settings import generate_client_settings
 from fencepost.harness.simulation.generated_cluster import with_generated_cluster
+from fencepost.harness.simulation.life_workload import with_life_cycles
 from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec, asked_in_header, config_of, with_required_quorum
 from fencepost.harness.simulation.timing import Phases, phases, physics, recovery_us
@@ -61,19 +62,14 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
         if spec.mode == "migration":
             workload += generate_client_settings(Stream(spec.seed, "client settings"), spec.shape.clients, times)
             workload.sort(key=lambda operation: operation["at_us"])
-        if any("draws" in fault and fault_from_data(fault, "fault").begin_us < times.faults_us for fault in faults):
-            workload = _creating_topics_again(workload, times.heal_us)
+        if spec.faults is None:
+            factor = min(config.kafka.default_replication_factor, spec.shape.brokers)
+            workload = with_life_cycles(
+                workload, Stream(spec.seed, "lives"), spec.shape.clients, factor, not config.consumer.is_used, times)
         workload = keeping_placement(workload, spec.shape, spec.assignments)
         if spec.producer_properties:
             workload = sent_as_configured(workload, config.producer)
     return replace(spec, faults=faults, workload=workload, draws_cluster=False)
-
-
-def _creating_topics_again(workload: list[dict[str, Any]], at_us: int) -> list[dict[str, Any]]:
-    """Repeat the first creation of each topic at `at_us`, because faults during the warm-up may make it time out."""
-    first = {operation["key"]: operation for operation in reversed(workload) if operation["f"] == "create-topic"}
-    again = [{**first[topic], "at_us": at_us + place} for place, topic in enumerate(TOPICS)]
-    return sorted([*workload, *again], key=lambda operation: operation["at_us"])
 
 
 def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> FaultTiming:

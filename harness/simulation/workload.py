@@ -269,10 +269,11 @@ class _WorkloadGenerator:
 
     def preparations(self, at_us: int) -> Operations:
         """Return the creation of the topics, then of the ACLs that allow access. Each is retried until it succeeds."""
-        return topic_creations(TOPICS, at_us, self._factor, self._topic_config) + [
+        creations = topic_creations(TOPICS, at_us, self._factor, self._topic_config) + [
             {"at_us": at_us + len(TOPICS) + place, "client": 0, "f": "create-acl", "key": key, "principal": "User:*",
              "operation": "ALL", "permission": "ALLOW", "retry": True}
             for place, key in enumerate(self._opened)]
+        return [{**creation, "repeat_until_us": services_us(self._times)} for creation in creations]
 
     def denial_deletions(self, at_us: int) -> Operations:
         """Return the deletion of every denial, even of one deleted before, because that deletion may have failed."""

@@ -222,6 +222,9 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             key="group",
             details="After offsets.retention.minutes. of is the consumed partition. partition and record_offset "
             "locate the tombstone in __consumer_offsets."),
+        "offset-deleted": Observation(
+            "Like offset-expired.", value="of, partition, record_offset, why: topic/offsets/group",
+            epochs="coordinator_epoch", key="group", details="of is null for the group itself."),
         "group-generation": Observation(
             "A group completed a join.", value="members: member→instance, leader, replaced",
             epochs="generation, coordinator_epoch", key="group",

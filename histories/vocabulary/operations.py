@@ -14,6 +14,10 @@ OPERATIONS: dict[str, str] = {
         "Key: group. {partitions, require_stable}. `ok` {offsets}, -1 for none (coordinator_epoch). In ZooKeeper also "
         "the server's {zxids}; with dual commit {stores: {kafka, zookeeper}}."),
     "subscribe": "Key: group. {topics}. `ok` {assignment, member} (generation).",
+    "unsubscribe": "Key: group.",
+    "delete-offsets": "Key: group. {partitions}.",
+    "delete-group": "Key: group.",
+    "list-offsets": "Key: partition. `ok` {offset} (leader_epoch).",
     "create-topic": "Key: topic. {partitions, replication_factor, configs}. `ok` {topic_id}.",
     "delete-topic": "Key: topic. `ok` {topic_id}.",
     "alter-config": "Key: topic. {name, value}. `ok` {repeated} if an earlier attempt may still take effect.",
@@ -21,6 +25,8 @@ OPERATIONS: dict[str, str] = {
         "Key: user:name or client:name (no name: the default). {name: quota or SCRAM mechanism, value: quota, salt or "
         "null}."),
     "describe-config": "Key: topic. `ok` {entries, node, offset}.",
+    "describe-client": "Like describe-config.",
+    "describe-acls": "Like describe-config.",
     "create-acl": "Key: type:name. {principal, operation, permission}.",
     "delete-acl": "Like create-acl.",
     "describe-topics": "`ok` {topics: name→id, node, offset}.",

@@ -4,13 +4,15 @@ A commit is appended with acks=all and answered when it is committed. A fetch wi
 on, and waits until the high watermark covers what it saw. Other fetches read only committed offsets. After the append,
 an error is indeterminate: the record is in the log and the offset is in memory.
 
-Not modelled: transactional commits, metadata strings, OffsetDelete.
+Not modelled: transactional commits, metadata strings.
 """
+
+from collections.abc import Sequence
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.group_loader import GroupLoader
 from fencepost.model.broker.group_partition import GroupPartition, KeyValue, WaitingFetch, Write
-from fencepost.model.broker.group_records import OffsetKey, OffsetValue
+from fencepost.model.broker.group_records import GroupKey, OffsetKey, OffsetValue
 from fencepost.model.broker.group_state import COMPLETING_REBALANCE, DEAD, EMPTY, Group, Member
 from fencepost.model.broker.instance_fencing import observe_unfenced
 from fencepost.model.kernel.connection import Reply
@@ -99,9 +101,11 @@ class GroupOffsets(GroupLoader):
     def _append_commit(
         self, shard: GroupPartition, group: Group, request: OffsetCommitRequest, reply: Reply
     ) -> None:
+        now_us = self._node.wall_us
+        expire_us = None if request.retention_us is None else now_us + request.retention_us
         records: list[KeyValue] = [
             (OffsetKey(request.group, partition), OffsetValue(
-                offset, leader_epoch, request.member_id, request.generation, self._node.wall_us))
+                offset, leader_epoch, request.member_id, request.generation, now_us, expire_us))
             for partition, offset, leader_epoch in request.offsets]
         if not records:
             reply.send(OffsetCommitResponse(None, shard.epoch))
@@ -116,8 +120,8 @@ class GroupOffsets(GroupLoader):
     @staticmethod
     def _take_offsets(shard: GroupPartition, write: Write, records: list[KeyValue]) -> None:
         for index, (key, value) in enumerate(records):
-            assert isinstance(key, OffsetKey)
-            shard.take_offset(write.base_offset + index, key, value if isinstance(value, OffsetValue) else None)
+            if isinstance(key, OffsetKey):
+                shard.take_offset(write.base_offset + index, key, value if isinstance(value, OffsetValue) else None)
         shard.settle(shard.high_watermark)
 
     def _observe_commit(self, shard: GroupPartition, group: Group, request: OffsetCommitRequest, write: Write) -> None:
@@ -179,19 +183,32 @@ class GroupOffsets(GroupLoader):
             cancel(fetch.timer)
             fetch.reply.send(OffsetFetchResponse(errors.NOT_COORDINATOR, (), shard.epoch))
 
-    # --- deletion of topics -----------------------------------------------------------------------------------------
+    # --- deletion ---------------------------------------------------------------------------------------------------
 
     def on_topic_deleted(self, topic: str) -> None:
         """Write tombstones for the offsets of a deleted topic in the loaded partitions, without waiting for them."""
         for shard in list(self._shards.values()):
             keys = [OffsetKey(group, partition) for group, partition in shard.latest if partition[0] == topic]
             if shard.loaded and keys:
-                self.delete_offsets(shard, keys)
+                self.observe_deletion(shard, keys, self.append_tombstones(shard, keys), "topic")
 
-    def delete_offsets(self, shard: GroupPartition, keys: list[OffsetKey]) -> Write:
-        """Append tombstones for these offsets."""
+    def append_tombstones(self, shard: GroupPartition, keys: Sequence[OffsetKey | GroupKey]) -> Write:
+        """Append a tombstone for each key. Offsets are deleted at once; the caller deletes a group."""
         tombstones: list[KeyValue] = [(key, None) for key in keys]
         write = self.append(shard, tombstones)
         if not write.refused:
             self._take_offsets(shard, write, tombstones)
         return write
+
+    def observe_deletion(
+        self, shard: GroupPartition, keys: Sequence[OffsetKey | GroupKey], write: Write, why: str
+    ) -> None:
+        """Record each tombstone of the write, with its error if the log refused it."""
+        for index, key in enumerate(keys):
+            value = {
+                "of": partition_name(key.partition) if isinstance(key, OffsetKey) else None, "why": why,
+                "partition": f"{OFFSETS_TOPIC}-{shard.index}",
+                "record_offset": -1 if write.refused else write.base_offset + index}
+            self._node.observe(
+                "offset-deleted", key=key.group, value=value, error=write.error if write.refused else None,
+                coordinator_epoch=shard.epoch)

@@ -25,6 +25,7 @@ class OffsetValue(NamedTuple):
     """A committed offset, the leader epoch of the last record read (-1 if unknown), and the committing member.
 
     commit_us: the time of the commit, by the coordinator's wall clock.
+    expire_us: when it expires by that clock, if the commit had a retention of its own.
     """
 
     offset: int
@@ -32,6 +33,7 @@ class OffsetValue(NamedTuple):
     member_id: str
     generation: int
     commit_us: int
+    expire_us: int | None = None
 
     def __str__(self) -> str:
         return f"{self.offset}({self.member_id or 'no member'} g{self.generation} at {self.commit_us})"

@@ -1,11 +1,11 @@
 """The coordinator's state of a consumer group in the classic protocol (GroupMetadata).
 
 Empty -> PreparingRebalance -> CompletingRebalance -> Stable. A membership change leads back to PreparingRebalance, and
-the removal of the last member to Empty. Dead means that the group was unloaded; its timers then do nothing. This module
-only holds state; `GroupMembership` handles the requests.
+the removal of the last member to Empty. Dead means that the group was unloaded or deleted; its timers then do nothing.
+This module only holds state; `GroupMembership` handles the requests.
 
-Not modelled, because no rule depends on them: the choice of a protocol (all members use the same one), group.max.size,
-and the deletion of groups.
+Not modelled, because no rule depends on them: the choice of a protocol (all members use the same one) and
+group.max.size.
 """
 
 from fencepost.model.broker.group_records import GroupValue, MemberValue

@@ -108,6 +108,8 @@ class KafkaApis:
             group.LeaveGroupRequest: self._handle_leave_group,
             group.OffsetCommitRequest: self._handle_offset_commit,
             group.OffsetFetchRequest: self._handle_offset_fetch,
+            group.OffsetDeleteRequest: self._handle_offset_delete,
+            group.DeleteGroupRequest: self._handle_delete_group,
             AdminRequest: self._handle_admin,
         }
         self._node.handlers.update(self._requests)
@@ -164,7 +166,7 @@ class KafkaApis:
             return
         if request.what == "acls":
             resource = (request.resource_type, request.resource_name)
-            entries = tuple(sorted((f"{acl[0]} {acl[1]}", acl[2]) for acl in image.acls if acl[3:] == resource))
+            entries = tuple(sorted((" ".join(acl[:3]), acl[2]) for acl in image.acls if acl[3:] == resource))
         elif request.resource_type == "topic" and request.resource_name not in image.topics:
             reply.send(data.DescribeResponse(errors.UNKNOWN_TOPIC_OR_PARTITION, offset=self.metadata_offset()))
             return
@@ -242,6 +244,21 @@ class KafkaApis:
             self.coordinator.handle_offset_fetch(request, reply)
         else:
             reply.send(group.OffsetFetchResponse(errors.TOPIC_AUTHORIZATION_FAILED))
+
+    def _handle_offset_delete(self, request: group.OffsetDeleteRequest, reply: Reply) -> None:
+        authorise, principal = self.authorizer.authorise, request.principal
+        if not authorise(principal, "DELETE", "group", request.group):
+            reply.send(group.DeletionResponse(errors.GROUP_AUTHORIZATION_FAILED))
+        elif all(authorise(principal, "READ", "topic", topic) for topic in dict(request.partitions)):
+            self.coordinator.handle_offset_delete(request, reply)
+        else:
+            reply.send(group.DeletionResponse(errors.TOPIC_AUTHORIZATION_FAILED))
+
+    def _handle_delete_group(self, request: group.DeleteGroupRequest, reply: Reply) -> None:
+        if self.authorizer.authorise(request.principal, "DELETE", "group", request.group):
+            self.coordinator.handle_delete_group(request, reply)
+        else:
+            reply.send(group.DeletionResponse(errors.GROUP_AUTHORIZATION_FAILED))
 
     def on_log_directory_failure(self) -> None:
         """Stop the replicas of a failed log directory. Each mode also informs its controller."""

@@ -1,7 +1,8 @@
 """The expiry of unused committed offsets (KIP-211, KIP-496; GroupMetadata.removeExpiredOffsets).
 
 A group's offsets expire when it has been empty for `offsets.retention.minutes`. If the group never had members, or no
-member subscribes to the topic, that time counts from each commit. The coordinator's wall clock is used.
+member subscribes to the topic, that time counts from each commit. The coordinator's wall clock is used. A
+commit with a retention of its own expires when that has passed and the offset is not in use.
 
 Not modelled: deleting an empty group with its last offset, which would restart its generations.
 """
@@ -36,7 +37,7 @@ class OffsetExpiry(GroupOffsets):
             return
         self._expire_later(shard)
         expired = [OffsetKey(*place) for place in shard.latest if self._has_expired(shard, OffsetKey(*place))]
-        if not expired or (write := self.delete_offsets(shard, expired)).refused:
+        if not expired or (write := self.append_tombstones(shard, expired)).refused:
             return
         for record_offset, key in enumerate(expired, write.base_offset):
             value = {"of": partition_name(key.partition), "partition": f"{OFFSETS_TOPIC}-{shard.index}",
@@ -48,4 +49,7 @@ class OffsetExpiry(GroupOffsets):
         if shard.stable.get(key) is not commit:
             return False  # not committed yet
         since_us = self.unused_since_us(shard.groups[key.group], key.partition[0], commit)
-        return since_us is not None and self._node.wall_us - since_us >= self._config.offsets_retention_us
+        if since_us is None:
+            return False
+        expire_us = since_us + self._config.offsets_retention_us if commit.expire_us is None else commit.expire_us
+        return self._node.wall_us >= expire_us

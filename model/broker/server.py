@@ -36,6 +36,8 @@ class BrokerServer(KafkaApis):
             ControllerChannel(node, config, raft, "producer-ids", retry_us))
         self._raft = raft
         self._on_end = on_end
+        #: The topic ids of the last published image. One delta can delete a topic and create it again.
+        self._published_topics: dict[str, str] = {}
         self._admin_channel = ControllerChannel(node, config, raft, "forwarding", retry_us)
         self.loader = composer(MetadataLoader)(node, config, raft, self.image, self)
         self.lifecycle = composer(BrokerLifecycle)(node, config, raft, self, self.metadata_offset)
@@ -119,8 +121,10 @@ class BrokerServer(KafkaApis):
     def publish(self, changes: list[tuple[str, Any]]) -> None:
         partitions = [key for table, key in changes if table == "partitions"]
         brokers = [key for table, key in changes if table == "brokers"]
-        topics = [key for table, key in changes if table == "topics" and key not in self.image.topics]
         if partitions or brokers:
             self.replica_manager.apply_delta(partitions, self.image)
-        for topic in topics:
-            self.coordinator.on_topic_deleted(topic)
+        if any(table == "topics" for table, _ in changes):
+            before, self._published_topics = self._published_topics, dict(self.image.topics)
+            for topic, topic_id in before.items():
+                if self.image.topics.get(topic) != topic_id:
+                    self.coordinator.on_topic_deleted(topic)

@@ -23,8 +23,12 @@ if TYPE_CHECKING:
 
 #: The operations that the quorum itself decides.
 _VOTER_CHANGES = ("add-controller", "remove-controller")
+#: The writes that succeed again if they are repeated, so that an earlier attempt may follow the one that succeeded.
+_REPEATABLE = ("alter-config", "alter-client", "delete-acl")
+#: The reads of a resource whose key is type:name -> what they ask for.
+_DESCRIBED = {"describe-acls": "acls", "describe-client": "config"}
 #: Fields of an operation that only the workload uses; they are not sent in the request.
-_NOT_ARGUMENTS = ("at_us", "client", "f", "key", "retry")
+_NOT_ARGUMENTS = ("at_us", "client", "f", "key", "retry", "repeat_until_us")
 
 
 class Administrator:
@@ -33,6 +37,7 @@ class Administrator:
     OPERATIONS = (
         "create-topic", "delete-topic", "alter-config", "describe-config", "create-acl", "delete-acl",
         "alter-client", "describe-topics", "elect-leader", "reassign", "unregister-broker", *_VOTER_CHANGES,
+        *_DESCRIBED,
     )
 
     def __init__(self, client: "ClientNode") -> None:
@@ -47,6 +52,10 @@ class Administrator:
             self._ask(operation, MetadataRequest(), self._on_topics)
         elif operation.f == "describe-config":
             self._ask(operation, DescribeRequest("config", "topic", data["key"], client.principal), self._on_config)
+        elif operation.f in _DESCRIBED:
+            resource_type, _, name = data["key"].partition(":")
+            request = DescribeRequest(_DESCRIBED[operation.f], resource_type, name, client.administrator)
+            self._ask(operation, request, self._on_config)
         else:
             self._write(operation)
 
@@ -81,7 +90,7 @@ class Administrator:
         if not operation.is_open:
             return
         if response is not None and response.error is None:
-            is_repeated = operation.f == "alter-config" and operation.in_doubt > 1
+            is_repeated = operation.f in _REPEATABLE and operation.in_doubt > 1
             client.complete(operation, OK, {**response.result, **({"repeated": True} if is_repeated else {})})
             return
         error = errors.DISCONNECTED if response is None else str(response.error)

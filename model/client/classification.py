@@ -17,11 +17,14 @@ from fencepost.model.protocol import errors
 
 #: The requests that change something.
 PRODUCE, COMMIT, JOIN, ADMINISTRATION = "produce", "commit-offsets", "subscribe", "administration"
+GROUP_DELETION = "group deletion"
 
 #: The reads at the end of a run.
 FINAL_READS = ("final-read", "final-offsets")
 #: Operations that change nothing. Without a response they count as `fail`.
-READS = ("poll", "fetch-offsets", "describe-config", "describe-topics", *FINAL_READS)
+READS = (
+    "poll", "fetch-offsets", "list-offsets", "describe-config", "describe-client", "describe-acls", "describe-topics",
+    *FINAL_READS)
 
 #: The errors for a consumer that may not read a group or one of its topics.
 AUTHORISATION_FAILED = (errors.GROUP_AUTHORIZATION_FAILED, errors.TOPIC_AUTHORIZATION_FAILED)
@@ -42,6 +45,10 @@ DEFINITE: dict[str, tuple[str, ...]] = {
     JOIN: (
         errors.GROUP_AUTHORIZATION_FAILED, errors.INVALID_REQUEST, errors.UNSUPPORTED_VERSION, errors.INVALID_GROUP_ID,
         errors.INVALID_SESSION_TIMEOUT, errors.INCONSISTENT_GROUP_PROTOCOL, errors.FENCED_INSTANCE_ID,
+    ),
+    GROUP_DELETION: (
+        errors.GROUP_AUTHORIZATION_FAILED, errors.TOPIC_AUTHORIZATION_FAILED, errors.GROUP_ID_NOT_FOUND,
+        errors.GROUP_SUBSCRIBED_TO_TOPIC, errors.NON_EMPTY_GROUP, errors.COORDINATOR_LOAD_IN_PROGRESS,
     ),
     ADMINISTRATION: (
         errors.TOPIC_AUTHORIZATION_FAILED, errors.GROUP_AUTHORIZATION_FAILED, errors.CLUSTER_AUTHORIZATION_FAILED,

@@ -4,6 +4,9 @@ Operations are plain data, `{"at_us": ..., "f": ..., ...}`. Each is invoked at i
 done. It completes within a bounded time as `ok`, `fail` or `info` (indeterminate). After an `info` the client takes a
 new process id, and drops the state that is in doubt: the producer epoch or the group membership. The open operation of
 a killed client ends like one that timed out. A paused client resumes with stale state: the zombie consumer.
+
+A client has two consumers, so it can be in two groups. Operations with `second_consumer` use the second one. An
+operation with `repeat_until_us` is invoked again if it is abandoned before that time.
 """
 
 from collections.abc import Callable, Sequence
@@ -16,6 +19,7 @@ from fencepost.model.client.classification import READS, is_definite, outcome, o
 from fencepost.model.client.connections import Connections
 from fencepost.model.client.consumer import Consumer
 from fencepost.model.client.coordinators import Coordinators
+from fencepost.model.client.group_administrator import GroupAdministrator
 from fencepost.model.client.log_reader import LogReader
 from fencepost.model.client.metadata import Metadata
 from fencepost.model.client.operation import Operation
@@ -112,11 +116,15 @@ class ClientNode(Node):
         self.coordinators = Coordinators(self)
         self.producer = Producer(self)
         self.consumer = self.make_consumer()
-        administrator = Administrator(self)
+        self._second_consumer = self.make_consumer()
+        self._group_administrator = groups = GroupAdministrator(self)
+        administrator, reader = Administrator(self), LogReader(self)
         self._runners: dict[str, Callable[[Operation], None]] = {
-            "produce": self.producer.produce, "poll": self.consumer.poll, "subscribe": self.consumer.subscribe,
-            "commit-offsets": self.consumer.commit, "fetch-offsets": self.consumer.fetch_offsets,
-            "final-offsets": self.consumer.fetch_offsets, "final-read": LogReader(self).read_all,
+            "produce": self.producer.produce, "poll": self._poll, "subscribe": self._subscribe,
+            "unsubscribe": self._unsubscribe, "commit-offsets": self._commit,
+            "fetch-offsets": self.consumer.fetch_offsets, "final-offsets": self.consumer.fetch_offsets,
+            "delete-offsets": groups.delete_offsets, "delete-group": groups.delete_group,
+            "list-offsets": reader.list_offsets, "final-read": reader.read_all,
             **dict.fromkeys(administrator.OPERATIONS, administrator.run),
         }
         self._schedule_next()
@@ -128,6 +136,23 @@ class ClientNode(Node):
         """Abandon the open operation."""
         if self._open is not None:
             self.abandon(self._open, errors.DISCONNECTED)
+
+    # --- the consumers --------------------------------------------------------------------------------------------
+
+    def _consumer_of(self, operation: Operation) -> Consumer:
+        return self._second_consumer if operation.data.get("second_consumer") else self.consumer
+
+    def _poll(self, operation: Operation) -> None:
+        self._consumer_of(operation).poll(operation)
+
+    def _subscribe(self, operation: Operation) -> None:
+        self._consumer_of(operation).subscribe(operation)
+
+    def _unsubscribe(self, operation: Operation) -> None:
+        self._consumer_of(operation).unsubscribe(operation)
+
+    def _commit(self, operation: Operation) -> None:
+        (self._group_administrator if "offsets" in operation.data else self._consumer_of(operation)).commit(operation)
 
     # --- one operation after the other ----------------------------------------------------------------------------
 
@@ -177,8 +202,8 @@ class ClientNode(Node):
         self.process += self._clients
         if operation.f == "produce" and operation.data["idempotent"]:
             self.producer.bump_epoch()
-        elif operation.f in ("commit-offsets", "subscribe"):
-            self.consumer.forget()
+        elif operation.f in ("commit-offsets", "subscribe") and "offsets" not in operation.data:
+            self._consumer_of(operation).forget()
 
     def new_records(self, count: int) -> list[str]:
         """Return `count` unused record ids."""
@@ -215,6 +240,8 @@ class ClientNode(Node):
         type_ = outcome_without_answer(operation.f, operation.in_doubt > 0)
         if not operation.in_doubt and operation.f not in READS:
             error = operation.refusal or errors.NEVER_SENT
+        if operation.is_open and self.now_us < operation.data.get("repeat_until_us", 0):
+            self._next -= 1
         self.complete(operation, type_, None, error)
 
     # --- the cluster as this client knows it ----------------------------------------------------------------------

@@ -67,11 +67,11 @@ class PollFetches:
 
 
 class Consumer:
-    """Runs the operations `poll`, `subscribe` and `commit-offsets` {group, topics, instance}, and `fetch-offsets` and
-    `final-offsets` {group, partitions, require_stable}.
+    """Runs the operations `poll`, `subscribe` and `commit-offsets` {group, topics, instance}, `unsubscribe` {group},
+    and `fetch-offsets` and `final-offsets` {group, partitions, require_stable}.
 
     Options of a poll: `restart` ("leave" or "crash") first replaces the consumer with a new one; `busy_us` keeps the
-    application busy afterwards.
+    application busy afterwards. A commit may have a `retention_us`.
     """
 
     def __init__(self, client: "ClientNode") -> None:
@@ -113,6 +113,18 @@ class Consumer:
         names = [partition_name(tp) for tp in member.assignment]
         epochs = {} if member.generation == NO_GENERATION else {"generation": member.generation}
         self._client.complete(operation, OK, {"assignment": names, "member": member.member_id}, None, **epochs)
+
+    def unsubscribe(self, operation: Operation) -> None:
+        """Close the consumer without waiting for the coordinator. A static member leaves its group too (KIP-1092)."""
+        client, member = self._client, self.member
+        if member is None or member.group != operation.data["group"]:
+            client.skip()
+            return
+        client.invoke(operation, member.group, {}, client.config.default_api_timeout_us)
+        member.instance_id = None
+        member.close(leave=True)
+        self.member = None
+        client.complete(operation, OK)
 
     # --- reading --------------------------------------------------------------------------------------------------
 
@@ -250,7 +262,7 @@ class Consumer:
         request = messages.OffsetCommitRequest(
             member.group, member.generation, member.member_id, member.instance_id,
             tuple((tp, offset, self.read_epochs.read_in(tp)) for tp, offset in offsets.items()),
-            client.principal)
+            client.principal, operation.data.get("retention_us"))
         client.invoke(operation, member.group, value, client.config.default_api_timeout_us)
         client.coordinators.find(member.group, operation, self.send_commit, operation, member, request)
 

@@ -1,12 +1,13 @@
-"""The final read of a partition: from the log start offset to the high watermark.
+"""Reads of a partition outside a group: its latest offset, or all its records up to the high watermark.
 
-It uses the admin principal, so that ACLs of the workload cannot hide records.
+They use the admin principal, so that ACLs of the workload cannot hide records.
 """
 
 from typing import TYPE_CHECKING
 
-from fencepost.histories.event import OK
+from fencepost.histories.event import FAIL, OK
 from fencepost.model.client.operation import Operation
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse
 
 if TYPE_CHECKING:
@@ -31,10 +32,29 @@ class _Reading:
 
 
 class LogReader:
-    """Runs the operation `final-read` {topic, partition}. It starts over until it succeeds or times out."""
+    """Runs `list-offsets` and `final-read` {topic, partition}. The latter starts over until it times out."""
 
     def __init__(self, client: "ClientNode") -> None:
         self._client = client
+
+    def list_offsets(self, operation: Operation) -> None:
+        """Ask the leader once for the latest offset."""
+        data, client = operation.data, self._client
+        client.invoke(operation, f"{data['topic']}-{data['partition']}", {}, client.config.request_timeout_us // 3)
+        client.with_leader(operation, data["topic"], data["partition"], self._ask_latest, operation)
+
+    def _ask_latest(self, leader: int, leader_epoch: int, operation: Operation) -> None:
+        data, client = operation.data, self._client
+        request = ListOffsetsRequest(data["topic"], data["partition"], LATEST, leader_epoch, client.administrator)
+        client.request(leader, "admin", request, client.config.request_timeout_us // 3, self._on_latest, operation)
+
+    def _on_latest(self, response: ListOffsetsResponse | None, operation: Operation) -> None:
+        client = self._client
+        if response is not None and response.error is None:
+            client.complete(operation, OK, {"offset": response.offset}, leader_epoch=response.leader_epoch)
+        else:
+            client.metadata.forget_leader(operation.data["topic"], operation.data["partition"])
+            client.complete(operation, FAIL, None, errors.DISCONNECTED if response is None else response.error)
 
     def read_all(self, operation: Operation) -> None:
         """Look up the current leader, get the start and end offsets, and read the records between them."""

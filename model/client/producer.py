@@ -46,7 +46,8 @@ class Producer:
     """Runs the operation `produce` {topic, partition, count, acks, idempotent}. Record ids are `p<process>-<number>`.
 
     An idempotent produce may also have {batches, linger_us}: the number of batches of `count` records, and the time
-    between them. Other produces may have {retries: true}.
+    between them. Other produces may have {retries: true}. With {restart: "close"} a new producer, which needs a new id,
+    first replaces this one; with {restart: "bump"} the producer first starts its next epoch.
     """
 
     def __init__(self, client: "ClientNode") -> None:
@@ -70,6 +71,10 @@ class Producer:
     def produce(self, operation: Operation) -> None:
         """Send new records to one partition."""
         data, client = operation.data, self._client
+        if data.get("restart") == "close":
+            self._producer_id = self._producer_epoch = -1
+        if data.get("restart"):
+            self.bump_epoch()
         number = data.get("batches", 1) if data["idempotent"] else 1
         records = client.new_records(data["count"] * number)
         value = {"records": records, "acks": data["acks"], "idempotent": data["idempotent"]}

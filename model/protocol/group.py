@@ -104,6 +104,7 @@ class OffsetCommitRequest:
     """OffsetCommit (8). A consumer that is not a group member sends generation -1 and member id "".
 
     offsets: entries of ((topic, partition), offset, leader epoch or -1).
+    retention_us: replaces offsets.retention.minutes for these offsets (RetentionTimeMs, versions 2 to 4).
     """
 
     group: str
@@ -112,6 +113,7 @@ class OffsetCommitRequest:
     instance_id: str | None
     offsets: tuple[tuple[TopicPartition, int, int], ...]
     principal: str = "User:admin"
+    retention_us: int | None = None
 
 
 @dataclass(slots=True)
@@ -147,3 +149,30 @@ class OffsetFetchResponse:
     offsets: tuple[tuple[TopicPartition, int], ...] = ()
     coordinator_epoch: int = -1
     leader_epochs: tuple[int, ...] = ()
+
+
+@dataclass(slots=True)
+class OffsetDeleteRequest:
+    """OffsetDelete (47)."""
+
+    group: str
+    partitions: tuple[TopicPartition, ...]
+    principal: str = "User:admin"
+
+
+@dataclass(slots=True)
+class DeleteGroupRequest:
+    """DeleteGroups (42) for one group."""
+
+    group: str
+    principal: str = "User:admin"
+
+
+@dataclass(slots=True)
+class DeletionResponse:
+    """The response to OffsetDelete and DeleteGroups. The last two fields locate the last tombstone, if there is one."""
+
+    error: str | None
+    coordinator_epoch: int = -1
+    record_offset: int = -1
+    partition: str | None = None

@@ -12,6 +12,7 @@ A transaction may produce several records, so their offsets start at its zxid ti
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from fencepost.histories.zxids import RECORDS_PER_TRANSACTION
 from fencepost.model.metadata.records import (
     AccessControlEntryRecord,
     PartitionRecord,
@@ -28,8 +29,6 @@ from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.context import ReplicaAssignment
 from fencepost.model.zk_controller.topic_znodes import decode_assignments
 from fencepost.model.zookeeper.transactions import CloseSessionTxn, CreateTxn, DeleteTxn, MultiTxn, SetDataTxn
-
-RECORDS_PER_TRANSACTION = 1_000
 
 #: (path, data, version, czxid, mzxid) of a znode
 TreeNode = tuple[str, Any, int, int, int]

@@ -25,7 +25,7 @@ class Services(BaseChecker):
     name = "services"
     rules = SERVICE_RULES
     targets = (Target.REAL_KAFKA,)
-    consumes = frozenset({"heal", *SERVICES})
+    consumes = frozenset({"heal", *SERVICES}) - {"delete-topic"}  # only simulated workloads test that
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)

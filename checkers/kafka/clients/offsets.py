@@ -13,7 +13,7 @@ offset. The first fetch of an epoch shows which offset the coordinator loaded.
 The coordinator's `offset-commit-accepted` events resolve an indeterminate commit. If it was never accepted, it is left
 out. If it was accepted, it may or may not be visible. A note counts both cases.
 
-An offset may disappear if it expires, or if a client requested the deletion of its topic. A fetch without requireStable
+An offset may disappear with a tombstone, or if a client asked to delete its topic. A fetch without requireStable
 may be stale until the high watermark covers what the coordinator loaded. Offsets in ZooKeeper are not checked here, and
 neither is an epoch in which the group's partition was loaded more than once.
 """
@@ -30,9 +30,9 @@ from fencepost.checkers.core.observations import (
     Epochs,
     OffsetCommit,
     OffsetCommitAccepted,
-    OffsetExpired,
     OffsetFetch,
     OptionalEpochs,
+    Tombstone,
 )
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -62,7 +62,8 @@ _NOT_YET_SEEN = "what was loaded"
 class CoordinatedOffset(ConsumerOffset):
     """A `ConsumerOffset` whose initial generation and offset are unknown until the first responses show them.
 
-    The operation `forget` removes the offset. It stands for an expiry or for the deletion of the topic.
+    The operation `forget` removes the offset. It stands for a tombstone or for the deletion of the topic. The operation
+    `reset` stands for the deletion of the group, after which generations start again.
     """
 
     name: str = "coordinated-offset"
@@ -74,6 +75,8 @@ class CoordinatedOffset(ConsumerOffset):
         generation, replaced, offset = state
         if operation.f == "forget":
             return generation, replaced, NONE_COMMITTED
+        if operation.f == "reset":
+            return 0, True, offset
         if operation.f == "fetch" and offset == _NOT_YET_SEEN:
             return generation, replaced, operation.result
         return ConsumerOffset.step(self, state, operation)
@@ -106,7 +109,7 @@ class ClientOffsets(BaseChecker):
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded", "group-generation"})
     consumes = frozenset({
         "offset-commit-accepted", "coordinator-loaded", "group-generation", "commit-offsets", "delete-topic",
-        "offset-expired", *OFFSET_FETCHES})
+        "offset-expired", "offset-deleted", *OFFSET_FETCHES})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -117,7 +120,7 @@ class ClientOffsets(BaseChecker):
         self._joins: dict[tuple[str, int], list[Event]] = {}
         self._fetched: dict[tuple[str, int], list[tuple[Event, Event]]] = {}
         self._deletions: dict[str, list[Event]] = {}
-        self._expired: dict[tuple[str, int], list[Event]] = {}
+        self._tombstones: dict[tuple[str, int], list[Event]] = {}
         self._loads: dict[tuple[str, int], int] = {}
         self._partition_of: dict[str, str] = {}
         self._unknown = 0
@@ -144,8 +147,9 @@ class ClientOffsets(BaseChecker):
             self._loads[key, epoch] = self._loads.get((key, epoch), 0) + 1
         elif event.f == "group-generation":
             self._joins.setdefault((key, epoch), []).append(event)
-        elif event.f == "offset-expired":
-            self._expired.setdefault((key, epoch), []).append(event)
+        elif event.f in ("offset-expired", "offset-deleted"):
+            if event.error is None:
+                self._tombstones.setdefault((key, epoch), []).append(event)
         elif (commit := OffsetCommitAccepted(event)).store != ZOOKEEPER:
             records = commit.record_offsets
             self._partition_of[key] = commit.partition
@@ -189,17 +193,24 @@ class ClientOffsets(BaseChecker):
         fetches = _settled(fetches, commits)
         for partition in dict.fromkeys(name for _, event in fetches for name in OffsetFetch(event).offsets_in(KAFKA)):
             operations = [*_commits(commits, partition), *_fetches(fetches, partition)]
-            expired = [each for each in self._expired.get((group, epoch), ()) if OffsetExpired(each).of == partition]
             operations += [
                 Operation(event.time_us, None, "forget", None, None, event.process)
-                for event in (*self._deletions.get(partition.rpartition("-")[0], ()), *expired)]
+                for event in (*self._deletions.get(partition.rpartition("-")[0], ()),
+                              *self._tombstones_of(group, epoch, partition))]
             for _, counterexample in linearizable(operations, _MODEL).counterexamples:
                 self._report(OFFSETS, group, epoch, f"commits and fetches of {partition}", counterexample, end)
+
+    def _tombstones_of(self, group: str, epoch: int, partition: str | None) -> list[Event]:
+        """Return the tombstones of a partition's offset; for None, those of the group."""
+        return [event for event in self._tombstones.get((group, epoch), ()) if Tombstone(event).of == partition]
 
     def _check_generations(self, group: str, epoch: int, joins: list[Event], end: Event) -> None:
         operations = [
             Operation(event.time_us, event.time_us, "join", None, Epochs(event).generation, event.node)
             for event in joins]
+        operations += [
+            Operation(event.time_us, event.time_us, "reset", None, None, event.node)
+            for event in self._tombstones_of(group, epoch, None)]
         for accepted in self._accepted.get((group, epoch), {}).values():
             generation = OptionalEpochs(accepted.observed).generation
             until = accepted.observed if accepted.ret is None else accepted.ret

@@ -4,8 +4,7 @@
   checker uses the last registration that the controller read.
 - Under EpochFencing, a node must also refuse a newer leader epoch or generation than the receiver's, and a registration
   while the previous process's session is alive.
-- A write that changes nothing creates no record. So an acknowledged value need only have been committed at some time,
-  and deletions of ACLs, quotas and credentials are not checked.
+- A write that changes nothing creates no record. So a lagging server may acknowledge it from an older state.
 - ShutdownAwaitsOneChange applies only if one controller began and ended the shutdown.
 - Resources without any ACL are not checked, because `allow.everyone.if.no.acl.found` decides for them.
 """

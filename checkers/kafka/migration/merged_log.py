@@ -7,6 +7,7 @@ again, from the step at which the operator deletes /controller.
 
 from typing import Any
 
+from fencepost.checkers.core.observations import METADATA_READS
 from fencepost.checkers.kafka.migration.tables import MetadataTables, entries_of, takes_over
 from fencepost.checkers.kafka.migration.views import IN_ZOOKEEPER
 from fencepost.checkers.state.metadata_view import PRE_MIGRATION
@@ -79,7 +80,7 @@ class MergedMetadataLog:
             if event.node in self._ensemble:
                 return self._on_zookeeper(event)
             return self._on_quorum(event) if event.value["role"] == "controller" else _shifted(event, "end_offset")
-        if event.type == OK and event.f in ("describe-topics", "describe-config") and event.value["offset"] >= 0:
+        if event.type == OK and event.f in METADATA_READS and event.value["offset"] >= 0:
             return _shifted(event, "offset")
         if event.f == "migration-step" and event.value["step"] == "delete-znodes" and self._has_taken_over:
             return self._roll_back(event)

@@ -1,10 +1,10 @@
 """Checks that committed consumer offsets can be read back.
 
 *CommittedOffsetReadable* applies to fetches that start after the acknowledgement. Commits, including indeterminate
-ones, are ordered by their records in __consumer_offsets. An expiry counts as a commit of "no offset". Example: a commit
-of offset 7 is acknowledged in coordinator epoch 4, and its record is at offset 31. A later fetch in epoch 5 returns 5,
-whose record is at offset 22. An older coordinator may return a stale offset, but only one that was committed in its
-epoch or earlier.
+ones, are ordered by their records in __consumer_offsets. A tombstone counts as a commit of "no offset". Example: a
+commit of offset 7 is acknowledged in coordinator epoch 4, and its record is at offset 31. A later fetch in epoch 5
+returns 5, whose record is at offset 22. An older coordinator may return a stale offset, but only one that was committed
+in its epoch or earlier.
 
 The rule is violated even without a fetch if a coordinator acknowledges a commit whose record it has truncated, and
 which no leader has committed (KAFKA-20634). The next commit would hide that loss.
@@ -12,7 +12,7 @@ which no leader has committed (KAFKA-20634). The next commit would hide that los
 Exemptions:
 
 - A fetch without requireStable, until the high watermark covers what the coordinator loaded.
-- The offsets of a topic whose deletion a client requested.
+- The offsets of a topic whose deletion a client requested, in a history from before `offset-deleted`.
 - A commit whose record was lost in an expected loss.
 
 For offsets in ZooKeeper (before Kafka 0.9), the commit's zxid replaces the record's offset, and the server's last zxid
@@ -30,9 +30,9 @@ from fencepost.checkers.core.observations import (
     HighWatermark,
     OffsetCommit,
     OffsetCommitAccepted,
-    OffsetExpired,
     OffsetFetch,
     OptionalEpochs,
+    Tombstone,
     ZooKeeperOffsetCommit,
 )
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
@@ -77,7 +77,7 @@ class _Commit:
 
     def is_held_by(self, node: int | None) -> bool:
         """Whether that node's replica has the commit's record."""
-        return _entry_at(self.log, node, self.position[1]) is self.entry
+        return entry_at(self.log, node, self.position[1]) is self.entry
 
 
 class CommittedOffsets(Generations):
@@ -91,6 +91,7 @@ class CommittedOffsets(Generations):
     consumes = frozenset({
         "offset-commit-accepted", "coordinator-loaded", "high-watermark", "group-generation", "group-assignment",
         "group-member-removed", "node-started", "commit-offsets", "fetch-offsets", "final-offsets", "offset-expired",
+        "offset-deleted",
     })
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
@@ -113,7 +114,7 @@ class CommittedOffsets(Generations):
             "offset-commit-accepted": self._accepted, "coordinator-loaded": self._coordinator_loaded,
             "high-watermark": self._high_watermark, "group-generation": self._generation,
             "group-assignment": self._assignment, "group-member-removed": self._member_removed,
-            "node-started": self._started, "offset-expired": self._expired,
+            "node-started": self._started, "offset-expired": self._tombstone, "offset-deleted": self._tombstone,
         }
 
     def feed(self, event: Event) -> None:
@@ -140,7 +141,7 @@ class CommittedOffsets(Generations):
         log = self.state.ledger.named.get(key)
         together: list[_Commit] = []
         for partition, record_offset in (accepted.record_offsets or {}).items():
-            entry = _entry_at(log, event.node, record_offset)
+            entry = entry_at(log, event.node, record_offset)
             commit = _Commit((epoch, record_offset), accepted.offsets[partition], event, log, entry)
             insort(self._commits.setdefault((KAFKA, group, partition), []), commit, key=_position)
             together.append(commit)
@@ -148,12 +149,17 @@ class CommittedOffsets(Generations):
         self._unreplicated.setdefault(key, []).extend(commit for commit in together if not commit.was_replicated)
         self._check_membership(event, accepted)
 
-    def _expired(self, event: Event) -> None:
-        expired = OffsetExpired(event)
-        position = OptionalEpochs(event).coordinator_epoch, expired.record_offset
-        commits = self._commits.setdefault((KAFKA, event.key or "", expired.of), [])
+    def _tombstone(self, event: Event) -> None:
+        if event.error is not None:
+            return
+        tombstone = Tombstone(event)
+        if tombstone.why != "topic":
+            self._check_unused(event)
+        if tombstone.of is None:
+            return
+        position = OptionalEpochs(event).coordinator_epoch, tombstone.record_offset
+        commits = self._commits.setdefault((KAFKA, event.key or "", tombstone.of), [])
         insort(commits, _Commit(position, NONE_COMMITTED, event, None, None), key=_position)
-        self._check_unused(event)
 
     def _operation(self, event: Event, process: int) -> None:
         if event.type == INVOKE:
@@ -267,6 +273,8 @@ class CommittedOffsets(Generations):
         return not self.state.ledger.is_excused(commit.log, commit.entry, event)
 
     def _was_deleted(self, partition: str) -> bool:
+        if "offset-deleted" in (self.header.get("observations") or ()):
+            return False
         return bool(self.state.ledger.requests.deletions(partition.rpartition("-")[0]))
 
     # --- coordinators ---------------------------------------------------------------------------------------------
@@ -300,7 +308,7 @@ def _position(commit: _Commit) -> tuple[int, int]:
     return commit.position
 
 
-def _entry_at(log: PartitionLedger | None, node: int | None, offset: int) -> LogEntry | None:
+def entry_at(log: PartitionLedger | None, node: int | None, offset: int) -> LogEntry | None:
     """The entry at an offset of a replica's log."""
     replica = None if log is None or node is None else log.replicas.get(node)
     return replica.entries[offset] if replica is not None and offset < replica.end else None

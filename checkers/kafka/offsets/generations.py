@@ -13,7 +13,7 @@ retention and is deleted (KAFKA-4682).
 
 from typing import Any
 
-from fencepost.checkers.core.observations import OffsetCommitAccepted, OffsetExpired, OptionalEpochs
+from fencepost.checkers.core.observations import OffsetCommitAccepted, OptionalEpochs, Tombstone
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
@@ -29,7 +29,7 @@ OWNER = Rule(
     "In one generation, a partition is assigned to at most one member, and no other member commits its offset.",
     "manual", assumes=INTACT_RECORDS)
 IN_USE = Rule(
-    "OffsetInUseNeverExpires", "An offset does not expire while its partition is assigned to a member.",
+    "OffsetInUseNeverExpires", "No offset expires or is deleted while its partition is assigned to a member.",
     "KIP-211", assumes=INTACT_RECORDS)
 
 
@@ -126,8 +126,11 @@ class Generations(BaseChecker):
                             "generation", event)
 
     def _check_unused(self, event: Event) -> None:
-        group, partition = self._group(event), OffsetExpired(event).of
-        owner = group.assigned.get(partition)
+        group, partition = self._group(event), Tombstone(event).of
+        owner = group.assigned.get(partition or "")
+        ended = f"{'expired' if event.f == 'offset-expired' else 'was deleted'} at {seconds(event.time_us)}"
         if owner is not None and owner[0] not in group.removed:
-            self.report(IN_USE, f"The offset of group {event.key} for {partition} expired at {seconds(event.time_us)}, "
-                        f"although the partition is assigned to member {owner[0]}", event)
+            self.report(IN_USE, f"The offset of group {event.key} for {partition} {ended}, although the partition is "
+                        f"assigned to member {owner[0]}", event)
+        elif partition is None and group.members:
+            self.report(IN_USE, f"Group {event.key} {ended}, although it has the member {min(group.members)}", event)

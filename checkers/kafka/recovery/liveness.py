@@ -75,7 +75,7 @@ class Liveness(BaseChecker):
     views = (View.QUORUM,)
     consumes = frozenset({
         "heal", "recovered", "quiet-end", "metadata-applied", "controller-claimed", "controller-renounced",
-        "node-started", "node-stopped", "delete-topic", "unregister-broker", "authorised",
+        "node-started", "node-stopped", "unregister-broker", "authorised",
         "group-generation", "coordinator-loaded", "poll", *SERVICES,
     })
 
@@ -110,7 +110,7 @@ class Liveness(BaseChecker):
         if event.process is not None:
             if event.f == "delete-topic":
                 self._failed.note_deletion(event)
-            elif event.f == "unregister-broker":
+            if event.f == "unregister-broker":
                 self._failed.note_unregistration(event)
             else:
                 self._operations.take(event)
@@ -181,6 +181,8 @@ class Liveness(BaseChecker):
                 self._created_us.get(identity or "", 0), event.time_us - self._api_timeout_us)
             if not failed + hanging or (about == "partition" and identity is None):
                 continue
+            if operation == "delete-topic" and self._failed.nodes:
+                continue  # In ZooKeeper mode a deletion waits for every replica.
             waits = self._failed.why_not_joined(place) if operation == "subscribe" else None
             if waits is not None:
                 self.report(rule, f"No client joined group {key} after the faults: {waits}", event, (attempts.event,),

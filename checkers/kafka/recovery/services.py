@@ -34,7 +34,8 @@ FETCHED = Rule(
     "CommitEventuallyReadable", "After the faults, each group can fetch its committed offsets.",
     "manual", assumes=INTACT_CLOCKS)
 ADMINISTERED = Rule(
-    "EventuallyAdministered", "After the faults, clients can create topics and ACLs, and change settings.",
+    "EventuallyAdministered",
+    "After the faults, clients can create and delete topics, create ACLs, and change settings.",
     "manual", assumes=INTACT_CLOCKS)
 CONSUMED = Rule(
     "EventuallyConsumed", "After the faults, consumers get records from every partition that was written.",
@@ -71,6 +72,7 @@ SERVICES = {
     "final-offsets": Service(FETCHED, "group", "final read of the offsets of"),
     "final-read": Service(READABLE, "partition", "final read of"),
     "create-topic": Service(ADMINISTERED, "cluster", "creation of the topic"),
+    "delete-topic": Service(ADMINISTERED, "cluster", "deletion of the topic"),
     "alter-config": Service(ADMINISTERED, "cluster", "change of a setting of the topic"),
     "create-acl": Service(ADMINISTERED, "cluster", "creation of an ACL for"),
 }
@@ -165,6 +167,8 @@ class LateOperations:
                 attempts.complete(event, process % self._clients)
                 if event.f == "produce" and event.type == OK:
                     self._written.setdefault(event.key or "", event)
+                if event.f == "delete-topic" and event.type == OK:  # its next creation is another test
+                    self._attempts.pop(("create-topic", event.key or ""), None)
             poll = self._polls.pop(process, None) if event.f == "poll" else None
             if poll is not None and event.type == OK:
                 self._take_poll(poll, event)
@@ -218,5 +222,10 @@ class LateOperations:
 
 
 def _shows_recovery(invocation: Event) -> bool:
-    """Return whether a success shows that the cluster works. A produce shows that only with acks=all."""
+    """Return whether a success shows that the cluster works. A produce shows that only with acks=all.
+
+    Only the deletion that tests the service counts. In ZooKeeper mode, others may wait for a reassignment.
+    """
+    if invocation.f == "delete-topic":
+        return (invocation.value or {}).get("quiet") == "service"
     return invocation.f != "produce" or bool(invocation.value.get("acks") == -1)

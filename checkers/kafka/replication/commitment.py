@@ -20,6 +20,7 @@ from typing import Any
 from fencepost.checkers.core.observations import (
     ACKS_ALL,
     KAFKA,
+    OFFSET_DELETIONS,
     OFFSET_FETCHES,
     LogAppend,
     LogPosition,
@@ -33,7 +34,7 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.event import OK, Event
 
 ANSWERED = Rule(
     "AnsweredOnceCommitted",
@@ -44,7 +45,7 @@ READ = Rule(
     "manual", assumes=())
 FETCHED = Rule(
     "OnlyCommittedOffsetsFetched",
-    "A fetch of offsets with `requireStable` returns only commits below a high watermark.",
+    "A fetch of offsets returns only commits below a high watermark.",
     "KIP-447", assumes=())
 WITHIN = Rule(
     "HighWatermarkWithinLog", "A replica's high watermark is never beyond the end of its log.",
@@ -61,7 +62,7 @@ class Commitment(BaseChecker):
     needs = frozenset({"log-opened", "leader-start", "high-watermark", "log-append", "log-truncate"})
     consumes = frozenset({
         *needs, "produce-answered", "poll", "final-read", "commit-offsets", "offset-commit-accepted",
-        *OFFSET_FETCHES})
+        *OFFSET_FETCHES, *OFFSET_DELETIONS})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -72,14 +73,12 @@ class Commitment(BaseChecker):
         self._highest: dict[str, int] = {}
         #: (group, topic-partition, offset) -> the first record of that commit: (its offset, its partition, event)
         self._commits: dict[tuple[str, str, int], tuple[int, str, int]] = {}
-        #: process -> whether its open offset fetch has requireStable
-        self._stable: dict[int, bool] = {}
 
     def feed(self, event: Event) -> None:
         if event.process is not None:
-            if event.f in OFFSET_FETCHES:
-                self._check_offset_fetch(event, event.process)
-            elif event.type == OK and event.f == "commit-offsets":
+            if event.type == OK and event.f in OFFSET_FETCHES:
+                self._check_offset_fetch(event)
+            elif event.type == OK and event.f in ("commit-offsets", *OFFSET_DELETIONS):
                 self._check_offset_commit(event)
             elif event.type == OK:
                 self._check_read(event)
@@ -122,8 +121,9 @@ class Commitment(BaseChecker):
         commit = OffsetCommit(event)
         key = commit.partition
         if key is not None and commit.record_offset >= self._highest.get(key, 0):
+            what = "An offset commit" if event.f == "commit-offsets" else f"A {event.f}"
             self.report(
-                ANSWERED, f"An offset commit of group {event.key} was acknowledged at {seconds(event.time_us)}. Its "
+                ANSWERED, f"{what} of group {event.key} was acknowledged at {seconds(event.time_us)}. Its "
                 f"record is at offset {commit.record_offset} of {key}, {self._not_committed(key)}", event, key=key)
 
     def _check_read(self, event: Event) -> None:
@@ -141,18 +141,12 @@ class Commitment(BaseChecker):
             record = record_offset, commit.partition, event.index
             self._commits[committed] = min(self._commits.get(committed, record), record)
 
-    def _check_offset_fetch(self, event: Event, process: int) -> None:
-        fetch = OffsetFetch(event)
-        if event.type == INVOKE:
-            self._stable[process] = fetch.require_stable
-            return
-        if not self._stable.pop(process, False) or event.type != OK:
-            return
-        for partition, offset in fetch.offsets_in(KAFKA).items():
+    def _check_offset_fetch(self, event: Event) -> None:
+        for partition, offset in OffsetFetch(event).offsets_in(KAFKA).items():
             record_offset, key, accepted = self._commits.get((event.key or "", partition, offset), (-1, "", 0))
             if record_offset >= self._highest.get(key, 0):
                 self.report(
-                    FETCHED, f"An offset fetch with requireStable returned offset {offset} of {partition} for group "
+                    FETCHED, f"An offset fetch returned offset {offset} of {partition} for group "
                     f"{event.key} at {seconds(event.time_us)}. That commit is at offset {record_offset} of {key}, "
                     f"{self._not_committed(key)}", event, (accepted,), key=key)
 

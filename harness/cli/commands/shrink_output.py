@@ -16,7 +16,7 @@ from fencepost.histories.plurals import count
 #: How many operations are listed.
 MAX_OPERATIONS = 15
 #: Fields of an operation that are printed elsewhere in its line, or that mean nothing to a reader.
-_HIDDEN_FIELDS = ("at_us", "client", "f", "retry", "topics", "configs")
+_HIDDEN_FIELDS = ("at_us", "client", "f", "retry", "repeat_until_us", "second_consumer", "topics", "configs")
 
 
 def progress_callback(watch: ProgressListener) -> Callable[[Shrinker], None]:

@@ -9,9 +9,9 @@ from fencepost.histories.errors import InputError
 #: Every field that an operation of a workload can have.
 _FIELDS = frozenset({
     "acks", "assignments", "at_us", "batches", "busy_us", "client", "configs", "count", "directory", "election_type",
-    "f", "group", "idempotent", "instance", "key", "linger_us", "name", "operation", "partition", "partitions",
-    "permission", "principal", "quiet", "replicas", "replication_factor", "require_stable", "restart", "retries",
-    "retry", "topic", "topics", "value",
+    "f", "group", "idempotent", "instance", "key", "linger_us", "name", "offsets", "operation", "partition",
+    "partitions", "permission", "principal", "quiet", "repeat_until_us", "replicas", "replication_factor",
+    "require_stable", "restart", "retention_us", "retries", "retry", "second_consumer", "topic", "topics", "value",
 })
 
 

@@ -39,9 +39,10 @@ def test_operations_are_known_ones_in_the_order_of_their_times() -> None:
         operations = workload(3, shape)
         check_workload(operations, shape.clients, "workload")
         assert [o["at_us"] for o in operations] == sorted(o["at_us"] for o in operations)
-    # Only faults unregister brokers and change the voters. Only migrations have quotas.
+    # Only faults unregister brokers and change the voters. Life cycles add the others.
     assert {o["f"] for o in generated()} == set(OPERATIONS) - {
-        "unregister-broker", "add-controller", "remove-controller", "alter-client"}
+        "unregister-broker", "add-controller", "remove-controller", "alter-client", "describe-client", "describe-acls",
+        "unsubscribe", "delete-offsets", "delete-group", "list-offsets"}
 
 
 def test_topics_and_acls_are_created_first_with_the_users_settings() -> None:

@@ -3,13 +3,14 @@
 from dataclasses import replace
 
 import pytest
-from group_broker import CLICKS, CONFIG, loaded_broker
+from group_broker import CLICKS, CONFIG, ORDERS, Answer, loaded_broker
 from steady_workload import with_steady_workload
 
 from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.broker.offset_expiry import OffsetExpiry
 from fencepost.model.configuration.effective import SHORTENED
+from fencepost.model.protocol.group import OffsetCommitRequest
 
 SECOND = 1_000_000
 
@@ -48,6 +49,15 @@ def test_the_retention_begins_when_the_last_member_leaves_and_outlasts_a_failove
     broker.run(4 * SECOND)
     broker.serve(3)
     broker.run(SECOND)
+    assert broker.committed() == 5
+    broker.run(2 * SECOND)
+    assert broker.committed() == -1
+
+
+def test_a_commit_with_its_own_retention_expires_after_that(broker):
+    request = OffsetCommitRequest("g", -1, "", None, ((ORDERS, 5, -1),), retention_us=3 * SECOND)
+    broker.coordinator.handle_offset_commit(request, Answer())
+    broker.run(2 * SECOND)
     assert broker.committed() == 5
     broker.run(2 * SECOND)
     assert broker.committed() == -1

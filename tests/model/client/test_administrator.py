@@ -6,6 +6,7 @@ import pytest
 from scripted_brokers import REFUSED, ScriptedClient
 
 from fencepost.model.client.metadata import UNKNOWN, Metadata
+from fencepost.model.configuration.modelled import ClientConfig
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest, AdminResponse
 from fencepost.model.protocol.data import (
@@ -74,6 +75,14 @@ def test_a_write_with_retry_goes_on_until_it_is_certain() -> None:
     again = ScriptedClient([{**CREATE, "retry": True}])
     again.broker.answers[AdminRequest] = [REFUSED, AdminResponse(errors.TOPIC_ALREADY_EXISTS)]
     assert outcomes(again) == [("info", errors.TOPIC_ALREADY_EXISTS)], "perhaps by its own first attempt"
+
+
+@pytest.mark.parametrize(("until_us", "expected"), [(SECOND, ["info"]), (SECOND + 1, ["info", "ok"])])
+def test_an_abandoned_write_is_invoked_again_until_its_deadline(until_us: int, expected: list[str]) -> None:
+    setup = ScriptedClient(
+        [{**CREATE, "repeat_until_us": until_us}], config=ClientConfig(default_api_timeout_us=SECOND))
+    setup.broker.answers[AdminRequest] = [None]
+    assert [type_ for type_, _ in outcomes(setup)] == expected
 
 
 def test_a_metadata_read_is_recorded_with_its_offset() -> None:

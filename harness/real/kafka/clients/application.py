@@ -34,7 +34,7 @@ from fencepost.model.protocol import errors
 
 _REQUESTS = {"produce": PRODUCE, "commit-offsets": COMMIT, "subscribe": JOIN}
 #: The fields of an operation that control the workload and are not part of the request.
-_WORKLOAD_FIELDS = ("at_us", "client", "f", "key", "retry", "insist", "latest_us")
+_WORKLOAD_FIELDS = ("at_us", "client", "f", "key", "retry", "repeat_until_us", "insist", "latest_us")
 _BACKOFF_S = 0.1
 
 

@@ -49,7 +49,7 @@ def test_a_denial_that_the_broker_has_not_applied_yet_does_not_bind_it(offset, r
 def test_a_denial_that_was_removed_does_not_bind():
     history = with_acls(record(ALLOW), record(DENY), record(DENY, remove=True))
     decided(history, True, 45)
-    assert history.rules() == []
+    assert "AclEnforced" not in history.rules()
 
 
 def test_a_request_refused_against_the_applied_acls():

@@ -77,7 +77,7 @@ def write(history: WrittenHistory, f: str, key: str, invoked: dict[str, Any], ty
 @pytest.mark.parametrize(
     ("f", "key", "invoked", "result"),
     [
-        ("create-topic", "orders", {"partitions": 1}, {"topic_id": "t"}),
+        ("create-topic", "orders", {"configs": {"retention.ms": "7"}}, {"topic_id": "u"}),
         ("delete-topic", "orders", {}, {"topic_id": "t"}),
         ("alter-config", "orders", {"name": "retention.ms", "value": "7"}, {}),
         ("create-acl", "topic:orders", {"principal": "User:a", "operation": "READ", "permission": "DENY"}, {}),
@@ -92,7 +92,7 @@ def test_an_acknowledged_write_that_is_committed(f, key, invoked, result):
 @pytest.mark.parametrize(
     ("f", "key", "invoked", "result"),
     [
-        ("create-topic", "orders", {"partitions": 1}, {"topic_id": "w"}),
+        ("create-topic", "orders", {"configs": {"retention.ms": "7"}}, {"topic_id": "w"}),
         ("create-topic", "clicks", {"partitions": 1}, {"topic_id": "t"}),
         ("delete-topic", "orders", {}, {"topic_id": "u"}),
         ("alter-config", "orders", {"name": "retention.ms", "value": "8"}, {}),

@@ -84,6 +84,20 @@ def test_an_offset_may_expire_when_its_owner_has_left(has_left, commits_again, r
     assert history.rules() == rules
 
 
+@pytest.mark.parametrize(("of", "why", "has_left", "is_violation"), [
+    (KEY, "offsets", False, True), (KEY, "offsets", True, False), (KEY, "topic", False, False),
+    (None, "group", False, True), (None, "group", True, False)])
+def test_only_the_deletion_of_its_topic_removes_an_offset_in_use(of, why, has_left, is_violation) -> None:
+    history = Offsets()
+    history.generation(3, "m1")
+    history.assigns(3, m1=[KEY])
+    if has_left:
+        history.removes("m1")
+    value = {"of": of, "why": why, "partition": HOME, "record_offset": 23}
+    history.observe("offset-deleted", 1, GROUP, value, coordinator_epoch=4)
+    assert history.rules() == ({"OffsetInUseNeverExpires": 1} if is_violation else {})
+
+
 def test_final_reads_of_offsets_count_as_fetches() -> None:
     history = Offsets()
     history.commits(7, 31)

@@ -406,6 +406,15 @@ def test_the_refusal_of_an_impossible_request_is_ignored(error: str, found: list
     assert rules(history) == found
 
 
+@pytest.mark.parametrize(("value", "outcome", "found"), [
+    ({"quiet": "service"}, "info", True), ({"quiet": "service"}, "ok", False), ({}, "info", False)])
+def test_the_deletion_of_a_topic_is_a_service(value: dict[str, str], outcome: str, found: bool) -> None:
+    history = healed()
+    history.client("invoke", "delete-topic", "late", value, 1, at_us=16 * SECOND)
+    history.client(outcome, "delete-topic", "late", value, 1, None if outcome == "ok" else "TIMED_OUT", 17 * SECOND)
+    assert ("EventuallyAdministered" in rules(history)) is found
+
+
 @pytest.mark.parametrize(("replicas", "found"), [(0, []), (3, ["EventuallyAdministered"]), (4, [])])
 def test_a_topic_that_no_cluster_of_this_size_can_have_proves_nothing(replicas: int, found: list[str]) -> None:
     history = healed()

@@ -39,8 +39,9 @@ def test_an_offset_commit_is_acknowledged_after_its_record_is_committed(high_wat
 
 
 @pytest.mark.parametrize(("high_watermark", "stable", "broken"), [
-    (31, True, ["OnlyCommittedOffsetsFetched"]), (32, True, []), (31, False, [])])
-def test_fetches_with_require_stable_return_only_committed_offsets(
+    (31, True, ["OnlyCommittedOffsetsFetched"]), (32, True, []), (31, False, ["OnlyCommittedOffsetsFetched"]),
+    (32, False, [])])
+def test_fetches_return_only_committed_offsets(
     high_watermark: int, stable: bool, broken: list[str]
 ) -> None:
     history = PartitionHistory()
@@ -52,6 +53,13 @@ def test_fetches_with_require_stable_return_only_committed_offsets(
     for offset in (-1, 5, 7):
         asked = {"partitions": [KEY], "require_stable": stable}
         history.asks("fetch-offsets", "billing", asked, result={"offsets": {KEY: offset}})
+    assert rules(history) == broken
+
+
+@pytest.mark.parametrize(("record_offset", "broken"), [(0, []), (1, ["AnsweredOnceCommitted"])])
+def test_a_deletion_is_acknowledged_only_below_the_high_watermark(record_offset: int, broken: list[str]) -> None:
+    history = leading()
+    history.asks("delete-group", "billing", {}, result={"record_offset": record_offset, "partition": KEY})
     assert rules(history) == broken
 
 

@@ -1,0 +1,65 @@
+"""LatestOffsetCommitted: ListOffsets returns the end of the committed records (KIP-207).
+
+The offset is not above every high watermark of the partition. It is not below the records that were committed before
+the request, unless a later leader committed them. Example: a new leader responds with its high watermark of 7, although
+its predecessor had committed 9 records.
+
+The response names no topic id, so the lower bound is not checked after a topic was created again. It is not checked
+either after a loss of records, or after a leader restarted within its epoch, which happens only in ZooKeeper mode.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.state.partition_ledger import PartitionLedger
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import INVOKE, OK, Event
+
+RULE = Rule(
+    "LatestOffsetCommitted", "ListOffsets covers all committed records, and no others.", "KIP-207",
+    assumes=INTACT_RECORDS)
+
+
+class LatestOffsets(BaseChecker):
+    """Checks the rule at each response."""
+
+    name = "latest-offsets"
+    rules = (RULE,)
+    needs = frozenset({"leader-start", "high-watermark"})
+    consumes = frozenset({*needs, "list-offsets"})
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        #: partition -> the highest high watermark of any replica of that name
+        self._highest: dict[str | None, int] = {}
+        #: process -> the index of its invocation
+        self._invoked: dict[int, int] = {}
+
+    def feed(self, event: Event) -> None:
+        if event.process is None:
+            self._highest[event.key] = max(self._highest.get(event.key, 0), event.value["high_watermark"])
+        elif event.type == INVOKE:
+            self._invoked[event.process] = event.index
+        elif event.type == OK:
+            self._check(self._invoked.pop(event.process), event)
+
+    def _check(self, invoked: int, event: Event) -> None:
+        offset, epoch = event.value["offset"], (event.epochs or {})["leader_epoch"]
+        words = f"At {seconds(event.time_us)} the leader of {event.key} in epoch {epoch} listed offset {offset}"
+        highest = self._highest.get(event.key, 0)
+        if offset > highest:
+            self.report(RULE, f"{words}, but no high watermark was above {highest}", event)
+        partitions = [partition for partition in self.state.ledger.partitions.values() if partition.key == event.key]
+        if len(partitions) == 1 and _is_intact(partitions[0]):
+            for mark in partitions[0].marks:
+                if mark.event < invoked and mark.epoch <= epoch and offset < mark.end:
+                    self.report(
+                        RULE, f"{words}, but {mark.end} records were committed before the request", event,
+                        (mark.event,))
+                    return
+
+
+def _is_intact(partition: PartitionLedger) -> bool:
+    return not (partition.known_losses or partition.pending or any(start.resumed for start in partition.starts))

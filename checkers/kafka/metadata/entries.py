@@ -1,0 +1,212 @@
+"""Rules about the entries of a resource: its settings, quotas, credentials and ACLs.
+
+*CommittedMetadataRead.* A read that names an offset returns the entries at that offset. In ZooKeeper mode a read names
+none. It then returns only values that were committed, and none that every ZooKeeper server had already replaced. ACLs
+come from a broker's cache, which can be older than that.
+
+*AcknowledgedMetadataWrite.* After an acknowledged write the entry has that value, or is absent, and a new topic has
+only the settings that it was created with. A write that changes nothing has no record, and a deposed controller can
+acknowledge it. So any state counts that a server could still have had when the write began. Example: `delete-acl` of
+a resource's last ACL is acknowledged, and no record removes it.
+
+*DeletionRequested.* A record removes an entry only if a client asked for that. Example: `delete-acl` of one ACL also
+removes the resource's other ACL.
+"""
+
+from dataclasses import dataclass
+from typing import Any
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import METADATA_READS
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.metadata.reads import ACKNOWLEDGED, COMMITTED, differences
+from fencepost.checkers.kafka.metadata.versions import AppliedEverywhere, Versions
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import FAIL, INVOKE, OK, Event
+
+REQUESTED = Rule(
+    "DeletionRequested", "Settings, quotas, credentials, ACLs and offsets are deleted only on request.", "manual")
+
+#: The table that each operation reads or writes. Its key is the resource.
+_TABLES = {
+    "describe-config": "settings", "alter-config": "settings", "create-topic": "settings", "delete-topic": "settings",
+    "describe-client": "quotas and credentials", "alter-client": "quotas and credentials",
+    "describe-acls": "ACLs", "create-acl": "ACLs", "delete-acl": "ACLs",
+}
+#: (table, resource)
+_Resource = tuple[str, str]
+
+
+@dataclass(slots=True)
+class _Request:
+    """A client's operation. oldest_offset: of the oldest state that a server had when it began.
+
+    ended: the index of the event after which it can have no more effect; None if there is none yet.
+    """
+
+    invocation: Event
+    oldest_offset: int
+    ended: int | None = None
+
+
+class MetadataEntries(BaseChecker):
+    """Checks the rules above. Reads with an offset are checked at the end, because a broker may report it first."""
+
+    name = "metadata-entries"
+    rules = (COMMITTED, ACKNOWLEDGED, REQUESTED)
+    needs = frozenset({"metadata-applied"})
+    consumes = frozenset(_TABLES) | AppliedEverywhere.CONSUMES
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self._ensemble = tuple(header.get("zookeepers") or ())
+        self._applied = AppliedEverywhere(header)
+        self._was_migrated = False
+        self._topic_names: dict[str, str] = {}
+        self._tables: dict[_Resource, Versions] = {}
+        #: (resource, entry) -> the index of the event that last set it
+        self._set_by: dict[tuple[_Resource, str], int] = {}
+        self._open: dict[int, _Request] = {}
+        self._writes: dict[_Resource, list[_Request]] = {}
+        self._reads: list[Event] = []
+
+    def feed(self, event: Event) -> None:
+        if event.process is not None:
+            self._on_operation(event, event.process)
+            return
+        if event.f == "metadata-applied":
+            for offset, kind, fields in self.state.metadata.new_records:
+                self._apply(offset, kind, fields, event)
+            self._was_migrated = self._was_migrated or self.state.metadata.is_migrated
+        if not self._was_migrated:
+            self._applied.take(event)
+
+    def finish(self) -> Result:
+        for event in self._reads:
+            different = differences(event.value["entries"], self._table(_resource(event)).at(event.value["offset"]))
+            if different:
+                self._report_read(event, f"at metadata offset {event.value['offset']}: {different}")
+        return super().finish()
+
+    def _table(self, resource: _Resource) -> Versions:
+        return self._tables.setdefault(resource, Versions())
+
+    # --- committed records ------------------------------------------------------------------------------------------
+
+    def _apply(self, offset: int, kind: str, fields: dict[str, Any], event: Event) -> None:
+        if kind == "TopicRecord":
+            self._topic_names[fields["topic_id"]] = fields["name"]
+        elif kind == "RemoveTopicRecord" and event.node not in self._ensemble:
+            # In ZooKeeper the settings have a znode of their own, and so records of their own.
+            self._table(("settings", self._topic_names.get(fields["topic_id"], ""))).replace(offset, {})
+        elif (change := _change(kind, fields)) is not None:
+            resource, name, value = change
+            if value is not None:
+                self._set_by[resource, name] = event.index
+            elif name in self._table(resource).latest:
+                self._check_removal(resource, name, event)
+            self._table(resource).set(offset, name, value)
+
+    def _check_removal(self, resource: _Resource, name: str, event: Event) -> None:
+        set_by = self._set_by[resource, name]
+        if not any(
+            (request.ended is None or request.ended > set_by) and _removes(request.invocation, name)
+            for request in self._writes.get(resource, ())
+        ):
+            self.report(
+                REQUESTED, f"At {seconds(event.time_us)} a committed record removed '{name}' from the {resource[0]} of "
+                f"{resource[1]}, but no client had asked for that since it was set", event, (set_by,), key=resource[1])
+
+    # --- clients ----------------------------------------------------------------------------------------------------
+
+    def _on_operation(self, event: Event, process: int) -> None:
+        is_read = event.f in METADATA_READS
+        if event.type == INVOKE:
+            self._open[process] = _Request(event, self._applied.offset())
+            if not is_read:
+                self._writes.setdefault(_resource(event), []).append(self._open[process])
+            return
+        request = self._open.pop(process, None)
+        if request is None:
+            return
+        if event.type == FAIL:
+            request.ended = -1
+        elif event.type == OK and is_read:
+            self._check_read(request, event)
+        elif event.type == OK and event.f != "delete-topic":  # on ZooKeeper its settings go after the response
+            request.ended = None if "repeated" in (event.value or {}) else event.index
+            self._check_write(request, event)
+
+    def _check_read(self, request: _Request, event: Event) -> None:
+        if event.value["offset"] >= 0:
+            self._reads.append(event)
+            return
+        table, shown = self._table(_resource(event)), event.value["entries"]
+        oldest_offset = -1 if event.f == "describe-acls" else request.oldest_offset
+        for name in {**shown, **table.latest}:
+            if shown.get(name) not in table.values_since(oldest_offset, name):
+                different = f"{name}: {shown.get(name)} instead of {table.latest.get(name)}"
+                self._report_read(event, f"on any ZooKeeper server: {different}")
+
+    def _report_read(self, event: Event, where: str) -> None:
+        self.report(
+            COMMITTED, f"At {seconds(event.time_us)} broker {event.value['node']} answered {event.f} of {event.key} "
+            f"with a state that was not committed {where}", event, node=event.value["node"])
+
+    def _check_write(self, request: _Request, event: Event) -> None:
+        table, expected = self._table(_resource(event)), _written(request.invocation)
+        if event.f == "create-topic":
+            expected = {**dict.fromkeys(table.latest), **expected}
+        words = f"At {seconds(event.time_us)} process {event.process}'s {event.f} of {event.key} was acknowledged, but"
+        if event.f == "alter-config" and event.key not in self._topic_names.values():
+            self.report(ACKNOWLEDGED, f"{words} no committed record created that topic", event)
+            return
+        for name, value in expected.items():
+            if value not in table.values_since(request.oldest_offset, name):
+                self.report(
+                    ACKNOWLEDGED, f"{words} in the committed metadata '{name}' is {table.latest.get(name)} instead of "
+                    f"{value}", event, (request.invocation.index,))
+
+
+def _resource(operation: Event) -> _Resource:
+    return _TABLES[operation.f], operation.key or ""
+
+
+def _acl(fields: dict[str, Any]) -> str:
+    return f"{fields['principal']} {fields['operation']} {fields['permission']}"
+
+
+def _text(value: Any) -> str | None:
+    return None if value is None else str(value)
+
+
+def _written(invocation: Event) -> dict[str, str | None]:
+    """Return the entries that a write sets, with None for one that it removes."""
+    value = invocation.value
+    if invocation.f == "create-topic":
+        return {name: _text(setting) for name, setting in (value.get("configs") or {}).items()}
+    if invocation.f in ("create-acl", "delete-acl"):
+        return {_acl(value): value["permission"] if invocation.f == "create-acl" else None}
+    return {value["name"]: _text(value["value"])}
+
+
+def _removes(invocation: Event, name: str) -> bool:
+    """Return whether a write may remove the entry. On ZooKeeper, a topic's creation replaces all its settings."""
+    return invocation.f in ("create-topic", "delete-topic") or _written(invocation) == {name: None}
+
+
+def _change(kind: str, fields: dict[str, Any]) -> tuple[_Resource, str, str | None] | None:
+    """Return the resource, the entry and the value that a record sets, or None if it concerns no entry."""
+    if kind == "ConfigRecord" and fields["resource_type"] == "topic":
+        return ("settings", fields["resource_name"]), fields["name"], _text(fields["value"])
+    if kind == "ClientQuotaRecord":
+        entity = f"{fields['entity_type']}:{fields['entity_name']}"
+        return (_TABLES["alter-client"], entity), fields["key"], _text(fields["value"])
+    if kind in ("UserScramCredentialRecord", "RemoveUserScramCredentialRecord"):
+        return (_TABLES["alter-client"], f"user:{fields['name']}"), fields["mechanism"], fields.get("salt")
+    if kind in ("AccessControlEntryRecord", "RemoveAccessControlEntryRecord"):
+        value = fields["permission"] if kind == "AccessControlEntryRecord" else None
+        return ("ACLs", f"{fields['resource_type']}:{fields['resource_name']}"), _acl(fields), value
+    return None

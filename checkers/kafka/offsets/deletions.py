@@ -1,0 +1,207 @@
+"""Rules about the deletion of committed offsets.
+
+*DeletedOffsetStaysDeleted.* A fetch does not return a commit from before the deletion of the offset, its group or its
+topic, or from before its expiry. Example: `delete-group` is acknowledged, and the next coordinator loads the offsets
+again because it ignores tombstones.
+
+A coordinator that deleted an offset must not return it to a fetch with requireStable, until it loads again. After the
+tombstone is committed, that also holds for its other fetches, and for the stable fetches of later coordinators. Kafka
+deletes a topic's offsets on a best-effort basis. So that is required only of a coordinator that accepted the commit,
+later dropped a replica of the deleted topic, and could write; and not in a migration.
+
+*DeletionRequested.* A coordinator writes a tombstone only if a client asked to delete that offset, its group or its
+topic. `CommittedOffsetReadable` finds offsets that vanish without a tombstone.
+"""
+
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from fencepost.checkers.core.observations import (
+    KAFKA,
+    OFFSET_DELETIONS,
+    OFFSET_FETCHES,
+    OffsetCommitAccepted,
+    OffsetFetch,
+    OptionalEpochs,
+    Tombstone,
+)
+from fencepost.checkers.core.rule import INTACT_RECORDS, MIGRATION, Rule
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.metadata.entries import REQUESTED
+from fencepost.checkers.kafka.offsets.committed_offsets import entry_at
+from fencepost.checkers.state.partition_ledger import PartitionLedger
+from fencepost.checkers.state.replica_logs import LogEntry
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import FAIL, INVOKE, OK, Event
+
+STAYS_DELETED = Rule(
+    "DeletedOffsetStaysDeleted", "A fetch returns no offset that was deleted or has expired.", "KIP-496",
+    assumes=INTACT_RECORDS)
+
+#: (group, partition)
+_Place = tuple[str, str]
+
+
+@dataclass(slots=True)
+class _Deletion:
+    """The commits that were accepted before the event `since` are deleted, as `event` shows.
+
+    epoch: the coordinator's. tombstone: its log and its entry. topic_id: it holds only if that topic was removed.
+    """
+
+    since: int
+    event: Event
+    epoch: int
+    tombstone: tuple[PartitionLedger, LogEntry] | None = None
+    topic_id: str | None = None
+
+    @property
+    def is_committed(self) -> bool:
+        return self.tombstone is not None and self.tombstone[0].is_committed(self.tombstone[1])
+
+
+class _Open(NamedTuple):
+    """An open operation, and for a fetch the deletions of its group that were committed when it began."""
+
+    invocation: Event
+    committed: list[_Deletion]
+
+
+class OffsetDeletions(BaseChecker):
+    """Checks the rules above. A group without deletions costs constant time per event."""
+
+    name = "offset-deletions"
+    rules = (STAYS_DELETED, REQUESTED)
+    needs = frozenset({"offset-commit-accepted", "offset-deleted", "coordinator-loaded"})
+    consumes = frozenset({*needs, "offset-expired", "replica-stopped", *OFFSET_FETCHES, *OFFSET_DELETIONS})
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self._commits: dict[_Place, list[Event]] = {}
+        #: group -> partition -> its deletions
+        self._deletions: dict[str, dict[str, list[_Deletion]]] = {}
+        #: group -> the invocations of its deletions that have not completed as ok or fail
+        self._requests: dict[str, list[Event]] = {}
+        #: (partition of __consumer_offsets, coordinator epoch) -> the index of its last load
+        self._loads: dict[tuple[str, int], int] = {}
+        #: place -> the index of the last tombstone that the log refused
+        self._refusals: dict[_Place, int] = {}
+        self._open: dict[int, _Open] = {}
+
+    def feed(self, event: Event) -> None:
+        if event.process is not None:
+            self._on_operation(event, event.process)
+        elif event.f == "offset-commit-accepted":
+            for partition in OffsetCommitAccepted(event).record_offsets or ():
+                self._commits.setdefault((event.key or "", partition), []).append(event)
+        elif event.f == "coordinator-loaded":
+            self._loads[event.key or "", _epoch(event)] = event.index
+        elif event.f == "replica-stopped":
+            self._on_replica_stopped(event)
+        else:
+            self._on_tombstone(event)
+
+    # --- deletions ------------------------------------------------------------------------------------------------
+
+    def _add(self, place: _Place, deletion: _Deletion) -> None:
+        self._deletions.setdefault(place[0], {}).setdefault(place[1], []).append(deletion)
+
+    def _on_tombstone(self, event: Event) -> None:
+        written = Tombstone(event)
+        group, partition = event.key or "", written.of
+        if event.error is not None:
+            self._refusals[group, partition or ""] = event.index
+            return
+        if event.f == "offset-deleted" and not self._is_requested(group, partition):
+            what = "group" if partition is None else f"offset of {partition} of group"
+            self.report(
+                REQUESTED, f"At {seconds(event.time_us)} coordinator {event.node} deleted the {what} {group}, but no "
+                "client had asked for that", event)
+        log = self.state.ledger.named.get(written.partition)
+        entry = entry_at(log, event.node, written.record_offset)
+        if partition is not None:
+            tombstone = None if log is None or entry is None else (log, entry)
+            self._add((group, partition), _Deletion(event.index, event, _epoch(event), tombstone))
+
+    def _is_requested(self, group: str, partition: str | None) -> bool:
+        if partition is not None and self.state.ledger.requests.deletions(_topic(partition)):
+            return True
+        return any(_deletes(invocation, partition) for invocation in self._requests.get(group, ()))
+
+    def _on_replica_stopped(self, event: Event) -> None:
+        topic, topic_id = _topic(event.key or ""), event.value["topic_id"]
+        created = self.state.metadata.created.get(topic_id, event.index)
+        requests = self.state.ledger.requests.deletions(topic)
+        asked = [request.invoked for request in requests if request.invoked > created]
+        if not asked or not event.value["deleted"] or self.header.get("mode") == MIGRATION:
+            return
+        for place, commits in self._commits.items():
+            last = commits[-1]
+            if _topic(place[1]) == topic and last.node == event.node and created < last.index < asked[0]:
+                self._add(place, _Deletion(last.index + 1, event, _epoch(last), topic_id=topic_id))
+
+    # --- clients --------------------------------------------------------------------------------------------------
+
+    def _on_operation(self, event: Event, process: int) -> None:
+        group = event.key or ""
+        if event.type == INVOKE:
+            deletions = self._deletions.get(group, {}).values()
+            self._open[process] = _Open(event, [one for some in deletions for one in some if one.is_committed])
+            if event.f in OFFSET_DELETIONS:
+                self._requests.setdefault(group, []).append(event)
+            return
+        begun = self._open.pop(process, None)
+        if begun is None:
+            return
+        if event.f in OFFSET_DELETIONS and event.type in (OK, FAIL):
+            self._requests[group].remove(begun.invocation)
+        if event.type == OK and event.f in OFFSET_DELETIONS:
+            for place in self._commits:
+                if place[0] == group and _deletes(begun.invocation, place[1]):
+                    self._add(place, _Deletion(begun.invocation.index, event, _epoch(event)))
+        elif event.type == OK and group in self._deletions and _epoch(event) >= 0:
+            for partition, offset in OffsetFetch(event).offsets_in(KAFKA).items():
+                self._check_fetch((group, partition), offset, begun, event)
+
+    def _check_fetch(self, place: _Place, offset: int, begun: _Open, event: Event) -> None:
+        commits = [
+            commit for commit in self._commits.get(place, ())
+            if commit.value["offsets"][place[1]] == offset and _epoch(commit) <= _epoch(event)]
+        for deletion in self._deletions[place[0]].get(place[1], ()) if commits else ():
+            if all(commit.index < deletion.since and _epoch(commit) <= deletion.epoch for commit in commits) and (
+                    self._is_visible(deletion, place, commits[-1].value["partition"], begun, event)):
+                self.report(
+                    STAYS_DELETED, f"At {seconds(event.time_us)} the coordinator of epoch {_epoch(event)} returned "
+                    f"offset {offset} of {place[1]} for group {place[0]}. It was committed at "
+                    f"{seconds(commits[-1].time_us)} and deleted by {seconds(deletion.event.time_us)} "
+                    f"({deletion.event.f})", event, (commits[-1].index, deletion.event.index))
+                return
+
+    def _is_visible(self, deletion: _Deletion, place: _Place, home: str, begun: _Open, fetch: Event) -> bool:
+        """Return whether the fetch must reflect the deletion. home: the group's partition of __consumer_offsets."""
+        if deletion.event.index > begun.invocation.index or _epoch(fetch) < deletion.epoch:
+            return False
+        if deletion.topic_id is not None:
+            removal = self.state.metadata.removed.get(deletion.topic_id)
+            if removal is None or removal.event > begun.invocation.index or (
+                    self._refusals.get(place, -1) >= deletion.since):
+                return False
+        is_stable = OffsetFetch(begun.invocation).require_stable
+        is_committed = deletion in begun.committed and deletion.is_committed
+        if _epoch(fetch) > deletion.epoch:
+            return is_stable and is_committed
+        return self._loads.get((home, deletion.epoch), -1) < deletion.since and (is_stable or is_committed)
+
+
+def _deletes(invocation: Event, partition: str | None) -> bool:
+    """Return whether a request deletes the offset of the partition; for None, the group itself."""
+    return invocation.f == "delete-group" or partition in invocation.value["partitions"]
+
+
+def _epoch(event: Event) -> int:
+    return OptionalEpochs(event).coordinator_epoch
+
+
+def _topic(partition: str) -> str:
+    return partition.rpartition("-")[0]

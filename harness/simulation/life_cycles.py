@@ -1,0 +1,170 @@
+"""The life cycles of objects: each is created, changed, emptied and deleted.
+
+A life cycle returns the writes of one life, in order and without times. `with_life_cycles` repeats it under the same
+name. Objects of different kinds share a name, so that code which confuses their kinds deletes too much. Every value is
+unique, so that a read shows which life it is from.
+"""
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from itertools import count
+from typing import Any
+
+from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS, Operations, partitions_of
+from fencepost.model.controller.client_control import QUOTAS
+from fencepost.model.kernel.randomness import Stream
+from fencepost.model.metadata.records import SCRAM_MECHANISMS
+
+#: The name of a topic, a user, a client and a group without members; and the name of a group with members.
+NAME, GROUP_WITH_MEMBERS = EXTRA_TOPICS
+#: Settings that have no effect in the model.
+_SETTINGS = ("retention.ms", "segment.ms", "retention.bytes")
+_FIRST_VALUE = 2_000_000
+#: The range of the retention of a commit whose offsets are meant to expire.
+_RETENTION_US = (1_000, 1_000_000)
+
+#: The operations that set an entry to a new value and that remove it, without a client and a time.
+Entry = tuple[Callable[[], dict[str, Any]], dict[str, Any]]
+
+
+class LifeCycles:
+    """Generates lives. An operation names its client only if it needs a particular one.
+
+    uses_coordinator: False if the consumers keep their offsets in ZooKeeper.
+    partitions: the [topic, index] pairs that producers may write to.
+    """
+
+    def __init__(
+        self, rng: Stream, clients: int, replication_factor: int, uses_coordinator: bool,
+        partitions: Sequence[list[Any]],
+    ) -> None:
+        self._rng = rng
+        self._clients = clients
+        self._factor = replication_factor
+        self._uses_coordinator = uses_coordinator
+        self._values = count(_FIRST_VALUE)
+        # These choices hold for all lives of a seed, so that each life meets what the one before has left.
+        self._topic = rng.choice(TOPICS)
+        self._resource = f"{rng.choice(('topic', 'group'))}:{NAME}"
+        self._entity = rng.choice((f"user:{NAME}", f"client:{NAME}", "user:", "client:"))
+        self._partition = rng.choice(partitions)
+        self._members = rng.sample(range(clients), 2)
+
+    def by_kind(self) -> dict[str, Callable[[], Operations]]:
+        """Return the life cycle of each kind of object. Each call of one returns a new life."""
+        return {
+            "topic": self.topic, "settings": self.settings, "acls": self.acls, "quotas": self.quotas,
+            "credentials": self.credentials, "offsets": self.offsets, "group": self.group, "producer": self.producer}
+
+    # --- collections of entries -----------------------------------------------------------------------------------
+
+    def settings(self) -> Operations:
+        return self._life_of(self._setting_entries(self._topic))
+
+    def acls(self) -> Operations:
+        return self._life_of(self._acl_entries(self._resource))
+
+    def quotas(self) -> Operations:
+        return self._life_of(self._named("alter-client", self._entity, QUOTAS[:2]))
+
+    def credentials(self) -> Operations:
+        """Return the life of a user's credentials. ZooKeeper stores them in one znode with the user's quotas."""
+        return self._life_of(self._named("alter-client", f"user:{NAME}", (*SCRAM_MECHANISMS, QUOTAS[2])))
+
+    def offsets(self) -> Operations:
+        """Return the life of a group that has offsets and no members."""
+        life = self._life_of(self._offset_entries(self._topic))
+        if not life or self._rng.chance(1, 2):
+            return life
+        return [*life[:self._rng.between(1, len(life))], {"f": "delete-group", "group": NAME}]
+
+    def _life_of(self, entries: Sequence[Entry]) -> Operations:
+        """Return writes that set the first entries, change one, and remove them all in any order."""
+        if not entries:
+            return []
+        rng = self._rng
+        used = entries[:rng.between(1, len(entries))]
+        changed = rng.sample(used, rng.below(2))
+        return [*(write() for write, _ in (*used, *changed)), *(removal for _, removal in rng.shuffled(used))]
+
+    def _named(self, f: str, key: str, names: Sequence[str]) -> list[Entry]:
+        removals = [{"f": f, "key": key, "name": name, "value": None} for name in self._rng.shuffled(names)]
+        return [(partial(self._with_value, removal), removal) for removal in removals]
+
+    def _with_value(self, operation: dict[str, Any]) -> dict[str, Any]:
+        return {**operation, "value": str(next(self._values))}
+
+    def _setting_entries(self, topic: str) -> list[Entry]:
+        return self._named("alter-config", topic, _SETTINGS)
+
+    def _acl_entries(self, resource: str) -> list[Entry]:
+        """The first ACL allows everything, because a resource with any ACL is closed by default."""
+        client, operation = f"User:client{self._members[0]}", self._rng.choice(("READ", "WRITE"))
+        acls = [
+            {"key": resource, "principal": principal, "operation": allowed, "permission": permission}
+            for principal, allowed, permission in (
+                ("User:*", "ALL", "ALLOW"), (client, operation, "ALLOW"), (client, operation, "DENY"))]
+        return [(partial(dict, acl, f="create-acl"), {**acl, "f": "delete-acl"}) for acl in acls]
+
+    def _offset_entries(self, topic: str) -> list[Entry]:
+        return [
+            (partial(self._commit, partition), {"f": "delete-offsets", "group": NAME, "partitions": [partition]})
+            for partition in partitions_of([topic]) if self._uses_coordinator]
+
+    def _commit(self, partition: list[Any]) -> dict[str, Any]:
+        offsets = [[*partition, next(self._values)]]
+        return {"f": "commit-offsets", "group": NAME, "offsets": offsets, **self._retention()}
+
+    def _retention(self) -> dict[str, int]:
+        return {"retention_us": self._rng.between(*_RETENTION_US)} if self._rng.chance(1, 3) else {}
+
+    # --- producers, topics and groups -----------------------------------------------------------------------------
+
+    def producer(self) -> Operations:
+        """Return the life of an idempotent producer: it replaces the one before, and writes in two epochs."""
+        return [
+            {**self._produce(*self._partition), **({} if place else {"restart": restart})}
+            for restart in ("close", "bump") for place in range(self._rng.between(1, 3))]
+
+    def _produce(self, topic: str, partition: int) -> dict[str, Any]:
+        return {
+            "f": "produce", "client": self._members[0], "topic": topic, "partition": partition,
+            "count": self._rng.between(1, 2), "acks": -1, "idempotent": True}
+
+    def topic(self) -> Operations:
+        """Return the life of a topic that has records, producer state and some entries of each kind at its deletion."""
+        rng = self._rng
+        partitions = rng.between(1, PARTITIONS)
+        configs = {name: str(next(self._values)) for name in rng.sample(_SETTINGS, rng.below(3))}
+        entries = [
+            *self._setting_entries(NAME)[:1], *self._acl_entries(f"topic:{NAME}")[:1],
+            *self._named("alter-client", f"user:{NAME}", QUOTAS[3:]), *self._offset_entries(NAME)[:partitions],
+            *self._offset_entries(self._topic)[:1]]
+        records = [self._produce(NAME, rng.below(partitions)) for _ in range(rng.between(1, 2))]
+        return [
+            {"f": "create-topic", "key": NAME, "partitions": partitions, "replication_factor": self._factor,
+             "configs": configs},
+            *rng.shuffled([*records, *(write() for write, _ in entries if rng.chance(2, 3))]),
+            {"f": "delete-topic", "key": NAME}]
+
+    def group(self) -> Operations:
+        """Return the life of a group: members join, commit, restart and leave, and its offsets may be deleted."""
+        if not self._uses_coordinator:
+            return []
+        rng, group = self._rng, {"group": GROUP_WITH_MEMBERS}
+        members = [
+            {**group, "client": client, "second_consumer": True, "topics": [self._topic],
+             "instance": rng.choice((None, f"returning-{client}"))}
+            for client in self._members[:rng.between(1, 2)]]
+        deletions: Operations = [
+            {**group, "f": "delete-group"},
+            {**group, "f": "delete-offsets", "partitions": partitions_of([self._topic])[:rng.between(1, PARTITIONS)]}]
+        retention = self._retention()
+        life = [
+            {**member, **step} for member in members
+            for step in ({"f": "subscribe"}, {"f": "poll"}, {"f": "commit-offsets", **retention})]
+        if rng.chance(1, 2):
+            life.append({**rng.choice(members), "f": "subscribe", "restart": "leave"})
+        life += rng.sample(deletions, rng.below(2))  # the coordinator must refuse it
+        life += [{**member, "f": "unsubscribe"} for member in rng.shuffled(members)]
+        return life + rng.sample(deletions, rng.below(3))

@@ -1,0 +1,137 @@
+"""Add whole lives of objects to a generated workload.
+
+Each seed uses a random subset of `WEIGHTS`. A life cycle is repeated through the fault phase, and its last life stops
+at a random step. Another client reads the object while a write is open, and the writer reads it afterwards. The final
+reads include every object that had a life. The added operations replace plain ones, so that a run costs about the same.
+In every seed, the topic that tests the recovered cluster is deleted and created again.
+"""
+
+from collections.abc import Callable
+from typing import Any
+
+from fencepost.harness.simulation.life_cycles import NAME, LifeCycles
+from fencepost.harness.simulation.timing import Phases
+from fencepost.harness.simulation.workload import LATE_TOPIC, TOPICS, Operations, partitions_of
+from fencepost.model.kernel.randomness import Stream
+
+#: The chance, in percent, that a seed uses each part. "reads" adds concurrent reads to the plain writes.
+WEIGHTS = {
+    "topic": 40, "settings": 20, "acls": 20, "quotas": 15, "credentials": 15, "offsets": 25, "group": 30,
+    "producer": 30, "reads": 40,
+}
+#: The mean length of a life, with the pause before the next.
+_LIFE_US = 5_000_000
+#: A concurrent read starts at most one of these times after its write. A write takes a few milliseconds without faults.
+_READ_DELAYS_US = (500, 2_000, 10_000)
+#: One in this many plain operations gets a concurrent read.
+_READ_ONE_IN = 8
+#: The plain operations that added ones may replace.
+_THINNED = ("produce", "poll", "fetch-offsets", "describe-config", "describe-topics")
+
+
+def with_life_cycles(
+    plain: Operations, rng: Stream, clients: int, replication_factor: int, uses_coordinator: bool, times: Phases
+) -> Operations:
+    """Return the workload with the lives of this seed, sorted by time.
+
+    uses_coordinator: False if the consumers keep their offsets in ZooKeeper; groups and offsets then have no lives.
+    """
+    parts = [part for part, weight in WEIGHTS.items() if rng.chance(weight, 100)]
+    cycles = LifeCycles(rng, clients, replication_factor, uses_coordinator, _busy_partitions(plain)).by_kind()
+    writes = [write for part in parts if part in cycles for write in _lives(cycles[part], rng, clients, times)]
+    if "topic" in parts:
+        plain = [operation for operation in plain if NAME not in (operation.get("key"), operation.get("topic"))]
+    reads = []
+    for write in writes:
+        reads += _reads_during(write, rng, clients) if rng.chance(1, 2) else []
+        reads += [{**read, "at_us": write["at_us"], "client": write["client"]} for read in _reads_of(write, rng)[:1]]
+    for operation in plain if "reads" in parts else ():
+        if _is_load(operation, times) and rng.chance(1, _READ_ONE_IN):
+            reads += _reads_during(operation, rng, clients)
+    plain = _thinned(plain, len(writes) + len(reads) // 2, rng, times)
+    operations = [*plain, *writes, *reads, *_late_recreation(plain), *_final_reads(writes, rng, times)]
+    return sorted(operations, key=lambda operation: operation["at_us"])
+
+
+def _lives(life: Callable[[], Operations], rng: Stream, clients: int, times: Phases) -> Operations:
+    """Return the writes of at least two lives, spread over the fault phase. A quarter follow the one before at once."""
+    span_us = times.heal_us - times.faults_us
+    steps = [step for _ in range(max(2, span_us // _LIFE_US)) for step in life()]
+    last = life()
+    steps += last[:rng.below(len(last) + 1)]
+    gaps = [0 if rng.chance(1, 4) else rng.between(1, 1000) for _ in steps]
+    total, at_us, client = sum(gaps) + rng.between(1, 1000), times.faults_us, rng.below(clients)
+    writes = []
+    for step, gap in zip(steps, gaps, strict=True):
+        at_us += span_us * gap // total
+        writes.append({"at_us": at_us, "client": client, **step})
+    return writes
+
+
+def _is_load(operation: dict[str, Any], times: Phases) -> bool:
+    return bool(times.faults_us <= operation["at_us"] < times.heal_us)
+
+
+def _busy_partitions(plain: Operations) -> list[list[Any]]:
+    """Return the partitions that the load writes to after the heal. The others are idle on purpose."""
+    busy = [
+        [operation["topic"], operation["partition"]] for operation in plain
+        if operation["f"] == "produce" and operation.get("quiet") == "load"]
+    return busy or partitions_of(TOPICS)
+
+
+def _thinned(plain: Operations, number: int, rng: Stream, times: Phases) -> Operations:
+    """Return the operations without `number` of those in `_THINNED`, but with at least three quarters of them."""
+    places = [
+        place for place, operation in enumerate(plain) if _is_load(operation, times)
+        and operation["f"] in _THINNED and not operation.keys() & {"restart", "busy_us", "batches"}]
+    dropped = set(rng.sample(places, min(number, len(places) // 4)))
+    return [operation for place, operation in enumerate(plain) if place not in dropped]
+
+
+def _reads_of(write: dict[str, Any], rng: Stream) -> Operations:
+    """Return the reads that can show the write's effect, in random order: one in each read mode."""
+    f, key = write["f"], write.get("key")
+    offsets = [
+        {"f": "fetch-offsets", "group": write.get("group", NAME), "partitions": partitions_of((*TOPICS, NAME)),
+         "require_stable": stable} for stable in (True, False)]
+    reads: Operations = []
+    if f == "produce":
+        reads = [{"f": "list-offsets", "topic": write["topic"], "partition": write["partition"]}]
+    elif f in ("commit-offsets", "delete-offsets", "delete-group", "unsubscribe"):
+        reads = offsets
+    elif f in ("create-topic", "alter-config"):
+        reads = [{"f": "describe-config", "key": key}]
+    elif f == "delete-topic":
+        reads = [{"f": "describe-topics"}, {"f": "describe-client", "key": f"user:{key}"}, *offsets]
+    elif f in ("create-acl", "delete-acl"):
+        reads = [{"f": "describe-acls", "key": key}]
+    elif f == "alter-client":
+        reads = [{"f": "describe-client", "key": key}]
+    return rng.shuffled(reads)
+
+
+def _reads_during(write: dict[str, Any], rng: Stream, clients: int) -> Operations:
+    """Return a read in each mode, each by another client, that starts just after the write."""
+    others = rng.shuffled([client for client in range(clients) if client != write["client"]])
+    return [
+        {**read, "at_us": write["at_us"] + rng.below(rng.choice(_READ_DELAYS_US)), "client": client}
+        for read, client in zip(_reads_of(write, rng), others, strict=False)]
+
+
+def _late_recreation(plain: Operations) -> Operations:
+    """Return the deletion and the second creation of `LATE_TOPIC`, after its other service tests."""
+    tests = [operation for operation in plain if operation.get("key", "").endswith(LATE_TOPIC)]
+    if not tests:
+        return []
+    deletion = {name: tests[0][name] for name in ("client", "key", "retry", "quiet")}
+    return [{**step, "at_us": tests[-1]["at_us"]} for step in ({**deletion, "f": "delete-topic"}, tests[0])]
+
+
+def _final_reads(writes: Operations, rng: Stream, times: Phases) -> Operations:
+    """Return one read of each object that was written, except for partitions: the plain workload reads those."""
+    reads = {
+        (read["f"], read.get("key"), read.get("group")): {**read, "client": write["client"]}
+        for write in writes for read in _reads_of(write, rng)
+        if read["f"] != "list-offsets" and read.get("require_stable", True)}
+    return [{**read, "at_us": times.final_us, "quiet": "service"} for read in reads.values()]

@@ -1,0 +1,4 @@
+"""How the zxids of ZooKeeper relate to the offsets in `metadata-applied`."""
+
+#: The records of a transaction have offsets from its zxid times this number.
+RECORDS_PER_TRANSACTION = 1_000

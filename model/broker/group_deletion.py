@@ -1,0 +1,70 @@
+"""Handles OffsetDelete (KIP-496) and DeleteGroups (KIP-229).
+
+Both append tombstones and respond when these are committed. A deleted group is forgotten, so the next group of that
+name starts at generation 1.
+
+Not modelled: errors for single partitions. OffsetDelete fails as a whole if the group subscribes to one of its topics.
+"""
+
+from collections.abc import Sequence
+
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.model.broker.group_partition import GroupPartition, Write
+from fencepost.model.broker.group_records import GroupKey, OffsetKey
+from fencepost.model.broker.group_state import DEAD, EMPTY, Group
+from fencepost.model.broker.offset_expiry import OffsetExpiry
+from fencepost.model.kernel.connection import Reply
+from fencepost.model.protocol import errors
+from fencepost.model.protocol.group import DeleteGroupRequest, DeletionResponse, OffsetDeleteRequest
+
+
+class GroupDeletion(OffsetExpiry):
+    """Deletes the offsets and groups of the loaded partitions on request."""
+
+    def handle_offset_delete(self, request: OffsetDeleteRequest, reply: Reply) -> None:
+        """Handle OffsetDelete. A partition without a committed offset needs no tombstone."""
+        found = self._find_group(request.group, reply)
+        if found is None:
+            return
+        shard, group = found
+        if any(topic in member.topics for topic, _ in request.partitions for member in group.members.values()):
+            reply.send(DeletionResponse(errors.GROUP_SUBSCRIBED_TO_TOPIC))
+            return
+        keys = [OffsetKey(request.group, partition) for partition in request.partitions]
+        keys = [key for key in keys if key in shard.latest]
+        if keys:
+            self._delete(shard, keys, "offsets", reply)
+        else:
+            reply.send(DeletionResponse(None, shard.epoch))
+
+    def handle_delete_group(self, request: DeleteGroupRequest, reply: Reply) -> None:
+        """Handle DeleteGroups: delete an empty group with all its offsets."""
+        found = self._find_group(request.group, reply)
+        if found is None:
+            return
+        shard, group = found
+        if group.state != EMPTY:
+            reply.send(DeletionResponse(errors.NON_EMPTY_GROUP))
+            return
+        offsets = [OffsetKey(*place) for place in shard.latest if place[0] == request.group]
+        if not self._delete(shard, [*offsets, GroupKey(request.group)], "group", reply).refused:
+            group.state = DEAD
+            del shard.groups[request.group]
+
+    def _find_group(self, group_id: str, reply: Reply) -> tuple[GroupPartition, Group] | None:
+        """Return the group and its partition, or respond with an error and return None."""
+        shard, error = self.loaded_shard_of(group_id)
+        if shard is None or group_id not in shard.groups:
+            reply.send(DeletionResponse(error or errors.GROUP_ID_NOT_FOUND))
+            return None
+        return shard, shard.groups[group_id]
+
+    def _delete(self, shard: GroupPartition, keys: Sequence[OffsetKey | GroupKey], why: str, reply: Reply) -> Write:
+        write = self.append_tombstones(shard, keys)
+        self.observe_deletion(shard, keys, write, why)
+        write.then(self._answer_deletion, shard.index, shard.epoch, write, reply)
+        return write
+
+    @staticmethod
+    def _answer_deletion(error: str | None, index: int, epoch: int, write: Write, reply: Reply) -> None:
+        reply.send(DeletionResponse(error, epoch, write.end_offset - 1, f"{OFFSETS_TOPIC}-{index}"))

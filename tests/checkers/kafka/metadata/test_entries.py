@@ -1,0 +1,112 @@
+"""The rules about settings, quotas, credentials and ACLs, each with histories that violate it and that do not."""
+
+from typing import Any
+
+import pytest
+from checked_history import broken_rules
+from written_history import WrittenHistory
+
+from fencepost.checkers.kafka.metadata.entries import MetadataEntries
+
+ACL = {"principal": "User:a", "operation": "READ", "permission": "ALLOW"}
+ACL_FIELDS = {**ACL, "resource_type": "topic", "resource_name": "orders"}
+QUOTA = {"entity_type": "user", "entity_name": "a", "key": "producer_byte_rate"}
+SETTING = {"resource_type": "topic", "resource_name": "orders", "name": "retention.ms"}
+SCRAM = {"name": "a", "mechanism": "SCRAM-SHA-256"}
+#: The record that sets an entry, the one that removes it, the removal as an operation, and a read with the entry.
+ENTRIES = [
+    (("AccessControlEntryRecord", ACL_FIELDS), ("RemoveAccessControlEntryRecord", ACL_FIELDS),
+     ("delete-acl", "topic:orders", ACL), ("describe-acls", "topic:orders", {"User:a READ ALLOW": "ALLOW"})),
+    (("ClientQuotaRecord", {**QUOTA, "value": "7"}), ("ClientQuotaRecord", {**QUOTA, "value": None}),
+     ("alter-client", "user:a", {"name": QUOTA["key"], "value": None}),
+     ("describe-client", "user:a", {QUOTA["key"]: "7"})),
+    (("UserScramCredentialRecord", {**SCRAM, "salt": "7"}), ("RemoveUserScramCredentialRecord", SCRAM),
+     ("alter-client", "user:a", {"name": "SCRAM-SHA-256", "value": None}),
+     ("describe-client", "user:a", {"SCRAM-SHA-256": "7"})),
+    (("ConfigRecord", {**SETTING, "value": "7"}), ("ConfigRecord", {**SETTING, "value": None}),
+     ("alter-config", "orders", {"name": "retention.ms", "value": None}),
+     ("describe-config", "orders", {"retention.ms": "7"})),
+]
+each_entry = pytest.mark.parametrize(("setting", "removal", "request_", "read"), ENTRIES)
+TOPIC = (0, "TopicRecord", {"name": "orders", "topic_id": "t"})
+
+
+def rules(history: WrittenHistory) -> list[str]:
+    return broken_rules(history.header, history.recorder.events, MetadataEntries)
+
+
+def with_entry(setting: tuple[str, Any], **header: Any) -> WrittenHistory:
+    history = WrittenHistory(**header)
+    history.applied(1, 1001, "set", TOPIC, (1000, *setting))
+    return history
+
+
+def describe(history: WrittenHistory, f: str, key: str, entries: dict[str, str], offset: int) -> None:
+    history.client("invoke", f, key, {}, 1)
+    history.client("ok", f, key, {"entries": entries, "node": 11, "offset": offset}, 1)
+
+
+@each_entry
+@pytest.mark.parametrize(("offset", "is_shown", "is_violation"), [
+    (999, False, False), (999, True, True), (1000, True, False), (1000, False, True), (2000, True, True),
+    (2000, False, False)])
+def test_a_read_shows_the_entries_at_its_offset(setting, removal, request_, read, offset, is_shown, is_violation):
+    history = with_entry(setting)
+    history.client("invoke", *request_)
+    history.applied(1, 2001, "removed", (2000, *removal))
+    describe(history, *read[:2], read[2] if is_shown else {}, offset)
+    assert rules(history) == (["CommittedMetadataRead"] if is_violation else [])
+
+
+@each_entry
+@pytest.mark.parametrize(("is_removed", "lags", "is_violation"), [
+    (True, False, False), (False, True, False), (False, False, True)])
+def test_an_acknowledged_removal_is_committed_unless_a_controller_lags(
+    setting, removal, request_, read, is_removed, lags, is_violation
+):
+    history = WrittenHistory()
+    for node in (1, 2):
+        history.applied(node, 1, "topic", TOPIC)
+    for node in (1,) if lags else (1, 2):
+        history.applied(node, 1001, "set", (1000, *setting))
+    history.client("invoke", *request_)
+    if is_removed:
+        history.applied(1, 2001, "removed", (2000, *removal))
+    history.client("ok", *request_)
+    assert rules(history) == (["AcknowledgedMetadataWrite"] if is_violation else [])
+
+
+@each_entry
+@pytest.mark.parametrize(("outcome", "is_violation"), [("info", False), ("ok", True), ("fail", True)])
+def test_an_earlier_request_explains_a_removal_only_if_it_is_indeterminate(
+    setting, removal, request_, read, outcome, is_violation
+):
+    history = WrittenHistory()
+    history.applied(1, 1, "topic", TOPIC)
+    history.client("invoke", *request_)
+    history.client(outcome, *request_)
+    history.applied(1, 2001, "removed", (1000, *setting), (2000, *removal))
+    assert rules(history) == (["DeletionRequested"] if is_violation else [])
+
+
+@pytest.mark.parametrize(("zxid", "value", "is_violation"), [
+    (1, "7", False), (2, "7", True), (2, "8", False), (1, "9", True), (1, None, True)])
+def test_a_read_from_zookeeper_is_no_older_than_the_slowest_server(zxid, value, is_violation):
+    history = with_entry(ENTRIES[3][0], mode="zk", zookeepers=[1, 2])
+    history.applied(1, 2001, "changed", (2000, "ConfigRecord", {**SETTING, "value": "8"}))
+    history.observe("zk-apply", 1, {"zxid": 2})
+    history.observe("zk-apply", 2, {"zxid": zxid})
+    describe(history, "describe-config", "orders", {"retention.ms": value} if value else {}, -1)
+    assert rules(history) == (["CommittedMetadataRead"] if is_violation else [])
+
+
+@pytest.mark.parametrize("is_left_over", [False, True])
+def test_a_new_topic_on_zookeeper_has_no_setting_of_the_old_one(is_left_over):
+    history = with_entry(ENTRIES[3][0], mode="zk", zookeepers=[1])
+    history.applied(1, 2001, "deleted", (2000, "RemoveTopicRecord", {"topic_id": "t"}))
+    history.observe("zk-apply", 1, {"zxid": 2})
+    history.client("invoke", "create-topic", "orders", {"configs": {}})
+    if not is_left_over:
+        history.applied(1, 3001, "replaced", (3000, *ENTRIES[3][1]))
+    history.client("ok", "create-topic", "orders", {"topic_id": "u"})
+    assert rules(history) == (["AcknowledgedMetadataWrite"] if is_left_over else [])
