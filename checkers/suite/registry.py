@@ -17,6 +17,9 @@ from fencepost.checkers.kafka.clients.metadata import ClientMetadata
 from fencepost.checkers.kafka.clients.offsets import ClientOffsets
 from fencepost.checkers.kafka.clients.producer_order import ProducerOrder
 from fencepost.checkers.kafka.clients.validation import InvalidRequestRefused
+from fencepost.checkers.kafka.derived.indexes import Indexes
+from fencepost.checkers.kafka.derived.logs import DerivedFromLogs
+from fencepost.checkers.kafka.derived.metadata import Images, ZkCaches
 from fencepost.checkers.kafka.metadata.authorisation import AclEnforced
 from fencepost.checkers.kafka.metadata.broker_admission import BrokerAdmission
 from fencepost.checkers.kafka.metadata.consistency import MetadataConsistency
@@ -31,6 +34,8 @@ from fencepost.checkers.kafka.migration.strays import StrayReplicas
 from fencepost.checkers.kafka.offsets.committed_offsets import CommittedOffsets
 from fencepost.checkers.kafka.offsets.deletions import OffsetDeletions
 from fencepost.checkers.kafka.offsets.owners import OffsetOwners
+from fencepost.checkers.kafka.promises.decisions import Decisions
+from fencepost.checkers.kafka.promises.durability import Promises
 from fencepost.checkers.kafka.quorum.check_quorum import StaleLeader
 from fencepost.checkers.kafka.quorum.elections import RaftElections
 from fencepost.checkers.kafka.quorum.log import RaftLogRules
@@ -50,6 +55,8 @@ from fencepost.checkers.kafka.run.catastrophes import BeyondPromises
 from fencepost.checkers.kafka.run.gaps import RunGaps
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
+from fencepost.checkers.kafka.stability.disruptions import Disruptions
+from fencepost.checkers.kafka.stability.timeouts import Timeouts
 from fencepost.checkers.kafka.zookeeper.client_locks import ClientLocks
 from fencepost.checkers.kafka.zookeeper.client_losses import ClientLosses
 from fencepost.checkers.kafka.zookeeper.client_reads import ClientReads
@@ -72,6 +79,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     ClientMetadata, InvalidRequestRefused, DuringFaults, DuringMigration, Liveness, ZkLiveness, UnfinishedWork,
     ZkRegistration, EligibleMembers, ZooKeeperLog, ZooKeeperSessions,
     Handover, DualWrites, MigrationProgress, StrayReplicas,
+    DerivedFromLogs, Images, ZkCaches, Indexes, Promises, Decisions, Timeouts, Disruptions,
     ClientLosses, ClientWrites, ClientReads, ClientLocks, ClientService,
     ServedClients, RequestedFaults, BeyondPromises, RunGaps,
 )

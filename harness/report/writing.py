@@ -36,7 +36,7 @@ MAX_BYTES = 2_600_000
 #: The events that are dropped first from a history that is too long. No lane depends on them.
 _ROUTINE = frozenset((
     "authorised", "zk-answered", "zk-apply", "zk-append", "zk-watch", "raft-fetch", "raft-append",
-    "raft-high-watermark"))
+    "raft-high-watermark", "derived-state"))
 
 
 @dataclass(frozen=True, slots=True)

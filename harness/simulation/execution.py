@@ -165,6 +165,7 @@ class Execution:
             if cluster.now_us >= end_us or (
                     since_check_us == 0 and all(client.idle for client in cluster.clients)):
                 self.finished = True
+                cluster.observe_derived_state()
                 self.recorder.fault(cluster.now_us, "quiet-end", None, cluster.describe())
             else:
                 cluster.run_until(min(cluster.now_us + _END_CHECK_US - since_check_us, end_us, time_us))

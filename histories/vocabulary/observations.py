@@ -40,6 +40,15 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             "A write failed, and the process ends.", value="failure: full/broken", key="file",
             details="The key is as in `disk-lost`, or `log directory`."),
     },
+    "Derived state and promises": {
+        "derived-state": Observation(
+            "A node reported a cache or index.",
+            value="what, rows: name→value, source, offset, topic_id, epochs, checkpoint, sessions", key="partition",
+            details="source has the rows of a scan."),
+        "promise": Observation(
+            "A node sent a vote, epoch, acknowledgement or producer id.", value="what, promised, durable",
+            details="Durable acknowledgements are sampled."),
+    },
     "Real clusters": {
         "leader-seen": Observation(
             "A polled broker reported a new leader, epoch or ISR.", value="topic_id, isr, replicas, told_by",
@@ -54,7 +63,8 @@ SECTIONS: dict[str, dict[str, Observation]] = {
     "Raft": {
         "raft-state": Observation(
             "A replica changed state.",
-            value="state: leader/follower/candidate/prospective/unattached/resigned, leader, voted, voter",
+            value="state: leader/follower/candidate/prospective/unattached/resigned, leader, voted, voter, "
+            "durable: [epoch,vote]",
             epochs="leader_epoch",
             details="voter is false for an observer."),
         "raft-vote-granted": Observation(
@@ -169,7 +179,8 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             "A broker opened a log.", value="topic_id, log_start_offset, end_offset, high_watermark", key="partition",
             details="After a start, or for a newly assigned replica."),
         "log-append": Observation(
-            "A broker appended records.", value="topic_id, base_offset, records, role: leader/follower",
+            "A broker appended records.",
+            value="topic_id, base_offset, records, role: leader/follower, producer: [id,epoch,sequence]",
             epochs="leader_epoch", key="partition",
             details="records has record ids: the client's value, or a string in __consumer_offsets. All are of the "
             "given epoch."),
@@ -235,6 +246,11 @@ SECTIONS: dict[str, dict[str, Observation]] = {
         "group-member-removed": Observation(
             "A member was removed.", value="member, instance, why: left/session-timeout/replaced",
             epochs="generation, coordinator_epoch", key="group"),
+        "group-member-expired": Observation(
+            "A member's timer expired.", value="member, timer: session/rebalance, waited_us, timeout_us, partition",
+            key="group"),
+        "group-heartbeats": Observation(
+            "A consumer began or ceased heartbeats.", value="member, sending", key="group"),
         "offset-commit-accepted": Observation(
             "An offset commit was appended.",
             value="member, instance, offsets, current_member_of_instance, record_offsets, partition",

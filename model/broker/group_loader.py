@@ -19,6 +19,7 @@ from typing import Any
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.group_partition import GroupPartition, KeyValue, Write
+from fencepost.model.broker.state_rows import coordinator_rows, instance_rows
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD, KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import cancel
@@ -62,6 +63,8 @@ class GroupLoader:
     def on_resign(self, topic: str, partition: int, leader_epoch: int | None) -> None:
         """Queue the resignation. Without an epoch the replica was removed; the last announced epoch is used."""
         if topic == OFFSETS_TOPIC:
+            if leader_epoch is not None and partition in self._shards:
+                self._observe_state(self._shards[partition])
             epoch = self._announced.get(partition, -1) if leader_epoch is None else leader_epoch
             self._announced[partition] = epoch
             self._on_background_thread(self._resigned, partition, epoch)
@@ -163,6 +166,7 @@ class GroupLoader:
         value = {"loaded_to": shard.end_offset, "log_end_offset": log_end_offset}
         self._observe("coordinator-loaded", shard, value)
         self._settle(shard, self._high_watermark(shard))
+        self._observe_state(shard, is_just_loaded=True)
         self.on_loaded(shard)
         self._node.at_point("coordinator.loaded")
 
@@ -234,5 +238,23 @@ class GroupLoader:
             return None, errors.NOT_COORDINATOR
         return (shard, None) if shard.loaded else (None, errors.COORDINATOR_LOAD_IN_PROGRESS)
 
-    def _observe(self, f: str, shard: GroupPartition, value: dict[str, int] | None = None) -> None:
+    # --- recording the history ------------------------------------------------------------------------------------
+
+    def observe_derived_state(self) -> None:
+        """Record the offsets and groups of all served partitions."""
+        for shard in self._shards.values():
+            self._observe_state(shard)
+
+    def _observe_state(self, shard: GroupPartition, is_just_loaded: bool = False) -> None:
+        """Record a partition's state, unless its log may have changed in a later epoch."""
+        if not shard.loaded or shard.epoch != self._announced.get(shard.index):
+            return
+        self._observe("derived-state", shard, {
+            "what": "loaded groups" if is_just_loaded else "groups", "offset": shard.high_watermark,
+            "rows": coordinator_rows(shard, is_just_loaded)})
+        rows, source = instance_rows(shard)
+        if rows or source:
+            self._observe("derived-state", shard, {"what": "static members", "rows": rows, "source": source})
+
+    def _observe(self, f: str, shard: GroupPartition, value: dict[str, Any] | None = None) -> None:
         self._node.observe(f, key=f"{OFFSETS_TOPIC}-{shard.index}", value=value, coordinator_epoch=shard.epoch)

@@ -208,6 +208,8 @@ class GroupMembership(GroupRebalance):
                 self.begin_session(shard, group, group.members[request.member_id])
                 self._observe_other_generation(shard, group, "Heartbeat", request.generation, reply)
                 error = errors.REBALANCE_IN_PROGRESS if group.state == PREPARING_REBALANCE else None
+            if error in (None, errors.REBALANCE_IN_PROGRESS):
+                group.members[request.member_id].heard_us = self._node.now_us
         reply.send(GroupResponse(error))
 
     def leave(self, shard: GroupPartition, request: LeaveGroupRequest, reply: Reply) -> None:

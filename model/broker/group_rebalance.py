@@ -11,6 +11,7 @@ the timeout for members that never send SyncGroup (their session still expires).
 
 from typing import Protocol
 
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.group_partition import GroupPartition, KeyValue, Write
 from fencepost.model.broker.group_records import GroupKey, GroupValue
 from fencepost.model.broker.group_state import (
@@ -62,7 +63,17 @@ class GroupRebalance:
         if left_us > 0:
             member.timer = self._node.schedule(left_us, self._check_session, shard, group, member)
         else:
+            silent_us = self._node.now_us - member.heard_us
+            self._observe_timeout(shard, group, member, "session", silent_us, member.session_timeout_us)
             self.remove_member(shard, group, member, "session-timeout")
+
+    def _observe_timeout(
+        self, shard: GroupPartition, group: Group, member: Member, timer: str, waited_us: int, timeout_us: int
+    ) -> None:
+        value = {
+            "member": member.member_id, "timer": timer, "waited_us": waited_us, "timeout_us": timeout_us,
+            "partition": f"{OFFSETS_TOPIC}-{shard.index}"}
+        self._node.observe("group-member-expired", key=group.group_id, value=value)
 
     def is_awaiting_response(self, member: Member) -> bool:
         """Return whether the member waits for a JoinGroup or SyncGroup response; it needs no heartbeats then."""
@@ -111,7 +122,7 @@ class GroupRebalance:
         if group.state == COMPLETING_REBALANCE:
             self.reset_assignment(group, errors.REBALANCE_IN_PROGRESS)
         group.initial_delay = group.state == EMPTY
-        group.state = PREPARING_REBALANCE
+        group.state, group.rebalance_began_us = PREPARING_REBALANCE, self._node.now_us
         if group.initial_delay:
             delay_us = self._config.group_initial_rebalance_delay_us
             group.initial_delay_left_us = max(0, group.rebalance_timeout_us() - delay_us)
@@ -155,8 +166,10 @@ class GroupRebalance:
         group.initial_delay = False
         replaced = [
             member for member in group.members.values() if member.awaiting_join is None and member.instance_id is None]
+        waited_us = self._node.now_us - group.rebalance_began_us if group.state == PREPARING_REBALANCE else 0
         for member in replaced:
             group.remove(member)
+            self._observe_timeout(shard, group, member, "rebalance", waited_us, member.rebalance_timeout_us)
         if group.members and not group.elect_joined_leader():
             self._observe_expelled(shard, group, replaced)
             self._wait_for_members(shard, group)

@@ -25,10 +25,11 @@ class Member:
 
     awaiting_join, awaiting_sync: the reply to its parked JoinGroup or SyncGroup.
     deadline_us: when its session expires. `timer`, if set, fires no later than that.
+    heard_us: when its last heartbeat was accepted. Only the history uses it.
     """
 
     __slots__ = (
-        "assignment", "awaiting_join", "awaiting_sync", "deadline_us", "instance_id", "member_id",
+        "assignment", "awaiting_join", "awaiting_sync", "deadline_us", "heard_us", "instance_id", "member_id",
         "rebalance_timeout_us", "session_timeout_us", "timer", "topics",
     )
 
@@ -44,7 +45,7 @@ class Member:
         self.assignment = assignment
         self.awaiting_join: Reply | None = None
         self.awaiting_sync: Reply | None = None
-        self.deadline_us = 0
+        self.deadline_us = self.heard_us = 0
         self.timer: Timer | None = None
 
     def persisted(self, assignment: tuple[TopicPartition, ...]) -> MemberValue:
@@ -64,7 +65,7 @@ class Group:
 
     __slots__ = (
         "emptied_us", "generation", "group_id", "initial_delay", "initial_delay_left_us", "join_timer", "leader_id",
-        "members", "new_member_added", "state", "static_members",
+        "members", "new_member_added", "rebalance_began_us", "state", "static_members",
     )
 
     def __init__(self, group_id: str) -> None:
@@ -79,6 +80,7 @@ class Group:
         self.initial_delay = False
         self.initial_delay_left_us = 0
         self.new_member_added = False
+        self.rebalance_began_us = 0
 
     def add(self, member: Member) -> None:
         """Add a member. The first member becomes the leader."""

@@ -11,6 +11,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.authorizer import Authorizer
 from fencepost.model.broker.controller_channel import RequestChannel
 from fencepost.model.broker.group_coordinator import GroupCoordinator
+from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.broker.producer_ids import ProducerIdManager
 from fencepost.model.broker.replica_manager import ReplicaManager
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -89,6 +90,12 @@ class KafkaApis:
         raise NotImplementedError
 
     # --- the listener ---------------------------------------------------------------------------------------------
+
+    def observe_derived_state(self) -> None:
+        """Record the derived state of all replicas and of the group coordinator."""
+        for partition in self.replica_manager.partitions.values():
+            partition.observe_derived_state(partition.role == LEADER)
+        self.coordinator.observe_derived_state()
 
     def open_listener(self) -> None:
         """Start serving clients and other brokers."""

@@ -73,6 +73,7 @@ class Partition(PartitionLog):
             "end_offset": self.log.end_offset, "min_isr": self.effective_min_isr(),
         }
         self._observe("leader-start", value, leader_epoch=self.leader_epoch, partition_epoch=self.partition_epoch)
+        self.observe_derived_state(with_producers=True)
         self._node.at_point("broker.became-leader")
 
     def become_follower(self, state: PartitionRegistration) -> bool:
@@ -80,6 +81,8 @@ class Partition(PartitionLog):
         if state.leader_epoch < self.leader_epoch or state.partition_epoch < self.partition_epoch:
             return False
         new_epoch = state.leader_epoch > self.leader_epoch
+        if self.role == LEADER:
+            self.observe_derived_state(with_producers=True)
         self._adopt(state, FOLLOWER)
         self.isr, self.pending = (), None
         self.followers = {}

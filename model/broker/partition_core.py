@@ -114,6 +114,18 @@ class PartitionCore:
         """
         return (*self.replicas, *(member for member in self.isr if member not in self.replicas))
 
+    def observe_derived_state(self, with_producers: bool = False) -> None:
+        """Record the leader epoch cache and its checkpoint. Only a leader keeps the producer state up to date."""
+        log = self.log
+        if not (log.end_offset or log.epochs):
+            return
+        value: dict[str, Any] = {"what": "log", "topic_id": self.topic_id, "epochs": list(map(list, log.epochs))}
+        if log.durable_epochs != tuple(log.epochs):
+            value["checkpoint"] = list(map(list, log.durable_epochs))
+        if with_producers:
+            value["rows"] = self.producers.rows()
+        self._node.observe("derived-state", self.name, value)
+
     def _observe(self, f: str, value: dict[str, Any], **epochs: int) -> None:
         recorder = self._node.simulation.recorder
         recorder.observe(self._node.now_us, f, self._node.node_id, self.name, value, None, epochs)

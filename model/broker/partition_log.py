@@ -67,6 +67,7 @@ class PartitionLog(PartitionIsr):
             "high_watermark": self.high_watermark,
         }
         self._observe("log-truncate", value, leader_epoch=self.leader_epoch)
+        self.observe_derived_state()
         self._node.at_point("broker.truncated")
         if self.high_watermark > end_offset:
             self.set_follower_high_watermark(end_offset)
@@ -113,8 +114,11 @@ class PartitionLog(PartitionIsr):
                 entry.answer(errors.REQUEST_TIMED_OUT, *entry.context)
 
     def _observe_append(self, records: tuple[Record, ...], role: str) -> None:
+        first = records[0]
         value = {
-            "topic_id": self.topic_id, "base_offset": records[0].offset,
+            "topic_id": self.topic_id, "base_offset": first.offset,
             "records": [record_id(record) for record in records], "role": role,
         }
-        self._observe("log-append", value, leader_epoch=records[0].leader_epoch)
+        if role == LEADER and first.producer_id >= 0:
+            value["producer"] = [first.producer_id, first.producer_epoch, first.sequence]
+        self._observe("log-append", value, leader_epoch=first.leader_epoch)

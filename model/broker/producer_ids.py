@@ -22,7 +22,9 @@ class ProducerIdManager:
     def next_producer_id(self, reply: Reply) -> None:
         """Answer an InitProducerId request."""
         if self._next_id < self._end_id:
-            reply.send(InitProducerIdResponse(None, self._next_id, 0))
+            response = InitProducerIdResponse(None, self._next_id, 0)
+            reply.send(response)
+            self._observe("producer id", response.producer_id, 1)
             self._next_id += 1
             return
         reply.send(InitProducerIdResponse(errors.COORDINATOR_LOAD_IN_PROGRESS))
@@ -35,3 +37,7 @@ class ProducerIdManager:
         if response is not None and response.error is None:
             self._next_id = response.producer_id_start
             self._end_id = response.producer_id_start + response.producer_id_length
+            self._observe("producer id block", self._next_id, self._end_id - self._next_id)
+
+    def _observe(self, what: str, first: int, count: int) -> None:
+        self._node.observe("promise", value={"what": what, "promised": [first, first + count]})

@@ -38,6 +38,12 @@ class ProducerState:
         del latest[:-RETAINED_RECORDS]
         self._producers[record.producer_id] = (epoch, latest)
 
+    def rows(self) -> dict[str, list[int]]:
+        """Return each producer's epoch, its last sequence and offset, and the number of retained records."""
+        return {
+            f"producer/{producer_id}": [epoch, *latest[-1], len(latest)]
+            for producer_id, (epoch, latest) in self._producers.items()}
+
     def duplicate_of(self, request: ProduceRequest) -> int | None:
         """Return the base offset of an earlier copy of this batch, or None."""
         known = self._producers.get(request.producer_id)

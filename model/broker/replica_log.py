@@ -57,6 +57,12 @@ class ReplicaLog:
         """The epoch at the log's start, -1 if the cache does not reach back to it."""
         return self.epochs[0][0] if self.epochs and self.epochs[0][1] <= self.start_offset else -1
 
+    @property
+    def durable_epochs(self) -> tuple[tuple[int, int], ...]:
+        """The epochs in the synced checkpoint."""
+        epochs: tuple[tuple[int, int], ...] = self._checkpoint.durable_value
+        return epochs
+
     # --- writing --------------------------------------------------------------------------------------------------
 
     def write_fails(self) -> bool:

@@ -182,6 +182,7 @@ class ReplicaManager:
                 "high_watermark": partition.high_watermark,
             }
             self._node.observe("log-opened", key=name, value=value)
+            partition.observe_derived_state()
         return partition
 
     def offline_replicas(self) -> tuple[tuple[str, int], ...]:

@@ -15,6 +15,7 @@ from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
+from fencepost.model.metadata.state_rows import observe_image
 from fencepost.model.protocol.controller import AdminRequest, EnvelopeRequest
 from fencepost.model.raft.replica import RaftReplica
 
@@ -78,6 +79,11 @@ class BrokerServer(KafkaApis):
             "logs": self.replica_manager.log_names(),
             "groups": self.coordinator.describe(),
         }
+
+    def observe_derived_state(self) -> None:
+        """Also record the image."""
+        super().observe_derived_state()
+        observe_image(self._node, self.image)
 
     # --- what differs by mode -----------------------------------------------------------------------------------------
 

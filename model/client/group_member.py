@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 _NOT_A_MEMBER = (errors.UNKNOWN_MEMBER_ID, errors.FENCED_INSTANCE_ID)
 #: The errors after which a member rejoins at once. After other errors it waits for a growing backoff.
 _JOINS_AGAIN = (errors.UNKNOWN_MEMBER_ID, errors.ILLEGAL_GENERATION, errors.REBALANCE_IN_PROGRESS)
+#: The errors after which the member's heartbeats no longer renew its session.
+_ENDS_HEARTBEATS = (*_NOT_A_MEMBER, errors.ILLEGAL_GENERATION, errors.GROUP_AUTHORIZATION_FAILED)
 #: The generation of a member that has not joined, or whose generation has ended.
 NO_GENERATION = -1
 
@@ -60,10 +62,12 @@ class GroupMember:
         self._waiting: tuple[Operation, Callable[..., None]] | None = None
         self._heartbeat_timer: Timer | None = None
         self._failed_heartbeats = 0
+        self._is_sending = False
         self._polled_us = client.now_us
 
     def close(self, leave: bool) -> None:
         """Close the consumer: cleanly if `leave` (a dynamic member sends LeaveGroup), else as in a crash."""
+        self._observe_heartbeats(False)
         self._closed = True
         self._waiting = None
         cancel(self._heartbeat_timer)
@@ -87,6 +91,8 @@ class GroupMember:
     def note_answer(self, coordinator: int, error: str | None) -> None:
         """Update the cached coordinator and the membership from the error of a response (None: no error)."""
         self._client.coordinators.note_answer(self.group, coordinator, error)
+        if error in _ENDS_HEARTBEATS:
+            self._observe_heartbeats(False)
         if error in _NOT_A_MEMBER:
             self.member_id = ""
         if error in _NOT_A_MEMBER or error == errors.ILLEGAL_GENERATION:
@@ -199,6 +205,7 @@ class GroupMember:
             return
         self.generation, self.assignment, self.positions = generation, response.assignment, {}
         self.joined, self._joining = True, False
+        self._observe_heartbeats(True)
         self._heartbeat_in(self._client.config.heartbeat_interval_us)
         waiting, self._waiting = self._waiting, None
         if waiting is not None and waiting[0].is_open:
@@ -220,6 +227,13 @@ class GroupMember:
 
     # --- heartbeats -----------------------------------------------------------------------------------------------
 
+    def _observe_heartbeats(self, is_sending: bool) -> None:
+        """Record when the member begins or ceases to keep its session alive."""
+        if is_sending != self._is_sending:
+            self._is_sending = is_sending
+            value = {"member": self.member_id, "sending": is_sending}
+            self._client.observe("group-heartbeats", key=self.group, value=value)
+
     def _heartbeat_in(self, delay_us: int) -> None:
         cancel(self._heartbeat_timer)
         self._heartbeat_timer = self._client.schedule(delay_us, self._heartbeat)
@@ -230,6 +244,7 @@ class GroupMember:
         if self._client.is_free:
             self._polled_us = self._client.now_us
         if self._client.now_us - self._polled_us > self._client.config.max_poll_interval_us:
+            self._observe_heartbeats(False)
             self._leave()
             self.member_id, self.generation, self.joined = "", NO_GENERATION, False
         else:

@@ -125,6 +125,11 @@ class KafkaNode(Node):
     def _end_soon(self, end: Callable[[], None]) -> None:
         self.schedule(LINGER_US, end)
 
+    def observe_derived_state(self) -> None:
+        for component in (self.raft, self.controller, self.broker):
+            if component is not None:
+                component.observe_derived_state()
+
     def describe(self) -> dict[str, Any]:
         """The node's state as plain data."""
         state: dict[str, Any] = {

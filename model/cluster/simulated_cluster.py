@@ -319,6 +319,13 @@ class SimulatedCluster(DiskFaults):
         """The state of every server as plain data."""
         return {"nodes": {str(node_id): node.describe() for node_id, node in self.servers.items()}}
 
+    def observe_derived_state(self) -> None:
+        """Record the derived state and the caches of every running server."""
+        for node in self.servers.values():
+            if node.running:
+                node.observe_derived_state()
+                node.observe_caches()
+
     @classmethod
     def observations(cls) -> list[str]:
         """Return the observations that this mode can record (see `fencepost.histories.vocabulary`)."""

@@ -10,6 +10,7 @@ from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Simulation
+from fencepost.model.metadata.state_rows import image_rows
 from fencepost.model.zk_broker.server import ZkBrokerServer
 from fencepost.model.zk_controller.controller import ZkController
 
@@ -60,6 +61,15 @@ class ZkKafkaNode(Node):
         """Handle SIGTERM."""
         if self.running and not self.paused and self.broker is not None:
             self.broker.lifecycle.begin_controlled_shutdown()
+
+    def observe_derived_state(self) -> None:
+        if self.broker is not None:
+            self.broker.observe_derived_state()
+
+    def observe_caches(self) -> None:
+        if self.broker is not None:
+            self.observe("derived-state", value={"what": "metadata cache", "rows": image_rows(self.broker.image)})
+            self.broker.controller.observe_context()
 
     def describe(self) -> dict[str, Any]:
         """The node's state as plain data."""

@@ -37,8 +37,9 @@ from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.placement import Placement
-from fencepost.model.metadata.records import FeatureLevelRecord, NoOpRecord
+from fencepost.model.metadata.records import FeatureLevelRecord, NoOpRecord, RemoveTopicRecord
 from fencepost.model.metadata.snapshot_schedule import SnapshotSchedule
+from fencepost.model.metadata.state_rows import observe_image
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import (
     AdminRequest,
@@ -174,6 +175,11 @@ class QuorumController:
             "next_write_offset": self.next_write_offset if self.is_active else None,
             "pending_batches": self._state.pending_batches, "deferred": len(self._deferred), "brokers": brokers,
         }
+
+    def observe_derived_state(self) -> None:
+        """Record the image, unless it has uncommitted changes."""
+        if not self._state.pending_batches:
+            observe_image(self._node, self.image)
 
     # --- requests -------------------------------------------------------------------------------------------------
 
@@ -404,6 +410,7 @@ class QuorumController:
         self.roll_back_uncommitted()
         value = {"reverted_to": self._state.committed_end}
         self._node.observe("controller-renounced", value=value, controller_epoch=epoch)
+        observe_image(self._node, self.image)
 
     def resign_from_quorum(self, epoch: int) -> None:
         """Resign as Raft leader too, because the leader and the active controller must be one node (KAFKA-13104)."""
@@ -430,6 +437,8 @@ class QuorumController:
                 self._halt(f"a record of the batch at offset {batch.base_offset} does not fit what was applied before")
                 return
             self._observe_applied(batch)
+            if self.is_active and isinstance(batch.records[-1], RemoveTopicRecord):
+                self.observe_derived_state()
             if self._snapshots.is_due_after(batch):
                 self._create_snapshot(batch)
         if self.is_active:

@@ -196,6 +196,11 @@ class Cell(Generic[V]):
     def is_synced(self) -> bool:
         return self.value == self._synced
 
+    @property
+    def durable_value(self) -> V:
+        """The content that would survive a power loss now."""
+        return self._synced
+
     def write(self, value: V) -> None:
         """Replace the content in the page cache. It becomes durable with the next fsync."""
         self.value = value

@@ -209,6 +209,7 @@ class Node:
         if not self.running:
             return
         self.network.links.wake()
+        self.observe_derived_state()
         self.on_stop(how)
         self.running = False
         self.paused = False
@@ -297,6 +298,16 @@ class Node:
         )
         if self.scheduler.probes is not None:
             self.scheduler.probes.observed(f, self.node_id)
+
+    def observe_derived_state(self) -> None:
+        """Record the process's indexes and other derived state. Called before it stops, and at the end of the run."""
+
+    def observe_caches(self) -> None:
+        """Record the caches that follow their source with a delay. Called at the end of the run."""
+
+    def observe_promise(self, what: str, promised: Any, durable: Any) -> None:
+        """Record a promise in a message that is being sent, and how much of it a power loss would leave."""
+        self.observe("promise", value={"what": what, "promised": promised, "durable": durable})
 
     def at_point(self, name: str) -> None:
         """Report that the node has hit a failpoint. The nemesis may have a fault waiting for it.

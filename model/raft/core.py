@@ -20,7 +20,7 @@ from fencepost.model.raft.listener import RaftListener
 from fencepost.model.raft.listener_progress import ListenerProgress
 from fencepost.model.raft.metadata_log import MetadataLog
 from fencepost.model.raft.thread import Deadline, RaftThread
-from fencepost.model.raft.voters import BOOTSTRAP_OFFSET, Membership
+from fencepost.model.raft.voters import BOOTSTRAP_OFFSET, Membership, format_voters
 
 LEADER = "leader"
 FOLLOWER = "follower"
@@ -364,8 +364,24 @@ class ReplicaCore:
             }
             self.node.observe("raft-voters", value=value, leader_epoch=self.epoch)
 
+    def observe_derived_state(self) -> None:
+        """Record the log's epoch index and the voter set in use, and what a scan of the log gives for them."""
+        rows, source = self.log.index_rows(), self.log.scanned_rows()
+        if "voters" in source:
+            rows["voters in use"], source["voters in use"] = format_voters(self.voter_set), source["voters"]
+        self.node.observe("derived-state", value={"what": "metadata log index", "rows": rows, "source": source})
+
+    def _durable_election(self) -> list[int | None]:
+        """Return the epoch and the vote that a power loss would leave. A leader has voted for itself."""
+        election: ElectionState = self._election_file.durable_value
+        if election.leader_epoch < self.log.last_epoch:
+            return [self.log.last_epoch, None]
+        return [election.leader_epoch, self.node_id if election.leader_id == self.node_id else election.voted_id]
+
     def _observe_state(self) -> None:
-        value = {"state": self.state, "leader": self.leader_id, "voted": self.voted_id, "voter": self.is_voter}
+        value = {
+            "state": self.state, "leader": self.leader_id, "voted": self.voted_id, "voter": self.is_voter,
+            "durable": self._durable_election()}
         self.node.observe("raft-state", value=value, leader_epoch=self.epoch)
 
     def _observe_append(self, base_offset: int, entries: list[list[Any]]) -> None:

@@ -214,7 +214,7 @@ class ElectionRole(ReplicaCore):
         if not self.is_addressed(request.voter_id, request.voter_directory_id):
             self._answer_vote(reply, errors.INVALID_VOTER_KEY, False)
         elif request.pre_vote:
-            self._answer_vote(reply, None, self.may_grant_pre_vote(request))
+            reply.send(VoteResponse(None, self.leader_id, self.epoch, self.may_grant_pre_vote(request)))
         elif not self.may_grant_vote(request):
             self._answer_vote(reply, None, False)
         elif self.voted_id is None:
@@ -271,6 +271,8 @@ class ElectionRole(ReplicaCore):
 
     def _answer_vote(self, reply: Reply, error: str | None, granted: bool) -> None:
         reply.send(VoteResponse(error, self.leader_id, self.epoch, granted))
+        if granted:
+            self.node.observe_promise("vote", [self.epoch, reply.peer], self._durable_election())
 
     # --- resigning ------------------------------------------------------------------------------------------------
 

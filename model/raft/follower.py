@@ -39,6 +39,7 @@ class FollowerRole(ReplicaCore):
     _leader_unreachable = False
     _download: tuple[SnapshotId, list[Any]] | None = None
     _update_due_us = 0
+    _acknowledged_epoch = -1
 
     # --- the fetch loop -------------------------------------------------------------------------------------------
 
@@ -77,12 +78,20 @@ class FollowerRole(ReplicaCore):
                 self.node_id, self.epoch, self.log.end_offset, self.log.last_epoch, config.raft_max_fetch_wait_us,
                 self.own.directory_id,
             )
+            self._observe_acknowledgement(request.fetch_offset)
             if self._has_fetched and destination == self.leader_id and not self.has_moved:
                 on_idle_end = self._on_idle_end
         self.node.request(
             destination, CHANNEL, request, config.controller_quorum_request_timeout_us, callback, self._fetch_number,
             destination, on_idle_end=on_idle_end,
         )
+
+    def _observe_acknowledgement(self, fetch_offset: int) -> None:
+        """Record what a voter's fetch acknowledges: once in each epoch, and whenever that is not durable."""
+        synced_end_offset = self.log.synced_end_offset
+        if (fetch_offset > synced_end_offset or self._acknowledged_epoch != self.epoch) and self._records_log_events:
+            self._acknowledged_epoch = self.epoch
+            self.node.observe_promise("fetch offset", fetch_offset, synced_end_offset)
 
     def _on_idle_end(self, answered_us: int) -> None:
         """Restart the fetch timeout from `answered_us`, the time of the idle poll's last response."""
@@ -162,6 +171,7 @@ class FollowerRole(ReplicaCore):
         self.log.truncate_to(end_offset)
         self._observe_truncation(old_end_offset)
         self._refresh_voters()
+        self.observe_derived_state()
         self._finish_fetch(None)
 
     def _append_fetched(self, response: RaftFetchResponse) -> None:
@@ -274,6 +284,7 @@ class FollowerRole(ReplicaCore):
         if old_end_offset > log.end_offset:
             self._observe_truncation(old_end_offset)
         self._refresh_voters()
+        self.observe_derived_state()
         self._finish_fetch(None)
         if self.high_watermark is None or log.end_offset > self.high_watermark:
             self._set_high_watermark(log.end_offset)

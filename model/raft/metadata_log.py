@@ -16,9 +16,9 @@ from bisect import bisect_right
 from typing import Any
 
 from fencepost.model.kernel.disk import Disk, LogFile
-from fencepost.model.protocol.raft import RaftBatch, SnapshotId
+from fencepost.model.protocol.raft import RaftBatch, SnapshotId, VotersRecord
 from fencepost.model.raft.snapshots import SnapshotStore
-from fencepost.model.raft.voters import VoterHistory
+from fencepost.model.raft.voters import VoterHistory, format_voters
 
 LOG_FILE = "__cluster_metadata-0"
 
@@ -126,6 +126,27 @@ class MetadataLog:
         if found != epoch or end_offset < offset:
             return (found, end_offset), None
         return None, None
+
+    def index_rows(self) -> dict[str, Any]:
+        """Return the epoch index and the latest voter set as rows of plain data."""
+        epochs = zip(self._epochs, self._starts, strict=True)
+        rows: dict[str, Any] = {f"epoch/{epoch}": start for epoch, start in epochs}
+        latest = self.voters.latest
+        return rows if latest is None else {**rows, "voters": format_voters(latest.voters)}
+
+    def scanned_rows(self) -> dict[str, Any]:
+        """Return what `index_rows` must be, from a scan of the snapshot and the log that does not use the indexes."""
+        rows: dict[str, Any] = {}
+        latest = self.snapshots.latest_id
+        snapshot = None if latest is None else self.snapshots.get(latest)
+        voters, epoch = None if snapshot is None else snapshot.voters, None
+        for offset, batch in enumerate(self.file.entries, self.start_offset):
+            if batch.epoch != epoch:
+                epoch = batch.epoch
+                rows[f"epoch/{epoch}"] = offset
+            if type(batch.records[-1]) is VotersRecord:
+                voters = batch.records[-1].voters
+        return rows if voters is None else {**rows, "voters": format_voters(voters)}
 
     # --- writing --------------------------------------------------------------------------------------------------
 

@@ -106,6 +106,7 @@ class RaftReplica(VoterChanges, FollowerRole):
             for progress in self._listeners:
                 progress.load(self.log, latest)
         self._observe_voters()
+        self.observe_derived_state()
         role = self.initial_role()
         if role.state == FOLLOWER:
             self._enter(role, self._became_follower, (self._nothing, ()))
@@ -200,6 +201,7 @@ class RaftReplica(VoterChanges, FollowerRole):
         self.node.at_point("raft.snapshot-created")
         if self.delete_old_records(snapshot_id):
             self._observe_log_start()
+            self.observe_derived_state()
 
     def delete_old_records(self, latest: SnapshotId) -> bool:
         """Delete the records that the previous snapshot covers. Return False if there is nothing to delete.

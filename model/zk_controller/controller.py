@@ -34,6 +34,7 @@ from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutco
 from fencepost.model.zk_controller.log_directory_events import LogDirectoryEvents
 from fencepost.model.zk_controller.parts import NO_CONTROLLER, ControllerParts
 from fencepost.model.zk_controller.registration import BrokerRegistrar
+from fencepost.model.zk_controller.state_rows import context_rows
 from fencepost.model.zk_controller.topic_events import TopicEvents
 
 #: The znodes that only an active controller watches.
@@ -103,6 +104,12 @@ class ZkController:
             "unanswered_requests": {
                 str(broker_id): self.parts.channels.queued(broker_id) for broker_id in sorted(context.live_brokers)},
         }
+
+    def observe_context(self) -> None:
+        """Record the context, if this controller is active."""
+        if self.is_active:
+            value = {"what": "controller context", "rows": context_rows(self.parts.context)}
+            self._node.observe("derived-state", value=value)
 
     def slow_down(self, delay_us: int) -> None:
         """Inject a fault: add this delay to each event. 0 removes it."""
@@ -283,6 +290,7 @@ class ZkController:
         context = self.parts.context
         value = {"brokers": context.live_or_shutting_down(), "topics": len(context.topics),
                  "partitions": len(context.partition_states)}
+        self.observe_context()
         self._node.observe("controller-ready", value=value, controller_epoch=context.epoch)
         self._node.at_point("controller.ready")
 

@@ -6,6 +6,8 @@ created. Clients see `2 * cversion - current children` (DataNode.copyStat).
 """
 
 import hashlib
+import zlib
+from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, NamedTuple
@@ -132,6 +134,19 @@ class DataTree:
         """Return the tree's zxid and size as plain data."""
         return {"zxid": self.last_zxid, "znodes": self.size, "sessions": len(self.sessions)}
 
+    def index_rows(self) -> tuple[dict[str, Any], dict[str, Any]]:
+        """Return the indexes and the digest as rows of plain data, and the same rows from a scan of the znodes."""
+        children = [
+            f"{parent.rstrip('/')}/{name}" for parent, names in self._children.items() for name in names]
+        rows = {f"ephemerals/{owner}": sorted(paths) for owner, paths in self._ephemerals.items()}
+        source: dict[str, Any] = {}
+        for path in sorted(path for path, node in self._nodes.items() if node.owner):
+            source.setdefault(f"ephemerals/{self._nodes[path].owner}", []).append(path)
+        digest = sum(node.digest for node in self._nodes.values()) % _DIGEST_MODULUS
+        return (
+            {**rows, "digest": self.digest, "paths": _checksum(["/", *children])},
+            {**source, "digest": f"{digest:016x}", "paths": _checksum(self._nodes)})
+
     # --- snapshots ----------------------------------------------------------------------------------------------------
 
     def snapshot(self) -> Snapshot:
@@ -239,6 +254,10 @@ class DataTree:
 @lru_cache(maxsize=256)  # every server applies the same transactions
 def _digest_of(path: str, content: tuple[Any, ...]) -> int:
     return int.from_bytes(hashlib.blake2b(repr((path, content)).encode(), digest_size=8).digest(), "big")
+
+
+def _checksum(paths: Iterable[str]) -> str:
+    return f"{zlib.crc32(' '.join(sorted(paths)).encode()):08x}"
 
 
 def _copy(index: dict[Any, dict[str, None]]) -> dict[Any, dict[str, None]]:

@@ -165,6 +165,7 @@ class Leader:
         if not self._active:
             return
         self._epoch_accepted = True
+        self.peer.node.observe_promise("accepted epoch", self.epoch, self.peer.storage.durable_accepted_epoch)
         self._phase_began_us = self.peer.node.now_us
         for handler in self._handlers.values():
             handler.reply.push(LeaderInfo(self.epoch))
@@ -213,6 +214,7 @@ class Leader:
             return
         self.phase = BROADCAST
         peer = self.peer
+        peer.node.observe_promise("current epoch", self.epoch, peer.storage.durable_current_epoch)
         peer.tree.last_zxid = zxid_of(self.epoch, 0)
         self._preparation = peer.composer(Preparation)(peer.tree)
         sessions = self.sessions = peer.composer(SessionTracker)(
@@ -277,6 +279,8 @@ class Leader:
 
     def _commit(self, outstanding: _Outstanding) -> None:
         zxid = outstanding.transaction.zxid
+        if self.peer.node.node_id in outstanding.acknowledged and zxid > self.peer.storage.synced_zxid:
+            self.peer.node.observe_promise("zxid", zxid, self.peer.storage.synced_zxid)
         del self._outstanding[zxid]
         for handler in self._handlers.values():
             if handler.forwarding:
@@ -404,6 +408,12 @@ class Leader:
         """Return the session error for a read, or None. Unlike a follower, the leader checks the session."""
         assert self.sessions is not None
         return self.sessions.session_error(session_id, OWN_CLIENTS)
+
+    def tracking_rows(self) -> dict[str, Any]:
+        """Return the tracked sessions and the outstanding changes; nothing while any write is in progress."""
+        if self.sessions is None or self._preparation is None or self._outstanding:
+            return {}
+        return {"tracked sessions": self.sessions.session_ids(), "outstanding changes": self._preparation.paths()}
 
     def describe(self) -> dict[str, Any]:
         """Return the leader's state as plain data."""

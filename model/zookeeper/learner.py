@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from fencepost.model.kernel.connection import Connection
 from fencepost.model.protocol.zookeeper import Identity, Operation
 from fencepost.model.zookeeper.data_tree import Snapshot
-from fencepost.model.zookeeper.transactions import Transaction
+from fencepost.model.zookeeper.transactions import Transaction, zxid_of
 from fencepost.model.zookeeper.zab import (
     QUORUM_CHANNEL,
     SNAP,
@@ -56,6 +56,9 @@ class Learner:
         self._registered = False
         self._serving = False
         self._epoch = 0
+        #: The last zxid of the history that the leader has sent, and whether a proposal was acknowledged.
+        self._history_zxid = 0
+        self._has_acknowledged = False
         self._snapshot: Snapshot | None = None
         #: Transactions not yet logged; transactions logged but not committed; commits that wait for UPTODATE.
         self._unlogged: list[Transaction] = []
@@ -105,6 +108,21 @@ class Learner:
     def _send(self, message: Any) -> None:
         if self._connection is not None:
             self._connection.send(message)
+            if isinstance(message, Ack | AckEpoch):
+                self._observe_promise(message)
+
+    def _observe_promise(self, message: Ack | AckEpoch) -> None:
+        """Record an acknowledgement. Those of proposals are recorded once, and whenever they are not durable."""
+        node, storage = self.peer.node, self.peer.storage
+        if isinstance(message, AckEpoch):
+            if message.current_epoch is not None:
+                node.observe_promise("accepted epoch", self._epoch, storage.durable_accepted_epoch)
+        elif message.zxid == zxid_of(self._epoch, 0):
+            node.observe_promise("current epoch", self._epoch, storage.durable_current_epoch)
+            node.observe_promise("zxid", self._history_zxid, storage.synced_zxid)
+        elif message.zxid > storage.synced_zxid or not self._has_acknowledged:
+            self._has_acknowledged = True
+            node.observe_promise("zxid", message.zxid, storage.synced_zxid)
 
     # --- safety checks ------------------------------------------------------------------------------------------------
 
@@ -166,6 +184,10 @@ class Learner:
             self._send(AckEpoch(current_epoch, self.peer.tree.last_zxid))
 
     def _on_sync_begin(self, begin: SyncBegin) -> None:
+        if begin.transactions:
+            self._history_zxid = begin.transactions[-1].zxid
+        elif begin.snapshot is not None:
+            self._history_zxid = begin.snapshot.zxid
         if begin.kind == SNAP:
             assert begin.snapshot is not None
             self._snapshot = begin.snapshot

@@ -89,6 +89,7 @@ class QuorumPeer:
         if isinstance(role, Leader) and self.on_committed is not None:
             for each in self.storage.transactions():
                 self.on_committed(self.node, each)
+        self.observe_derived_state()
         self.service.serve(role, self.tree)
         self.node.at_point("zookeeper.leading" if isinstance(role, Leader) else "zookeeper.following")
 
@@ -97,6 +98,17 @@ class QuorumPeer:
         self.node.observe(
             "zk-state", value=value, current_epoch=self.storage.current_epoch,
             accepted_epoch=self.storage.accepted_epoch)
+
+    def observe_derived_state(self) -> None:
+        """Record the tree's indexes and sessions, and on a leader also what it tracks beside the tree."""
+        rows, source = self.tree.index_rows()
+        sessions = sorted(self.tree.sessions)
+        tracked = {} if self.leader is None else self.leader.tracking_rows()
+        if tracked:
+            rows |= tracked
+            source |= {"tracked sessions": sessions, "outstanding changes": []}
+        self.node.observe("derived-state", value={
+            "what": "tree", "rows": rows, "source": source, "offset": self.tree.last_zxid, "sessions": sessions})
 
     def fail(self, reason: str) -> None:
         """Record a fatal error and kill the process, as ZooKeeper does."""

@@ -81,6 +81,10 @@ class Preparation:
         self._changes: deque[tuple[int, str]] = deque()
         self._changed: dict[str, tuple[int, ChangeRecord | None]] = {}
 
+    def paths(self) -> list[str]:
+        """Return the paths that have outstanding changes, sorted."""
+        return sorted(self._changed)
+
     def prepare(
         self, zxid: int, session_id: int, operation: WriteOp, identities: Identities, session_error: str | None,
     ) -> Body:

@@ -85,6 +85,10 @@ class ZooKeeperServer(Node):
         peer.leader.write_once(peer.service.new_session_id(), operation)
         return True
 
+    def observe_derived_state(self) -> None:
+        if self.peer is not None:
+            self.peer.observe_derived_state()
+
     def describe(self) -> dict[str, Any]:
         """Return the server's state as plain data."""
         state: dict[str, Any] = {"name": self.name, "running": self.running, "paused": self.paused}

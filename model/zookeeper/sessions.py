@@ -49,6 +49,10 @@ class SessionTracker:
             self._sessions[session_id] = _Session(timeout_us)
         self.touch(session_id, timeout_us)
 
+    def session_ids(self) -> list[int]:
+        """Return the tracked sessions, sorted."""
+        return sorted(self._sessions)
+
     def remove(self, session_id: int) -> None:
         """Drop a session whose close is committed."""
         self._sessions.pop(session_id, None)

@@ -59,6 +59,16 @@ class Storage:
         """
         return max(self._current.value, epoch_of(self.last_zxid))
 
+    @property
+    def durable_current_epoch(self) -> int:
+        """The current epoch that a power loss would leave."""
+        return max(self._current.durable_value, epoch_of(self.synced_zxid))
+
+    @property
+    def durable_accepted_epoch(self) -> int:
+        """The accepted epoch that a power loss would leave."""
+        return max(self._accepted.durable_value, self.durable_current_epoch)
+
     def accept_epoch(self, epoch: int, then: Then, *args: Any) -> None:
         """Write and sync the accepted epoch, then call `then`."""
         self._accepted.write(epoch)

@@ -23,7 +23,8 @@ from fencepost.model.protocol.raft import RaftFetchRequest
 #: Observations that are frequent, or that merely follow from others.
 _ROUTINE = frozenset((
     "raft-append", "raft-fetch", "raft-high-watermark", "metadata-applied", "high-watermark", "authorised",
-    "zk-append", "zk-apply", "zk-answered", "zk-session", "zk-session-attached", "zk-watch"))
+    "zk-append", "zk-apply", "zk-answered", "zk-session", "zk-session-attached", "zk-watch", "derived-state", "promise",
+    "group-heartbeats", "group-member-expired"))
 
 _LONG_POLLS = (FetchRequest, FollowerFetchRequest, RaftFetchRequest)
 

@@ -88,7 +88,7 @@ def test_json_says_what_was_checked_and_a_part_of_the_history_is_not_valid(fence
     lines = history.read_text().splitlines(keepends=True)
     for kept, reason in (([*lines[:50], lines[-1]], "ended before its final reads"),
                          ([lines[0], *lines[2:]], "lacks 1 event"),
-                         ([line.replace('"raft-vote-granted"', '"vote"') for line in lines], "changed after the run")):
+                         ([line.replace('"broker-registration"', '"x"') for line in lines], "changed after the run")):
         history.write_text("".join(kept))
         code, out, _ = fencepost("check", history)
         assert (code, reason in out) == (2, True)

@@ -109,6 +109,12 @@ STAYING = {
     "HighWatermarkWithinLog": replica_history(lambda history: history.follower_reaches(2, 1, 9)),
     "AcksAllNeedsMinIsr": replica_history(lambda history: history.answers(1, 1, 0, "r0"), (1,)),
     "HighWatermarkNeedsMinIsr": replica_history(lambda history: history.reaches(1, 1, 1, (1,)), (1,)),
+    "LogStateMatchesLog": replica_history(
+        lambda history: history.about("derived-state", 1, {"what": "log", "epochs": []})),
+    "GroupStateMatchesLog": replica_history(
+        lambda history: history.about("derived-state", 2, {"what": "groups", "offset": 0, "rows": {"group/g": []}})),
+    "DurableBeforePromised": quorum_history(
+        lambda history: history.observe("promise", 2, {"what": "fetch offset", "promised": 5, "durable": 4})),
     "ZkOneLeaderPerEpoch": ensemble_history((1, "leading", 5, 5), (2, "leading", 5, 5)),
     "ZkMonotonicEpoch": ensemble_history((2, "looking", 4, 5), (2, "looking", 4, 4)),
 }

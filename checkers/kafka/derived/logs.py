@@ -1,0 +1,144 @@
+"""State that a broker derives from a partition's log equals a replay of that log.
+
+The replay uses the ledger, which knows each replica's records from its appends, truncations and disk losses.
+
+*LogStateMatchesLog.* Example: broker 2 truncates its log to offset 7, but its epoch cache still says that epoch 4
+starts at offset 9. The next follower that asks where epoch 3 ends would keep two wrong records.
+
+*GroupStateMatchesLog.* Example: a coordinator loads a group twice and keeps a member of the older record.
+"""
+
+from collections.abc import Sequence
+from typing import Any
+
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.derived.rows import DERIVED_STATE, RowChecker, Rows
+from fencepost.checkers.state.metadata_view import identity
+from fencepost.checkers.state.replica_logs import LogEntry
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.event import Event
+
+LOG_STATE = Rule(
+    "LogStateMatchesLog", "A replica's leader epoch cache, checkpoint and producer state equal a replay of its log.",
+    "KIP-101, KIP-98", assumes=())
+GROUP_STATE = Rule(
+    "GroupStateMatchesLog", "A coordinator's offsets and stable groups equal a replay of its log.", "manual",
+    assumes=())
+
+#: Kafka keeps five batches of each producer. The largest batch of the workload has four records.
+_RETAINED_RECORDS = 20
+_TOMBSTONE = "None"
+
+
+class DerivedFromLogs(RowChecker):
+    """Each report costs one pass over the replica's log."""
+
+    name = "derived-from-logs"
+    rules = (LOG_STATE, GROUP_STATE)
+    consumes = frozenset({DERIVED_STATE, "log-append", "log-opened", "log-truncate"})
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        #: record -> (producer id, producer epoch, sequence)
+        self._producers: dict[LogEntry, tuple[int, int, int]] = {}
+        #: (broker, partition) -> the topic id of the log that it opened last
+        self._topic_ids: dict[tuple[int | None, str | None], str] = {}
+        #: The index of the last truncation. The report of its log follows at once.
+        self._truncation: int | None = None
+
+    def feed(self, event: Event) -> None:
+        value = event.value
+        if event.f == "log-append":
+            if "producer" in value:
+                producer_id, epoch, first = value["producer"]
+                for sequence, entry in enumerate(self._entries(event)[value["base_offset"]:], first):
+                    self._producers[entry] = (producer_id, epoch, sequence)
+        elif event.f == "log-opened":
+            self._topic_ids[event.node, event.key] = value["topic_id"]
+        elif event.f == "log-truncate":
+            self._truncation = event.index
+        elif value["what"] == "log":
+            self._check_log(event, self._entries(event))
+        elif value["what"] in ("groups", "loaded groups"):
+            self._check_groups(event)
+
+    def _entries(self, event: Event) -> list[LogEntry]:
+        return self.state.ledger.of(event).replicas[event.node or 0].entries
+
+    def _check_log(self, event: Event, entries: Sequence[LogEntry]) -> None:
+        value = event.value
+        rows = _epoch_rows(value["epochs"])
+        if "checkpoint" in value:
+            self.compare(LOG_STATE, event, _epoch_rows(value["checkpoint"]), rows, "the cache that its file must hold")
+        expected = _replay_epochs(entries, () if self._truncation == event.index - 1 else value["epochs"])
+        # After a leader has resumed an old epoch, epochs can go back in a log, and Kafka's cache drops entries.
+        if rows != expected and not self._has_resumed_epoch(event):
+            self.compare(LOG_STATE, event, rows, expected, "the epochs of its records")
+        if "rows" in value:
+            self.compare(LOG_STATE, event, value["rows"], self._replay_producers(entries), "a replay of its log")
+
+    def _has_resumed_epoch(self, event: Event) -> bool:
+        starts = self.state.ledger.of(event).starts
+        return any(
+            start.missing_in_epoch or (start.entries and start.entries[-1].epoch > start.epoch) for start in starts)
+
+    def _replay_producers(self, entries: Sequence[LogEntry]) -> Rows:
+        rows: Rows = {}
+        for entry in filter(self._producers.__contains__, entries):
+            producer_id, epoch, sequence = self._producers[entry]
+            name = f"producer/{producer_id}"
+            known_epoch, _, _, retained = rows.get(name, (-1, 0, 0, 0))
+            retained = 1 if epoch > known_epoch else min(retained + 1, _RETAINED_RECORDS)
+            rows[name] = [max(epoch, known_epoch), sequence, entry.offset, retained]
+        return rows
+
+    def _check_groups(self, event: Event) -> None:
+        topic_id = self._topic_ids[event.node, event.key]
+        log = self.state.ledger.partitions[identity(event.key or "", topic_id)].replicas[event.node or 0]
+        if log.deleted:
+            return  # The coordinator may not know yet that its log is gone.
+        rows, expected = event.value["rows"], _replay_groups(log.entries, event.value["offset"])
+        if event.value["what"] == "groups":
+            expected = {name: row for name, row in expected.items() if name in rows or " offset/" in name}
+        self.compare(GROUP_STATE, event, rows, expected, "a replay of its log")
+
+
+def _epoch_rows(epochs: Sequence[Sequence[int]]) -> Rows:
+    return {"epochs and their start offsets": [list(entry) for entry in epochs]}
+
+
+def _replay_epochs(entries: Sequence[LogEntry], cached: Sequence[Sequence[int]]) -> Rows:
+    """Return where each epoch of the records starts.
+
+    cached: the cache, unless the log was just truncated. It may end with a newer epoch that has no records yet.
+    """
+    epochs: list[Sequence[int]] = []
+    latest = -1
+    for entry in entries:
+        if entry.epoch != latest:
+            latest = entry.epoch
+            epochs.append((latest, entry.offset))
+    if cached and cached[-1][0] > latest and cached[-1][1] == len(entries):
+        epochs.append(cached[-1])
+    return _epoch_rows(epochs)
+
+
+def _replay_groups(entries: Sequence[LogEntry], high_watermark: int) -> Rows:
+    """Replay __consumer_offsets. Its records are `group/partition=offset(...)` and `group=g3[member:a-0+a-1,...]`."""
+    rows: Rows = {}
+    groups: dict[str, str] = {}
+    for entry in entries:
+        key, _, value = entry.record.partition("=")
+        if "/" not in key:
+            groups[key] = value
+            continue
+        rows[f"latest offset/{key}"] = value
+        if entry.offset < high_watermark:
+            rows[f"stable offset/{key}"] = value
+    for group, value in groups.items():
+        if value != _TOMBSTONE:
+            generation, _, members = value[1:-1].partition("[")
+            assignments = dict(member.rsplit(":", 1) for member in members.split(",") if member)
+            rows[f"group/{group}"] = [int(generation), sorted(assignments)]
+            rows.update((f"assignment/{group}/{member}", assigned) for member, assigned in assignments.items())
+    return {name: value for name, value in rows.items() if value != _TOMBSTONE}

@@ -1,0 +1,125 @@
+"""MetadataMatchesRecords: what nodes keep of the metadata equals a replay of the committed records or znodes.
+
+`StateMachineDeterminism` compares nodes with each other, so it misses a mistake that all of them make. Example: every
+image keeps the settings of a deleted topic, and a new topic of that name inherits them.
+
+A KRaft image is compared at its offset. In ZooKeeper mode, caches have no offset and follow the znodes with a delay. So
+a new controller's context is compared in the rows that have not changed since its election, and all caches are compared
+at the end of the run in the rows that have not changed for `GRACE_US`.
+"""
+
+from collections.abc import Collection
+from typing import Any
+
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.checker import View
+from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay
+from fencepost.checkers.kafka.derived.rows import DERIVED_STATE, RowChecker, Rows
+from fencepost.checkers.kafka.recovery.liveness import GRACE_US
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.event import Event
+
+METADATA = Rule(
+    "MetadataMatchesRecords", "Images, metadata caches, ACLs and controller contexts equal a replay of the committed "
+    "records or znodes.", "KIP-631")
+
+_CONTEXT, _CACHE = "controller context", "metadata cache"
+#: The prefixes of the rows that mirror znodes. A broker reads the settings of only the topics that it hosts.
+_MIRRORED = {
+    _CONTEXT: ("broker/", "topic/", "replicas/", "leadership/"),
+    _CACHE: ("topic/", "topic name/", "partition count/", "config/broker/", "acl/")}
+
+
+class Images(RowChecker):
+    """Checks KRaft images. Each report costs time in proportion to its rows."""
+
+    name = "derived-images"
+    rules = (METADATA,)
+    views = (View.QUORUM,)
+    consumes = frozenset({DERIVED_STATE, "metadata-applied"})
+
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        return header.get("mode") != "zk"
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self._replay = MetadataReplay(on_zookeeper=False)
+        #: The end of the last batch that any node has applied, and of the last one whose records the history has.
+        self._applied_end = self._replayed_end = 0
+
+    def feed(self, event: Event) -> None:
+        value, view = event.value, self.state.metadata
+        if event.f == "metadata-applied":
+            self._applied_end = max(self._applied_end, value["end_offset"])
+            if view.new_records:
+                self._replayed_end = value["end_offset"]
+                self._replay.take(event, view)
+        elif value["what"] == "image" and self._can_replay(value["offset"]):
+            source = f"a replay of the records below offset {value['offset']}"
+            self.compare(METADATA, event, value["rows"], self._replay.at(value["offset"]), source)
+
+    def _can_replay(self, next_offset: int) -> bool:
+        """A broker can be ahead of every controller, and only controllers report records."""
+        return self.state.metadata.contradicted is None and min(next_offset, self._applied_end) <= self._replayed_end
+
+
+class ZkCaches(RowChecker):
+    """Checks the caches of ZooKeeper mode. Each report costs time in proportion to its rows."""
+
+    name = "derived-caches"
+    rules = (METADATA,)
+    views = (View.ZOOKEEPER,)
+    consumes = frozenset({
+        DERIVED_STATE, "metadata-applied", "controller-claimed", "controller-ready", "heal", "quiet-end"})
+
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        return header.get("mode") == "zk"
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self._replay = MetadataReplay(on_zookeeper=True)
+        self._claims: dict[int | None, Event] = {}
+        #: The reports that the next `controller-ready` or `quiet-end` checks.
+        self._reports: list[Event] = []
+        self._has_remaining_faults = False
+
+    def feed(self, event: Event) -> None:
+        if event.f == "metadata-applied":
+            self._replay.take(event, self.state.metadata)
+        elif event.f == DERIVED_STATE:
+            if event.value["what"] in _MIRRORED:
+                self._reports.append(event)
+        elif event.f == "controller-claimed":
+            self._claims[event.node] = event
+        elif event.f == "heal":
+            self._has_remaining_faults = bool((event.value or {}).get("outside"))
+        else:
+            reports, self._reports = self._reports, []
+            is_end = event.f == "quiet-end"
+            if self.state.metadata.contradicted is None and not (is_end and self._has_remaining_faults):
+                for report in reports:
+                    self._check(report, event.time_us - GRACE_US if is_end else self._claims[event.node].time_us)
+
+    def _check(self, report: Event, since_us: int) -> None:
+        """Compare the rows that have not changed since `since_us`."""
+        changed = set()
+        for change in reversed(self._replay.changes):
+            if change.event.time_us < since_us:
+                break
+            changed.add(change.name)
+        prefixes = _MIRRORED[report.value["what"]]
+        if report.value["what"] == _CACHE:
+            prefixes += tuple(f"config/topic/{topic}/" for topic in self._hosted_topics(report.node, changed))
+        rows, expected = (_only(each, prefixes, changed) for each in (report.value["rows"], self._replay.rows))
+        self.compare(METADATA, report, rows, expected, "the znodes")
+
+    def _hosted_topics(self, broker: int | None, changed: Collection[str]) -> list[str]:
+        return [
+            name.partition("/")[0].rpartition("-")[0] for name, state in self.state.metadata.partitions.items()
+            if broker in state.replicas and f"replicas/{name}" not in changed]
+
+
+def _only(rows: Rows, prefixes: tuple[str, ...], changed: Collection[str]) -> Rows:
+    return {name: value for name, value in rows.items() if name.startswith(prefixes) and name not in changed}

@@ -1,0 +1,123 @@
+"""A replay of the committed metadata records into the rows of `derived-state`, at any past offset.
+
+It shares no code with the model's image. Brokers and partitions come from the metadata view, which merges their
+change records.
+"""
+
+from typing import Any, NamedTuple
+
+from fencepost.checkers.kafka.derived.rows import Rows
+from fencepost.checkers.state.metadata_view import BrokerChange, MetadataView, PartitionChange
+from fencepost.histories.event import Event
+
+_ACL_FIELDS = ("principal", "operation", "permission", "resource_type", "resource_name")
+
+
+class RowChange(NamedTuple):
+    """A record at `offset` changed a row. before: its value until then, or None."""
+
+    offset: int
+    event: Event
+    name: str
+    before: Any
+
+
+class MetadataReplay:
+    """rows: the state after all committed records. changes: every change of a row, in order.
+
+    on_zookeeper: the records stand for znodes. There a topic's settings are deleted separately.
+    """
+
+    def __init__(self, on_zookeeper: bool) -> None:
+        self._on_zookeeper = on_zookeeper
+        self.rows: Rows = {}
+        self.changes: list[RowChange] = []
+
+    def take(self, event: Event, view: MetadataView) -> None:
+        """Apply the records of a `metadata-applied` that were new to the view."""
+        updates = [
+            (offset, name, value) for change in (view.changes.order if view.changes else ())
+            for offset, name, value in _rows_of_change(change)]
+        merged = iter(updates)
+        update = next(merged, None)
+        for offset, kind, fields in view.new_records:
+            for name, value in self._rows_of_record(kind, fields).items():
+                self._set(offset, event, name, value)
+            while update is not None and update[0] == offset:
+                self._set(offset, event, update[1], update[2])
+                update = next(merged, None)
+
+    def at(self, next_offset: int) -> Rows:
+        """Return the rows after the records below `next_offset`."""
+        rows = dict(self.rows)
+        for change in reversed(self.changes):
+            if change.offset < next_offset:
+                break
+            rows[change.name] = change.before
+        return {name: value for name, value in rows.items() if value is not None}
+
+    def _set(self, offset: int, event: Event, name: str, value: Any) -> None:
+        before = self.rows.get(name)
+        if value == before:
+            return
+        self.changes.append(RowChange(offset, event, name, before))
+        if value is None:
+            del self.rows[name]
+        else:
+            self.rows[name] = value
+
+    def _rows_of_record(self, kind: str, fields: dict[str, Any]) -> Rows:
+        """Return the rows that a record sets, except those of brokers and partitions. None removes a row."""
+        match kind:
+            case "TopicRecord":
+                topic_id, name = fields["topic_id"], fields["name"]
+                return {f"topic/{name}": topic_id, f"topic name/{topic_id}": name, f"partition count/{topic_id}": 0}
+            case "PartitionRecord":
+                count = f"partition count/{fields['topic_id']}"
+                return {count: max(self.rows.get(count, 0), fields["partition"] + 1)}
+            case "RemoveTopicRecord":
+                return self._without_topic(fields["topic_id"])
+            case "ConfigRecord":
+                return {f"config/{fields['resource_type']}/{fields['resource_name']}/{fields['name']}": fields["value"]}
+            case "ClientQuotaRecord":
+                return {f"config/{fields['entity_type']}/{fields['entity_name']}/{fields['key']}": fields["value"]}
+            case "UserScramCredentialRecord" | "RemoveUserScramCredentialRecord":
+                return {f"config/user/{fields['name']}/{fields['mechanism']}": fields.get("salt")}
+            case "AccessControlEntryRecord" | "RemoveAccessControlEntryRecord":
+                return {"/".join(["acl", *map(fields.__getitem__, _ACL_FIELDS)]): kind.startswith("Access") or None}
+            case "OfflineReplicasRecord":
+                return {f"offline/{fields['broker_id']}": [list(replica) for replica in fields["replicas"]]}
+            case "RegisterBrokerRecord" if fields["fenced"]:
+                return {f"offline/{fields['broker_id']}": None}
+            case "ProducerIdsRecord":
+                return {"scalar/next_producer_id": fields["next_producer_id"]}
+            case "FeatureLevelRecord":
+                return {f"scalar/feature {fields['name']}": fields["level"]}
+            case "ZkBrokerRecord":
+                return {f"scalar/zk broker {fields['broker_id']}": 1 if fields["is_migrating"] else None}
+            case "ZkMigrationStateRecord":
+                return {"scalar/zk migration state": fields["zk_migration_state"]}
+        return {}
+
+    def _without_topic(self, topic_id: str) -> Rows:
+        name = self.rows.get(f"topic name/{topic_id}")
+        settings = () if self._on_zookeeper else (row for row in self.rows if row.startswith(f"config/topic/{name}/"))
+        return dict.fromkeys((f"topic/{name}", f"topic name/{topic_id}", f"partition count/{topic_id}", *settings))
+
+
+def _rows_of_change(change: BrokerChange | PartitionChange) -> list[tuple[int, str, Any]]:
+    """Return (offset, row, value or None) for a broker's or a partition's new state."""
+    values: tuple[Any, ...] = (None, None, None)
+    if isinstance(change, BrokerChange):
+        tables, key, broker = ("broker", "broker state"), str(change.broker), change.after
+        if broker is not None:
+            values = (broker.broker_epoch, [broker.incarnation, broker.fenced, broker.in_controlled_shutdown])
+        return [(change.offset, f"{table}/{key}", value) for table, value in zip(tables, values, strict=False)]
+    if (state := change.after) is not None:
+        elr = [list(state.eligible_leader_replicas), list(state.last_known_elr)]
+        values = (
+            [list(state.replicas), list(state.adding), list(state.removing)],
+            [state.leader, state.leader_epoch, state.partition_epoch, list(state.isr)], elr if any(elr) else None)
+    return [
+        (change.offset, f"{table}/{change.partition}", value)
+        for table, value in zip(("replicas", "leadership", "elr"), values, strict=True)]

@@ -1,0 +1,4 @@
+"""Promises.
+
+They are checked when a node acts, so no crash is needed.
+"""

@@ -1,0 +1,112 @@
+"""DecidedBeforeUsed: a node acts on a decision only after a majority has made it.
+
+The checks are at the moment of acting, so a leader that miscounts is found even if no second leader follows:
+
+- A leader of the quorum has the votes of a majority. A ZooKeeper leader has a majority in its epoch.
+- A ZooKeeper transaction is applied only after a majority has logged it.
+- A broker gets a partition epoch, a block of producer ids and, in ZooKeeper mode, a leader epoch only after its commit.
+  A KRaft broker reads leader epochs from the log, which `MetadataLogMatching` checks.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.promises.durability import PROMISE
+from fencepost.checkers.state.metadata_view import identity
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+
+DECIDED = Rule(
+    "DecidedBeforeUsed", "A leadership, transaction, epoch or producer id is used only after a majority has agreed.",
+    "Raft, Zab")
+
+
+class Decisions(BaseChecker):
+    """Constant time for each event and record."""
+
+    name = "decisions"
+    rules = (DECIDED,)
+    needs = frozenset({PROMISE})
+    consumes = frozenset({
+        PROMISE, "raft-state", "raft-vote-granted", "zk-state", "zk-append", "zk-apply", "metadata-applied",
+        "isr-changed", "leader-start", "follower-start"})
+
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        """Older histories have no promises of ZooKeeper servers, whose majorities would seem to be missing."""
+        return PROMISE in (header.get("observations") or (PROMISE,))
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self._servers = len(header.get("zookeepers") or ())
+        #: The nodes that have agreed: to (epoch, candidate); to a ZooKeeper epoch; to a zxid that is not applied yet.
+        self._votes: dict[tuple[int, int | None], set[int | None]] = {}
+        self._epochs: dict[int, set[int | None]] = {}
+        self._logged: dict[int, set[int | None]] = {}
+        self._applied_zxid = 0
+        self._next_producer_id = 0
+
+    def feed(self, event: Event) -> None:
+        value, epochs = event.value, event.epochs or {}
+        if event.f == "zk-apply":
+            if value["zxid"] > self._applied_zxid:
+                self._on_first_apply(event, value["zxid"], epochs["current_epoch"])
+        elif event.f == "zk-append":
+            for entry in value["entries"]:
+                if entry[0] > self._applied_zxid:
+                    self._logged.setdefault(entry[0], set()).add(event.node)
+        elif event.f == "metadata-applied":
+            for _, kind, fields in self.state.metadata.new_records:
+                if kind == "ProducerIdsRecord":
+                    self._next_producer_id = max(self._next_producer_id, fields["next_producer_id"])
+        elif event.f == PROMISE:
+            self._on_promise(event, value["what"], value["promised"])
+        elif event.f == "raft-vote-granted":
+            self._votes.setdefault((epochs["leader_epoch"], value["candidate"]), set()).add(event.node)
+        elif event.f in ("raft-state", "zk-state"):
+            self._on_state(event, value["state"], epochs)
+        elif event.f == "isr-changed":
+            if value["why"] == "answer":
+                self._check_committed(event, "partition_epoch")
+        elif self._servers and not self.state.metadata.is_migrated:
+            self._check_committed(event, "leader_epoch")
+
+    def _on_state(self, event: Event, state: str, epochs: dict[str, int]) -> None:
+        if state == "leader":
+            epoch, voters = epochs["leader_epoch"], self.state.voters.of(event.node or 0)
+            agreed = self._votes.get((epoch, event.node), set()).intersection(voters)
+            self._check_majority(event, f"became the leader of epoch {epoch}", agreed, len(voters))
+        elif state == "leading":
+            epoch = epochs["current_epoch"]
+            self._check_majority(event, f"began to lead epoch {epoch}", self._epochs.get(epoch, set()), self._servers)
+
+    def _on_first_apply(self, event: Event, zxid: int, epoch: int) -> None:
+        """The transactions of earlier epochs are committed with the new leader, possibly in a snapshot."""
+        self._applied_zxid = zxid
+        if zxid >> 32 == epoch:
+            self._check_majority(event, f"applied zxid {zxid:#x}", self._logged.pop(zxid, set()), self._servers)
+
+    def _on_promise(self, event: Event, what: str, promised: Any) -> None:
+        if what == "current epoch":
+            self._epochs.setdefault(promised, set()).add(event.node)
+        elif what.startswith("producer id") and promised[1] > self._next_producer_id:
+            self._report(
+                event, f"used producer ids up to {promised[1]}, but only those below {self._next_producer_id} are "
+                "allocated in the committed metadata")
+
+    def _check_committed(self, event: Event, field: str) -> None:
+        state = self.state.metadata.partitions.get(identity(event.key or "", event.value["topic_id"]))
+        epoch = (event.epochs or {})[field]
+        if state is not None and epoch > getattr(state, field) and self.state.metadata.contradicted is None:
+            self._report(
+                event, f"used the {field.replace('_', ' ')} {epoch} of {event.key}, but only {getattr(state, field)} "
+                "is committed")
+
+    def _check_majority(self, event: Event, did: str, agreed: set[Any], members: int) -> None:
+        if 2 * len(agreed) <= members:
+            self._report(event, f"{did}, but only {sorted(agreed)} of {members} members had agreed")
+
+    def _report(self, event: Event, did: str) -> None:
+        self.report(DECIDED, f"At {seconds(event.time_us)} node {event.node} {did}.", event)

@@ -1,0 +1,4 @@
+"""Stability.
+
+Preferred elections, reassignments and requested changes are allowed.
+"""

@@ -1,0 +1,36 @@
+"""A broker's derived state as rows of plain data, for the observation `derived-state`."""
+
+from typing import Any
+
+from fencepost.model.broker.group_partition import GroupPartition
+from fencepost.model.broker.group_records import OffsetKey
+from fencepost.model.broker.group_state import STABLE
+from fencepost.model.protocol.group import partition_name
+
+
+def coordinator_rows(shard: GroupPartition, is_just_loaded: bool) -> dict[str, Any]:
+    """Return the offsets and groups of a partition of __consumer_offsets.
+
+    A group that rebalances is ahead of the log, so only stable groups are included, except just after the load.
+    """
+    rows: dict[str, Any] = {}
+    for table, offsets in (("latest offset", shard.latest), ("stable offset", shard.stable)):
+        rows.update((f"{table}/{OffsetKey(*place)}", str(value)) for place, value in offsets.items())
+    for name, group in shard.groups.items():
+        if group.state == STABLE or (is_just_loaded and group.generation):
+            rows[f"group/{name}"] = [group.generation, sorted(group.members)]
+        if is_just_loaded:
+            rows.update(
+                (f"assignment/{name}/{member_id}", "+".join(map(partition_name, member.assignment)))
+                for member_id, member in group.members.items())
+    return rows
+
+
+def instance_rows(shard: GroupPartition) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Return the groups' indexes of static members, and the same rows from a scan of their members."""
+    groups = shard.groups.items()
+    return (
+        {f"instance/{name}/{instance}": member_id
+         for name, group in groups for instance, member_id in group.static_members.items()},
+        {f"instance/{name}/{member.instance_id}": member_id
+         for name, group in groups for member_id, member in group.members.items() if member.instance_id is not None})

@@ -1,0 +1,84 @@
+"""The state that a broker derives from a log: each rule fires on a stale report, and not on a correct one."""
+
+from typing import Any
+
+import pytest
+from checked_history import broken_rules, result_of
+from partition_history import PartitionHistory
+
+from fencepost.checkers.kafka.derived.logs import DerivedFromLogs
+
+
+def two_epochs() -> PartitionHistory:
+    """Broker 1 has the offsets 0 and 1 of epoch 0 and offset 2 of epoch 1, all from producer 7."""
+    history = PartitionHistory()
+    for epoch, sequence, records in ((0, 0, ["a", "b"]), (1, 2, ["c"])):
+        history.about("log-append", 1, {
+            "base_offset": sequence, "records": records, "role": "leader", "producer": [7, 0, sequence]},
+            leader_epoch=epoch)
+    history.ends[1] = 3
+    return history
+
+
+def broken(history: PartitionHistory, **report: Any) -> list[str]:
+    history.about("derived-state", 1, report)
+    return broken_rules(history.header, history.events, DerivedFromLogs)
+
+
+@pytest.mark.parametrize(("epochs", "is_wrong"), [
+    ([[0, 0], [1, 2]], False), ([[0, 0], [1, 2], [4, 3]], False),
+    ([[0, 0]], True), ([[0, 0], [1, 1]], True), ([[0, 0], [1, 2], [4, 5]], True)])
+def test_the_epoch_cache_names_the_start_of_each_epoch(epochs: list[list[int]], is_wrong: bool) -> None:
+    assert broken(two_epochs(), what="log", epochs=epochs) == ["LogStateMatchesLog"] * is_wrong
+
+
+@pytest.mark.parametrize(("epochs", "is_wrong"), [([[0, 0]], False), ([[0, 0], [1, 2]], True)])
+def test_a_truncation_leaves_no_epoch_without_records(epochs: list[list[int]], is_wrong: bool) -> None:
+    history = two_epochs()
+    history.truncates(1, 2, epoch=2)
+    assert broken(history, what="log", epochs=epochs) == ["LogStateMatchesLog"] * is_wrong
+
+
+def test_a_checkpoint_that_lacks_an_epoch_of_the_cache() -> None:
+    assert broken(two_epochs(), what="log", epochs=[[0, 0], [1, 2]], checkpoint=[[0, 0]]) == ["LogStateMatchesLog"]
+
+
+@pytest.mark.parametrize(("producer", "is_wrong"), [([0, 1, 1, 2], False), ([0, 2, 2, 3], True)])
+def test_the_producer_state_forgets_truncated_records(producer: list[int], is_wrong: bool) -> None:
+    history = two_epochs()
+    history.truncates(1, 2, epoch=2)
+    found = broken(history, what="log", epochs=[[0, 0]], rows={"producer/7": producer})
+    assert found == ["LogStateMatchesLog"] * is_wrong
+
+
+def offsets_log() -> PartitionHistory:
+    history = PartitionHistory()
+    history.writes(
+        1, 0, "g=g1[m1:a-0,m2:a-1]", "g/a-0=5(m1)", "g/a-1=6(m2)", "g=g2[m1:a-0+a-1]", "g/a-1=None", "h=g1[]", "h=None",
+        "g/a-0=8(m1)")
+    return history
+
+
+OFFSETS = {"latest offset/g/a-0": "8(m1)", "stable offset/g/a-0": "5(m1)"}
+LOADED = {**OFFSETS, "group/g": [2, ["m1"]], "assignment/g/m1": "a-0+a-1"}
+
+
+@pytest.mark.parametrize(("what", "rows", "is_wrong"), [
+    ("loaded groups", LOADED, False), ("groups", OFFSETS, False), ("loaded groups", OFFSETS, True),
+    ("loaded groups", {**LOADED, "group/h": [1, []]}, True),
+    ("groups", {**OFFSETS, "group/g": [2, ["m1", "m2"]]}, True),
+    ("groups", {**OFFSETS, "stable offset/g/a-0": "8(m1)"}, True), ("groups", {}, True)])
+def test_a_coordinator_has_the_last_record_of_each_key(what: str, rows: dict[str, Any], is_wrong: bool) -> None:
+    assert broken(offsets_log(), what=what, offset=7, rows=rows) == ["GroupStateMatchesLog"] * is_wrong
+
+
+def test_the_message_names_the_row() -> None:
+    history = offsets_log()
+    broken(history, what="groups", offset=7, rows={**OFFSETS, "latest offset/g/a-1": "6(m2)"})
+    (violation,) = result_of(history.header, history.events, DerivedFromLogs).violations
+    assert "`latest offset/g/a-1` is 6(m2) and should be absent" in violation.message
+
+
+def test_a_history_without_reports_is_not_checked() -> None:
+    history = two_epochs()
+    assert not result_of(history.header, history.events, DerivedFromLogs).is_applicable

@@ -1,0 +1,70 @@
+"""Images, caches and contexts are compared with the committed records."""
+
+from typing import Any
+
+import pytest
+from checked_history import broken_rules
+from written_history import WrittenHistory
+
+from fencepost.checkers.kafka.derived.metadata import Images, ZkCaches
+
+SETTING = {"resource_type": "topic", "resource_name": "a", "name": "retention.ms", "value": "5"}
+ACL = {"principal": "User:x", "operation": "READ", "permission": "DENY", "resource_type": "topic", "resource_name": "a"}
+PARTITION = {
+    "topic_id": "id", "partition": 0, "replicas": [11], "isr": [11], "leader": 11, "leader_epoch": 0,
+    "partition_epoch": 0}
+
+CONTEXT = {"topic/a": "id", "replicas/a-0/id": [[11], [], []], "leadership/a-0/id": [11, 0, 0, [11]]}
+ACL_ROW = {"acl/User:x/READ/DENY/topic/a": True}
+WITHOUT_ACL = {**CONTEXT, "topic name/id": "a", "partition count/id": 1, "config/topic/a/retention.ms": "5"}
+IMAGE = WITHOUT_ACL | ACL_ROW
+
+
+def with_topic(**header: Any) -> WrittenHistory:
+    history = WrittenHistory(**header)
+    history.applied(
+        1, 4, "d", (0, "TopicRecord", {"name": "a", "topic_id": "id"}), (1, "PartitionRecord", PARTITION),
+        (2, "ConfigRecord", SETTING), (3, "AccessControlEntryRecord", ACL))
+    return history
+
+
+def broken(history: WrittenHistory) -> list[str]:
+    return broken_rules(history.header, history.recorder.events, Images, ZkCaches)
+
+
+@pytest.mark.parametrize(("offset", "rows", "is_wrong"), [
+    (4, IMAGE, False), (5, ACL_ROW, False), (0, {}, False), (4, WITHOUT_ACL, True), (5, IMAGE, True),
+    (5, {**ACL_ROW, "config/topic/a/retention.ms": "5"}, True)])
+def test_an_image_is_compared_at_its_offset(offset: int, rows: dict[str, Any], is_wrong: bool) -> None:
+    history = with_topic()
+    history.applied(1, 5, "e", (4, "RemoveTopicRecord", {"topic_id": "id"}))
+    history.observe("derived-state", 11, {"what": "image", "offset": offset, "rows": rows})
+    assert broken(history) == ["MetadataMatchesRecords"] * is_wrong
+
+
+def test_a_broker_that_is_ahead_of_all_controllers_is_not_compared() -> None:
+    history = with_topic()
+    history.applied(11, 5, "e", role="broker")
+    history.observe("derived-state", 11, {"what": "image", "offset": 5, "rows": ACL_ROW})
+    assert broken(history) == []
+
+
+@pytest.mark.parametrize(("rows", "end_us", "is_wrong"), [
+    (WITHOUT_ACL, 9_000_000, False), (IMAGE, 5_100_000, False), (IMAGE, 9_000_000, True)])
+def test_a_cache_drops_a_deleted_acl_in_time(rows: dict[str, Any], end_us: int, is_wrong: bool) -> None:
+    history = with_topic(mode="zk")
+    history.now_us = 5_000_000
+    history.applied(1, 5, "e", (4, "RemoveAccessControlEntryRecord", ACL))
+    history.observe("derived-state", 11, {"what": "metadata cache", "rows": rows}, at_us=end_us)
+    history.fault("quiet-end", {}, at_us=end_us)
+    assert broken(history) == ["MetadataMatchesRecords"] * is_wrong
+
+
+@pytest.mark.parametrize(("rows", "is_wrong"), [(CONTEXT, False), ({**CONTEXT, "topic/gone": ""}, True), ({}, True)])
+def test_a_new_controller_has_loaded_the_znodes(rows: dict[str, Any], is_wrong: bool) -> None:
+    history = with_topic(mode="zk")
+    history.observe("controller-claimed", 11, {}, controller_epoch=2)
+    history.applied(1, 5, "e", (4, "TopicRecord", {"name": "too-new", "topic_id": "other"}))
+    history.observe("derived-state", 11, {"what": "controller context", "rows": rows})
+    history.observe("controller-ready", 11, {}, controller_epoch=2)
+    assert broken(history) == ["MetadataMatchesRecords"] * is_wrong

@@ -1,0 +1,101 @@
+"""Each kind of disruption is a violation unless a recent fault on the nodes involved, or a request, explains it."""
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+from checked_history import broken_rules
+from written_history import WrittenHistory
+
+from fencepost.checkers.kafka.stability.disruptions import Disruptions
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
+
+BROKER = {"broker_id": 1, "broker_epoch": 0, "incarnation_id": "i", "fenced": False}
+PARTITION = {
+    "topic_id": "id", "partition": 0, "replicas": [3, 1, 2], "isr": [3, 1, 2], "leader": 1, "leader_epoch": 0,
+    "partition_epoch": 0}
+HEADERS = {mode: Execution(RunSpec(seed=1, mode=mode, faults=[], workload=[])).header for mode in ("kraft", "zk")}
+
+
+def cluster(mode: str, **header: Any) -> WrittenHistory:
+    """Broker 1 leads `a-0`, coordinates its groups and, in ZooKeeper mode, is the controller."""
+    history = WrittenHistory()
+    history.header = {**HEADERS[mode], **header}
+    history.applied(
+        101, 3, "d", (0, "RegisterBrokerRecord", BROKER), (1, "TopicRecord", {"name": "a", "topic_id": "id"}),
+        (2, "PartitionRecord", PARTITION))
+    if mode == "zk":
+        history.observe("zk-state", 201, {"state": "following"})
+        history.observe("broker-registered", 1, {"session": 7})
+    else:
+        history.state(101, "leader", 1)
+    history.observe("controller-claimed", 1 if mode == "zk" else 101, {})
+    history.observe("group-heartbeats", 1001, {"member": "m", "sending": True}, key="g")
+    return history
+
+
+def change(history: WrittenHistory, **fields: Any) -> None:
+    history.applied(101, 4, "e", (3, "PartitionChangeRecord", {"topic_id": "id", "partition": 0, **fields}))
+
+
+def expel(history: WrittenHistory) -> None:
+    history.observe("group-member-expired", 1, {"member": "m", "timer": "session", "partition": "a-0"}, key="g")
+
+
+def broken(history: WrittenHistory) -> list[str]:
+    return broken_rules(history.header, history.recorder.events, Disruptions)
+
+
+#: name -> the mode, a node that the disruption involves, and the disruption
+DISRUPTIONS: dict[str, tuple[str, int, Callable[[WrittenHistory], object]]] = {
+    "quorum leader": ("kraft", 102, lambda history: history.state(101, "resigned", 1)),
+    "ensemble member": ("zk", 202, lambda history: history.observe("zk-state", 201, {"state": "looking"})),
+    "controller": ("zk", 1, lambda history: history.observe("controller-renounced", 1, {})),
+    "session": ("zk", 1, lambda history: history.observe("zk-session-expired", 201, {"session": 7})),
+    "broker": ("kraft", 1, lambda history: history.applied(
+        101, 4, "e", (3, "BrokerRegistrationChangeRecord", {"broker_id": 1, "fenced": True}))),
+    "partition leader": ("kraft", 1, lambda history: change(history, leader=2)),
+    "isr member": ("kraft", 2, lambda history: change(history, isr=[3, 1])),
+    "group member": ("kraft", 1001, expel),
+}
+
+
+@pytest.mark.parametrize("name", DISRUPTIONS)
+@pytest.mark.parametrize(("hits", "at_us", "is_wrong"), [
+    (False, 7_000_000, True), (True, 7_000_000, False), (True, 60_000_000, True)])
+def test_only_a_recent_fault_on_an_involved_node_explains(name: str, hits: bool, at_us: int, is_wrong: bool) -> None:
+    mode, involved, disrupt = DISRUPTIONS[name]
+    history = cluster(mode)
+    history.fault("slow-node", {"nodes": [involved if hits else 1006], "duration_us": 1_000_000}, at_us=5_000_000)
+    history.now_us = at_us
+    disrupt(history)
+    assert broken(history) == ["NoNeedlessDisruption"] * is_wrong
+
+
+@pytest.mark.parametrize("fields", [{"leader": 3}, {"leader": 2, "replicas": [4, 2], "isr": [4, 2]}])
+def test_a_preferred_election_and_a_reassignment_are_allowed(fields: dict[str, Any]) -> None:
+    history = cluster("kraft")
+    change(history, **fields)
+    assert broken(history) == []
+
+
+def test_a_member_that_has_stopped_may_be_expelled() -> None:
+    history = cluster("kraft")
+    history.observe("group-heartbeats", 1001, {"member": "m", "sending": False}, key="g")
+    expel(history)
+    assert broken(history) == []
+
+
+def test_a_broker_that_shuts_down_may_lose_its_partitions() -> None:
+    history = cluster("kraft")
+    history.observe("broker-state", 1, {"state": "PENDING_CONTROLLED_SHUTDOWN", "incarnation_id": "i"})
+    change(history, leader=2, isr=[3, 2])
+    assert broken(history) == []
+
+
+def test_a_timeout_without_slack_may_expire() -> None:
+    timing = HEADERS["kraft"]["timing"]
+    history = cluster("kraft", timing={**timing, "replica_fetch_wait_max_us": timing["replica_lag_time_max_us"]})
+    change(history, isr=[3, 1])
+    assert broken(history) == []
