@@ -90,10 +90,12 @@ def during(background: Generator, episode: Generator, spares: bool = False) -> G
     """
     def generate(context: Context) -> list[Fault]:
         rng, [first] = context.rng, background(context)
-        lead_us = rng.between(1, rng.choice((context.timeout_us // 10, *context.group.timeouts_us)) * 3 // 2)
+        lead_us = rng.between(1, rng.choice((context.timeout_us // 10, rng.choice(context.group.timeouts_us))) * 3 // 2)
         later = replace(context, at_us=context.at_us + lead_us, spared=first.name if spares else None)
         faults = episode(later)
-        return [replace(first, duration_us=lead_us + length_us(later, faults) * rng.between(20, 120) // 100), *faults]
+        # The group notices the episode's last fault up to a timeout later.
+        span_us = length_us(later, faults) + context.timeout_us * 3 // 2
+        return [replace(first, duration_us=lead_us + span_us * rng.between(40, 120) // 100), *faults]
     return generate
 
 

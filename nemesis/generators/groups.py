@@ -24,7 +24,8 @@ class Group:
     partition: the partition that requests name. member: any node that can lead.
     peers, upstream: the type of the followers, and of the nodes that the group depends on, as in the field `others`.
     timeouts_us: its timeouts. After the first one, a silent leader is replaced.
-    election: the points that choose a new leader. takeover: the points that it then passes, in order.
+    election: the points that choose a new leader. takeover: the points that it then passes, in order; a
+    healthy group passes the last two again and again. rejoined: the point at which a follower is back.
     steps: the points that mark progress or a change of state.
     messages: the types of its messages. requests: the kinds of fault with which an operator gives it work.
     """
@@ -38,6 +39,7 @@ class Group:
     timeouts_us: tuple[int, ...]
     election: tuple[str, ...]
     takeover: tuple[str, ...]
+    rejoined: str
     steps: tuple[str, ...]
     messages: tuple[str, ...]
     requests: tuple[str, ...] = _CHANGES
@@ -62,6 +64,7 @@ def quorum(timing: FaultTiming, partition: str) -> Group:
             (timing.fetch_timeout_us,),
             ("raft.became-candidate", "raft.vote-granted", "raft.became-leader"),
             ("raft.became-leader", "controller.claimed", "raft.leader-appended", "raft.high-watermark"),
+            "raft.appended",
             tuple(step for step in _steps(timing, "raft.", "raft-state", "raft-truncate") if "voters" not in step),
             events.RAFT_MESSAGES)
     return Group(
@@ -69,7 +72,7 @@ def quorum(timing: FaultTiming, partition: str) -> Group:
         "zookeepers", (timing.sync_limit_us, timing.sync_limit_us // 5),
         ("sent:LeaderInfo", "sent:AckEpoch", "received:SyncBegin", "zookeeper.new-leader-acknowledged"),
         ("sent:NewLeader", "zookeeper.leading", "zookeeper.proposed", "zookeeper.committed"),
-        _steps(timing, "zookeeper.", "zk-state", "zk-snapshot"), events.ZAB_MESSAGES)
+        "zookeeper.following", _steps(timing, "zookeeper.", "zk-state", "zk-snapshot"), events.ZAB_MESSAGES)
 
 
 def controller(timing: FaultTiming, partition: str) -> Group:
@@ -79,12 +82,13 @@ def controller(timing: FaultTiming, partition: str) -> Group:
         return Group(
             partition, ACTIVE, _BROKER, {"role": "controller"}, "brokers", "controllers", timeouts_us,
             ("controller.claimed", "controller.registered-broker"), ("controller.claimed", "controller.appended"),
+            "controller.registered-broker",
             _steps(timing, "controller.", "broker-state", "node-started", "controller-renounced"),
             (*events.KRAFT_CONTROLLER_MESSAGES, *events.ADMIN_MESSAGES))
     return Group(
         partition, ACTIVE, {"role": "standby-controller"}, _BROKER, "brokers", "zookeepers", timeouts_us,
         ("controller.claimed", "received:LeaderAndIsrRequest"),
-        ("controller.claimed", "controller.ready", "controller.appended"),
+        ("controller.claimed", "controller.ready", "controller.appended"), "broker.registered",
         (*_steps(timing, "controller.", "broker-list", "zk-session-expired"), "broker.registered"),
         (*events.ZK_CONTROLLER_MESSAGES, *events.SESSION_MESSAGES, "AdminRequest", "EnvelopeRequest"),
         (*_CHANGES, "delete-controller"))
@@ -97,7 +101,7 @@ def replicas(timing: FaultTiming, partition: str) -> Group:
         (timing.session_timeout_us, timing.session_timeout_us, timing.replica_lag_us),
         ("broker.became-leader", "broker.became-follower", "broker.truncated"),
         ("broker.became-leader", "broker.isr-proposed", "broker.appended", "broker.high-watermark"),
-        _steps(timing, "broker.", "broker-state"),
+        "broker.isr-committed", _steps(timing, "broker.", "broker-state"),
         (*events.REPLICATION_MESSAGES, *events.REPLICATION_MESSAGES, *events.RECORD_MESSAGES),
         ("elect-leader", "reassign-partition", "alter-config"))
 
@@ -111,6 +115,7 @@ def consumers(timing: FaultTiming, partition: str) -> Group:
         (timing.session_timeout_us, timing.client_session_us),
         ("coordinator.loading", "received:JoinGroupResponse", "received:SyncGroupRequest"),
         ("coordinator.loading", "coordinator.loaded", "coordinator.commit-appended", "coordinator.rebalanced"),
+        "coordinator.rebalanced",
         _steps(timing, "coordinator.", "group-assignment", "group-member-removed", "offset-commit-accepted"),
         events.GROUP_MESSAGES, ("elect-leader", "reassign-partition"))
 
@@ -120,7 +125,7 @@ def migration(timing: FaultTiming, partition: str) -> Group:
     return Group(
         partition, ACTIVE, _BROKER, {"role": "controller"}, "controllers", "zookeepers",
         (timing.session_timeout_us, timing.fetch_timeout_us), MIGRATION_POINTS[1:5], MIGRATION_POINTS[1:],
-        (*MIGRATION_POINTS, "observed:migration-step"),
+        "controller.registered-broker", (*MIGRATION_POINTS, "observed:migration-step"),
         (*events.ZK_CONTROLLER_MESSAGES, "ClientRequest", "ClientReply", "BrokerRegistrationRequest"),
         (*_CHANGES, "delay-migration", "forget-broker", "rush-broker", "finalise-early", "roll-back",
          "hasty-roll-back"))

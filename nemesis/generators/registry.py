@@ -91,9 +91,9 @@ GENERAL = (
     _general("contested-election", 8, 1, _under_stress(chain(depose, contest))),
     _general("away-and-back", 1, 2, _under_stress(chain(sometimes(hold_message, 1, 2), depose, move_back))),
     _general("repeated-failure", 1, 2, _under_stress(chain(disturb, repeat(hit_again, 1, 3)))),
-    _general("slow-recovery", 1, 4, repeat(chain(restart, sometimes(hinder, 2, 3)), 2, 3)),
+    _general("slow-recovery", 1, 4, repeat(chain(restart, sometimes(hinder, 3, 4)), 2, 3)),
     _general("unnoticed-restart", 1, 4, during(lag, repeat(restart, 1, 2))),
-    _general("total-outage", 5, 1, repeat(stop_all, 1, 3)),
+    _general("total-outage", 5, 1, repeat(stop_all, 2, 3)),
     _general("interrupted-request", 1, 4, chain(sometimes(cut_controller, 1, 2), request, interrupt)),
 )
 #: The episode that hits the quorum while the cluster starts, and one in how many general seeds has it.
@@ -198,7 +198,7 @@ MIGRATION_GROUPS: tuple[tuple[GroupOf, int], ...] = (*GROUPS, (groups.migration,
 KIND_WEIGHTS: dict[str, dict[str, int]] = {
     CRASH: {"kill": 8, "power-loss": 10, "shutdown": 4, "torn-tail": 1, "wiped-disk": 1},
     SILENCE: {"isolate": 10, "cut-roles": 6, "pause": 5, "one-way": 2, "link": 2, "expire-session": 3},
-    LAG: {"slow": 6, "hold": 3, "slow-controller": 5, "slow-fsync": 2, "slow-node": 1, "stalled-disk": 1},
+    LAG: {"slow": 6, "hold": 3, "slow-controller": 6, "slow-fsync": 2, "slow-node": 1, "stalled-disk": 1},
     DISCONNECT: {"reset": 3},
     REQUEST: {
         "reassign-partition": 4, "elect-leader": 4, "create-topic": 3, "delete-topic": 3, "alter-config": 6,

@@ -178,7 +178,6 @@ def timed_fault(context: Context) -> list[Fault]:
 def disturb(context: Context) -> list[Fault]:
     """Give the group something to recover from: its leader or a follower crashes or falls silent."""
     if context.rng.chance(1, 4):
-        # Only the later points of a takeover are also reached while the group is healthy.
         trigger = _at(context, context.rng.choice(context.group.takeover[-2:]), _count(context.rng))
         return _any_fault(context, (CRASH, SILENCE), trigger, _target_at(context, trigger))
     name = _kind(context, (CRASH, SILENCE))
@@ -188,21 +187,32 @@ def disturb(context: Context) -> list[Fault]:
 
 
 def restart(context: Context) -> list[Fault]:
-    """Crash a node and start it soon. After earlier faults, it is the same node, which may still be recovering."""
+    """Crash a node and start it soon. After earlier faults it is the same node, during or just after its recovery."""
     rng, name = context.rng, _kind(context, (CRASH,))
     duration_us = rng.weighted(((_brief_us, 3), (_outlasting_us, 1)))(context)
     if not context.earlier:
         return [_fault(context, name, None, _leader_or_follower(context), duration_us)]
-    trigger = _at(context, FAULT_ENDED, delay_us=rng.between(0, context.timeout_us * 2))
-    return [_fault(context, name, trigger, (*_victims(context), context.group.follower)[0], duration_us)]
+    first, is_up = context.earlier[0], not _crashes(context, context.earlier[-1].kind)
+    delay_us = _brief_us(context) if is_up else rng.between(context.timeout_us // 2, context.timeout_us * 2)
+    trigger = _at(context, FAULT_ENDED, delay_us=delay_us)
+    if rng.chance(2, 3):
+        trigger = _at(context, context.group.rejoined, rng.between(1, 4))
+    victim = (*_victims(context), context.group.follower)[0]
+    return [_fault(context, first.kind if rng.chance(3, 4) else name, trigger, victim, duration_us)]
 
 
 def hinder(context: Context) -> list[Fault]:
-    """Slow down the node that the last fault hit, or cut it off, as it returns."""
-    name = _kind(context, context.rng.weighted((((LAG,), 3), ((SILENCE,), 1))))
-    duration_us = context.rng.between(context.timeout_us // 4, context.timeout_us * 3 // 2)
-    return [_fault(context, name, _at(context, FAULT_ENDED), (context.group.follower, *_victims(context))[-1],
-                   duration_us)]
+    """Slow down the node that the last fault hit as it returns, so that it takes long to catch up with its peers."""
+    rng, group = context.rng, context.group
+    own = [(name, weight) for name, weight in context.kinds.get(LAG, ())
+           if not has_trait(name, Trait.HITS_CONTROLLER | Trait.HOLDS_MESSAGES)]
+    name = rng.weighted(own) if own else _kind(context, (SILENCE,))
+    fault = _fault(context, name, _at(context, FAULT_ENDED), (group.follower, *_victims(context))[-1],
+                   rng.between(context.timeout_us * 3 // 2, context.timeout_us * 3))
+    if fault.latency_us is None:
+        return [fault]
+    latency_us = log_uniform(rng, context.timeout_us // 32, context.timeout_us // 4)
+    return [replace(fault, others=group.peers, latency_us=latency_us)]
 
 
 def request(context: Context) -> list[Fault]:
@@ -313,7 +323,8 @@ def move_back(context: Context) -> list[Fault]:
 def stop_all(context: Context) -> list[Fault]:
     """At a step of the group, stop the leader and two followers. They return one by one, in random order."""
     rng, group = context.rng, context.group
-    trigger = _at(context, rng.choice(group.takeover))
+    is_recovering = context.earlier and rng.chance(3, 4)
+    trigger = _at(context, rng.choice(group.takeover[:2] if is_recovering else group.takeover[-2:]))
     step_us = rng.choice(group.timeouts_us)
     faults: list[Fault] = []
     for place, turn in enumerate(rng.shuffled((0, 1, 3))):
@@ -336,5 +347,6 @@ def cut_controller(context: Context) -> list[Fault]:
 
 
 def lag(context: Context) -> list[Fault]:
-    """Make the leader or a follower fall behind, so that it acts on stale state."""
-    return [_fault(context, _kind(context, (LAG,)), None, _leader_or_follower(context), _outlasting_us(context))]
+    """Make the leader, a follower or the controller fall behind, so that it acts on stale state."""
+    target = context.rng.choice((context.group.leader, context.group.follower, ACTIVE))
+    return [_fault(context, _kind(context, (LAG,)), None, target, _outlasting_us(context))]
