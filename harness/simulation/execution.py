@@ -62,7 +62,7 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
         if spec.mode == "migration":
             workload += generate_client_settings(Stream(spec.seed, "client settings"), spec.shape.clients, times)
             workload.sort(key=lambda operation: operation["at_us"])
-        if spec.faults is None:
+        if spec.faults is None or spec.draws_cluster:  # a stored schedule keeps the workload of its seed
             factor = min(config.kafka.default_replication_factor, spec.shape.brokers)
             workload = with_life_cycles(
                 workload, Stream(spec.seed, "lives"), spec.shape.clients, factor, not config.consumer.is_used, times)
