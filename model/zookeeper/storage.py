@@ -221,3 +221,5 @@ class Storage:
             "zxid": snapshot.zxid, "digest": f"{snapshot.digest:016x}", "source": source,
             "log_start_offset": self._log.start_offset, "base_zxid": self.base_zxid}
         self._node.observe("zk-snapshot", value=value)
+        durable = self._snapshot.durable_value
+        self._node.observe_promise("snapshot zxid", snapshot.zxid, 0 if durable is None else durable.zxid)

@@ -16,6 +16,7 @@ from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay
 from fencepost.checkers.kafka.derived.rows import DERIVED_STATE, RowChecker, Rows
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
+from fencepost.checkers.state.loss_causes import AdminRequests
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
 
@@ -24,10 +25,12 @@ METADATA = Rule(
     "records or znodes.", "KIP-631")
 
 _CONTEXT, _CACHE = "controller context", "metadata cache"
+#: A broker's cache has the live brokers without their epochs.
+_UNKNOWN_EPOCH = -1
 #: The prefixes of the rows that mirror znodes. A broker reads the settings of only the topics that it hosts.
 _MIRRORED = {
     _CONTEXT: ("broker/", "topic/", "replicas/", "leadership/"),
-    _CACHE: ("topic/", "topic name/", "partition count/", "config/broker/", "acl/")}
+    _CACHE: ("broker/", "topic/", "topic name/", "partition count/", "replicas/", "config/broker/", "acl/")}
 
 
 class Images(RowChecker):
@@ -71,7 +74,8 @@ class ZkCaches(RowChecker):
     rules = (METADATA,)
     views = (View.ZOOKEEPER,)
     consumes = frozenset({
-        DERIVED_STATE, "metadata-applied", "controller-claimed", "controller-ready", "heal", "quiet-end"})
+        DERIVED_STATE, "metadata-applied", "controller-claimed", "controller-ready", "delete-topic", "heal",
+        "quiet-end"})
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -80,6 +84,7 @@ class ZkCaches(RowChecker):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._replay = MetadataReplay(on_zookeeper=True)
+        self._requests = AdminRequests()
         self._claims: dict[int | None, Event] = {}
         #: The reports that the next `controller-ready` or `quiet-end` checks.
         self._reports: list[Event] = []
@@ -93,6 +98,8 @@ class ZkCaches(RowChecker):
                 self._reports.append(event)
         elif event.f == "controller-claimed":
             self._claims[event.node] = event
+        elif event.f == "delete-topic":
+            self._requests.take(event)
         elif event.f == "heal":
             self._has_remaining_faults = bool((event.value or {}).get("outside"))
         else:
@@ -104,7 +111,7 @@ class ZkCaches(RowChecker):
 
     def _check(self, report: Event, since_us: int) -> None:
         """Compare the rows that have not changed since `since_us`."""
-        changed = set()
+        changed = self._rows_being_deleted()
         for change in reversed(self._replay.changes):
             if change.event.time_us < since_us:
                 break
@@ -113,7 +120,18 @@ class ZkCaches(RowChecker):
         if report.value["what"] == _CACHE:
             prefixes += tuple(f"config/topic/{topic}/" for topic in self._hosted_topics(report.node, changed))
         rows, expected = (_only(each, prefixes, changed) for each in (report.value["rows"], self._replay.rows))
+        if report.value["what"] == _CACHE:
+            expected |= {name: _UNKNOWN_EPOCH for name in expected if name.startswith("broker/")}
         self.compare(METADATA, report, rows, expected, "the znodes")
+
+    def _rows_being_deleted(self) -> set[str]:
+        """A topic's znodes are deleted one by one, and only the last deletion has a record."""
+        names: set[str] = set()
+        for topic_id, created in self.state.metadata.created.items():
+            topic = self._replay.rows.get(f"topic name/{topic_id}")
+            if topic is not None and self._requests.is_deletion_requested(topic, topic_id, created):
+                names.update(name for name in self._replay.rows if name.endswith((topic_id, f"topic/{topic}")))
+        return names
 
     def _hosted_topics(self, broker: int | None, changed: Collection[str]) -> list[str]:
         return [

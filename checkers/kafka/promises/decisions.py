@@ -76,7 +76,8 @@ class Decisions(BaseChecker):
     def _on_state(self, event: Event, state: str, epochs: dict[str, int]) -> None:
         if state == "leader":
             epoch, voters = epochs["leader_epoch"], self.state.voters.of(event.node or 0)
-            agreed = self._votes.get((epoch, event.node), set()).intersection(voters)
+            # A candidate that restarts during its election has voted for itself, but may not have recorded that.
+            agreed = {event.node, *self._votes.get((epoch, event.node), ())}.intersection(voters)
             self._check_majority(event, f"became the leader of epoch {epoch}", agreed, len(voters))
         elif state == "leading":
             epoch = epochs["current_epoch"]

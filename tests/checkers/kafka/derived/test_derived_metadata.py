@@ -60,6 +60,25 @@ def test_a_cache_drops_a_deleted_acl_in_time(rows: dict[str, Any], end_us: int, 
     assert broken(history) == ["MetadataMatchesRecords"] * is_wrong
 
 
+@pytest.mark.parametrize(("rows", "is_wrong"), [({**IMAGE, "broker/11": -1}, False), (IMAGE, True)])
+def test_a_cache_has_the_registered_brokers(rows: dict[str, Any], is_wrong: bool) -> None:
+    history = with_topic(mode="zk")
+    broker = {"broker_id": 11, "broker_epoch": 40, "incarnation_id": "i", "fenced": False}
+    history.applied(1, 5, "e", (4, "RegisterBrokerRecord", broker))
+    history.observe("derived-state", 11, {"what": "metadata cache", "rows": rows}, at_us=9_000_000)
+    history.fault("quiet-end", {})
+    assert broken(history) == ["MetadataMatchesRecords"] * is_wrong
+
+
+def test_a_topic_that_is_being_deleted_may_lack_its_partitions() -> None:
+    history = with_topic(mode="zk")
+    history.client("invoke", "delete-topic", "a", {})
+    history.observe("controller-claimed", 11, {}, controller_epoch=2)
+    history.observe("derived-state", 11, {"what": "controller context", "rows": {"topic/a": "id"}})
+    history.observe("controller-ready", 11, {}, controller_epoch=2)
+    assert broken(history) == []
+
+
 @pytest.mark.parametrize(("rows", "is_wrong"), [(CONTEXT, False), ({**CONTEXT, "topic/gone": ""}, True), ({}, True)])
 def test_a_new_controller_has_loaded_the_znodes(rows: dict[str, Any], is_wrong: bool) -> None:
     history = with_topic(mode="zk")
