@@ -20,7 +20,7 @@ from fencepost.histories.event import Event
 PROMISE = "promise"
 
 DURABLE = Rule(
-    "DurableBeforePromised", "A node syncs a vote, an epoch, a snapshot or a log entry before it acknowledges or uses it.",
+    "DurableBeforePromised", "A node syncs a vote, epoch, snapshot or log entry before it acknowledges or uses it.",
     "Raft, Zab", assumes=())
 KEPT = Rule(
     "PromiseKept", "No vote, accepted epoch or acknowledgement is withdrawn, and no producer id is given out twice.",
