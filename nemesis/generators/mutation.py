@@ -98,7 +98,7 @@ class Mutation:
 def joined(*schedules: Sequence[Fault]) -> list[Fault]:
     """Return the faults of all schedules as one schedule. If two have the same name, the later one loses it."""
     together = [fault for schedule in schedules for fault in schedule]
-    return without_dangling(replace(fault, draws=None) for fault in sorted_by_time(together))
+    return sorted_by_time(without_dangling(replace(fault, draws=None) for fault in sorted_by_time(together)))
 
 
 def mutated(

@@ -117,7 +117,7 @@ def _sequences(*rows: tuple[FaultSequence, int, int, int, int]) -> tuple[Entry, 
 
 #: In a row of sequences: it does not apply to this mode.
 _NO = -1
-#: The hand-written sequences. Several re-enact one known bug.
+#: The hand-written sequences. Several re-enact one known bug. Give one the weight 0 once `--faults general` finds it.
 SEQUENCES = _sequences(
     (kraft.successive_leaders, 2, 0, 2, 0),
     (kraft.moved_leadership, 2, 0, 2, 0),
@@ -129,7 +129,7 @@ SEQUENCES = _sequences(
     (kraft.slow_learner, 2, 0, _NO, 0),
     (kraft.lagging_metadata, 2, 0, _NO, 0),
     (kraft.contested_elections, 1, 0, _NO, 0),
-    (kraft.three_leaders, 2, 2, _NO, 0),
+    (kraft.three_leaders, 0, 0, _NO, 0),
     (kraft.split_vote, 2, 1, _NO, 0),
     (kraft.forgetful_winner, 2, 1, _NO, 0),
     (kraft.late_request, 2, 0, _NO, 0),
@@ -139,7 +139,7 @@ SEQUENCES = _sequences(
     (kraft.zombie_consumer, 1, 0, 1, 0),
     (zookeeper.zombie_controller, _NO, 0, 2, 0),
     (zookeeper.zombie_requests, _NO, 0, 4, 0),
-    (zookeeper.unseen_bounce, _NO, 0, 2, 0),
+    (zookeeper.unseen_bounce, _NO, 0, 0, 0),
     (zookeeper.late_requests, _NO, 0, 2, 0),
     (zookeeper.lost_answers, _NO, 0, 2, 0),
     (zookeeper.deleted_controller, _NO, 0, 4, 0),
@@ -172,7 +172,7 @@ SEQUENCES = _sequences(
     (stale_senders.late_fencing, 0, 0, 0, 0),
     (stale_senders.overtaken_proposal, 1, 1, _NO, 0),
     (stale_state.emptied_follower, 2, 3, _NO, 0),
-    (stale_state.uncommitted_change, 1, 0, _NO, 0),
+    (stale_state.uncommitted_change, 0, 0, _NO, 0),
     (stale_state.busy_controller, 0, 0, _NO, 0),
     (stale_state.last_deletion, 1, 0, 3, 0),
     (stale_state.missed_change, 1, 1, _NO, 0),

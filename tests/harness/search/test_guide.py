@@ -83,7 +83,7 @@ def test_a_mutated_schedule_is_valid_and_differs(mode: str, selection: str) -> N
         assert schedule_from_data([fault.to_data() for fault in near], "near") == near
         assert [fault.begin_us for fault in near] == sorted(fault.begin_us for fault in near)
         assert all(beats.begin_us <= fault.begin_us <= beats.end_us + beats.replica_lag_us * 3
-                   for fault in near if not fault.at_point or fault.at_point.point != "controller.claimed")
+                   for fault in near if fault.begin_us)  # an episode that hits the first start waits from 0
         changed += [replace(fault, draws=None) for fault in parents[0]] != near
     assert changed > 50
 

@@ -1,7 +1,12 @@
 """Random schedules for real servers."""
 
-from fencepost.harness.real.run.schedule import random_schedule
+from typing import Any
+
+import pytest
+
+from fencepost.harness.real.run.schedule import kinds_for, random_schedule
 from fencepost.nemesis.core.fault_timing import FaultTiming
+from fencepost.nemesis.core.fields import FaultError
 
 
 def test_every_generated_fault_has_a_fixed_time_before_the_heal() -> None:
@@ -12,3 +17,9 @@ def test_every_generated_fault_has_a_fixed_time_before_the_heal() -> None:
         faults = random_schedule(seed, timing, ("kill", "isolate"))
         assert faults
         assert all(fault.at_us is not None and fault.at_us < timing.end_us for fault in faults)
+
+
+def test_general_episodes_are_refused_before_the_cluster_is_used() -> None:
+    no_cluster: Any = None
+    with pytest.raises(FaultError, match="general is for the simulation only"):
+        kinds_for(no_cluster, "general", "kraft")
