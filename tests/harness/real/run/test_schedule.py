@@ -1,10 +1,14 @@
 """Random schedules for real servers."""
 
+import json
+from pathlib import Path
 from typing import Any
 
 import pytest
 
+from fencepost.harness.cli.commands.one_real_run import _run_settings
 from fencepost.harness.real.run.schedule import kinds_for, random_schedule
+from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.fields import FaultError
 
@@ -23,3 +27,12 @@ def test_general_episodes_are_refused_before_the_cluster_is_used() -> None:
     no_cluster: Any = None
     with pytest.raises(FaultError, match="general is for the simulation only"):
         kinds_for(no_cluster, "general", "kraft")
+
+
+@pytest.mark.parametrize("moment", [
+    {"at_point": {"point": "sent:VoteRequest"}}, {"at": "1s", "until": {"point": "raft.became-leader"}}])
+def test_a_schedule_that_waits_for_an_event_is_refused(moment: dict[str, Any], tmp_path: Path) -> None:
+    path = tmp_path / "schedule.json"
+    path.write_text(json.dumps([{"kind": "kill", "duration": "1s", "target": "broker", **moment}]))
+    with pytest.raises(InputError, match=r"fault 0: \w+: real servers do not report"):
+        _run_settings({"schedule": str(path), "faults": "all", "seed": None, "duration": None})
