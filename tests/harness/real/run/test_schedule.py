@@ -35,4 +35,4 @@ def test_a_schedule_that_waits_for_an_event_is_refused(moment: dict[str, Any], t
     path = tmp_path / "schedule.json"
     path.write_text(json.dumps([{"kind": "kill", "duration": "1s", "target": "broker", **moment}]))
     with pytest.raises(InputError, match=r"fault 0: \w+: real servers do not report"):
-        _run_settings({"schedule": str(path), "faults": "all", "seed": None, "duration": None})
+        _run_settings({"schedule": path, "faults": "all", "seed": None, "duration": None})
