@@ -120,7 +120,7 @@ class GroupRebalance:
         if group.state in (PREPARING_REBALANCE, DEAD):
             return
         if group.state == COMPLETING_REBALANCE:
-            self.reset_assignment(group, errors.REBALANCE_IN_PROGRESS)
+            self.reset_assignment(shard, group, errors.REBALANCE_IN_PROGRESS)
         group.initial_delay = group.state == EMPTY
         group.state, group.rebalance_began_us = PREPARING_REBALANCE, self._node.now_us
         if group.initial_delay:
@@ -132,12 +132,16 @@ class GroupRebalance:
             self._wait_for_members(shard, group)
             self.complete_join_if_all_joined(shard, group)
 
-    @staticmethod
-    def reset_assignment(group: Group, error: str) -> None:
-        """Discard this generation's assignment, and answer waiting SyncGroup requests with the error."""
+    def reset_assignment(self, shard: GroupPartition, group: Group, error: str) -> None:
+        """Discard this generation's assignment, and answer waiting SyncGroup requests with the error.
+
+        A waiting member sends no heartbeats, so the answer renews its session (GroupCoordinator.propagateAssignment).
+        """
         for member in group.members.values():
             member.assignment = ()
-            GroupRebalance.answer_sync(member, SyncGroupResponse(error))
+            if member.awaiting_sync is not None:
+                self.begin_session(shard, group, member)
+            self.answer_sync(member, SyncGroupResponse(error))
 
     def _wait_for_members(self, shard: GroupPartition, group: Group) -> None:
         group.join_timer = self._node.schedule(group.rebalance_timeout_us(), self._complete_join, shard, group)
@@ -223,7 +227,7 @@ class GroupRebalance:
         if group.state != COMPLETING_REBALANCE or group.generation != value.generation:
             return
         if error is not None:
-            self.reset_assignment(group, error)
+            self.reset_assignment(shard, group, error)
             self.prepare_rebalance(shard, group)
             return
         group.state = STABLE

@@ -333,3 +333,13 @@ def test_describe_lists_the_loaded_groups() -> None:
     broker.commit_offset(5, members[0], 1)
     assert broker.coordinator.describe() == {"g": {
         "state": "Stable", "generation": 1, "members": members, "coordinator_epoch": 1, "offsets": {"orders-0": 5}}}
+
+
+def test_a_member_that_waited_for_a_silent_leader_gets_a_new_session() -> None:
+    broker = loaded_broker()
+    leader, follower = broker.join(), broker.join()
+    broker.run(2 * DELAY_US + 1_000)
+    waiting = broker.sync(follower.only.member_id, 1)
+    broker.run(SESSION_US + 1_000)
+    assert waiting.error == errors.REBALANCE_IN_PROGRESS
+    assert [event.value["member"] for event in broker.seen("group-member-removed")] == [leader.only.member_id]
