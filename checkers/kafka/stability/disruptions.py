@@ -164,13 +164,16 @@ class Disruptions(BaseChecker):
         elif sending is not None and event.value.get("timer") == "session" and self._slack["member"]:
             # A client may ask any broker for its coordinator.
             nodes = (sending.node or 0, *self.state.metadata.brokers, *self.header["brokers"], *self._servers())
-            if self._is_coordinator(event) and self._health.is_settled(nodes, event.time_us, "groups"):
+            if self._is_members_coordinator(event) and self._health.is_settled(nodes, event.time_us, "groups"):
                 self._report(event, f"member {member} was expelled from group {event.key}", event.node, sending.index)
 
-    def _is_coordinator(self, event: Event) -> bool:
-        """A former coordinator gets no heartbeats, and its expulsions have no effect."""
+    def _is_members_coordinator(self, event: Event) -> bool:
+        """Whether the node is the coordinator and has had a heartbeat of the member.
+
+        A former coordinator's expulsions have no effect. A member may find a new one too late, if its session is short.
+        """
         prefix = f"{event.value['partition']}/"
-        return any(
+        return event.value["waited_us"] < event.time_us and any(
             name.startswith(prefix) and state.leader == event.node
             for name, state in self.state.metadata.partitions.items())
 

@@ -40,7 +40,8 @@ def change(history: WrittenHistory, **fields: Any) -> None:
 
 
 def expel(history: WrittenHistory) -> None:
-    history.observe("group-member-expired", 1, {"member": "m", "timer": "session", "partition": "a-0"}, key="g")
+    value = {"member": "m", "timer": "session", "partition": "a-0", "waited_us": 1_000}
+    history.observe("group-member-expired", 1, value, key="g")
 
 
 def broken(history: WrittenHistory) -> list[str]:
