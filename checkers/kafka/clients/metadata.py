@@ -178,6 +178,9 @@ class ClientMetadata(BaseChecker):
         ):
             # An indeterminate write may have set the same value again.
             succeeded = []
+        if len(succeeded) > 1 and not any(_may_be(write, record) for write in known):
+            # The first attempt of any of these writes may have caused it.
+            succeeded = []
         if any(_may_be_late_attempt(write, record) for write in succeeded):
             succeeded = []
         if len(succeeded) == 1 and succeeded[0].success is not None:

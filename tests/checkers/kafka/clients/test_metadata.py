@@ -205,3 +205,15 @@ def test_only_a_write_that_was_repeated_may_take_effect_again(details: dict[str,
         history.add(OK, "alter-config", process=1, key="orders", value=details)
     history.altered("orders", "1")
     assert history.result().verdict == verdict
+
+
+def test_a_topic_may_come_from_the_first_attempt_of_either_of_two_creations() -> None:
+    history = Writes()
+    history.begins("create-topic", "a", 1)
+    history.begins("create-topic", "a", 2)
+    history.created("a", 1)
+    for process in (1, 2):
+        history.deletes("a", process, process=3)
+        history.created("a", process + 1)
+        history.ends_topic("create-topic", "a", process + 1, OK, process)
+    assert history.found() == {}
