@@ -195,6 +195,9 @@ class Liveness(BaseChecker):
             # In ZooKeeper mode, which has no voters, brokers do not forward requests.
             if about == "cluster" and attempts.error == "TIMED_OUT" and self.state.voters.known:
                 why = self._failed.why_not_administered(failed + hanging, self._brokers, self._claims)
+            if attempts.error == "TIMED_OUT":
+                # A client retries a creation that lacks brokers until its deadline.
+                why = why or self._failed.why_not_created(attempts.replicas, self._brokers)
             if attempts.error == "INVALID_REPLICATION_FACTOR":
                 if not 0 < abs(attempts.replicas) <= len({*self._brokers, *self._failed.nodes}):
                     continue  # No cluster of this size could create it.
