@@ -39,8 +39,9 @@ class DerivedFromLogs(RowChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        #: record -> (producer id, producer epoch, sequence)
-        self._producers: dict[LogEntry, tuple[int, int, int]] = {}
+        #: (offset, leader epoch, record) -> (producer id, producer epoch, sequence). The key is not the `LogEntry`,
+        #: because a replica whose log has diverged earlier has another entry for the same record.
+        self._producers: dict[tuple[int, int, str], tuple[int, int, int]] = {}
         #: (broker, partition) -> the topic id of the log that it opened last
         self._topic_ids: dict[tuple[int | None, str | None], str] = {}
         #: The index of the last truncation. The report of its log follows at once.
@@ -52,7 +53,7 @@ class DerivedFromLogs(RowChecker):
             if "producer" in value:
                 producer_id, epoch, first = value["producer"]
                 for sequence, entry in enumerate(self._entries(event)[value["base_offset"]:], first):
-                    self._producers[entry] = (producer_id, epoch, sequence)
+                    self._producers[entry.offset, entry.epoch, entry.record] = (producer_id, epoch, sequence)
         elif event.f == "log-opened":
             self._topic_ids[event.node, event.key] = value["topic_id"]
         elif event.f == "log-truncate":
@@ -84,8 +85,11 @@ class DerivedFromLogs(RowChecker):
 
     def _replay_producers(self, entries: Sequence[LogEntry]) -> Rows:
         rows: Rows = {}
-        for entry in filter(self._producers.__contains__, entries):
-            producer_id, epoch, sequence = self._producers[entry]
+        for entry in entries:
+            producer = self._producers.get((entry.offset, entry.epoch, entry.record))
+            if producer is None:
+                continue
+            producer_id, epoch, sequence = producer
             name = f"producer/{producer_id}"
             known_epoch, _, _, retained = rows.get(name, (-1, 0, 0, 0))
             retained = 1 if epoch > known_epoch else min(retained + 1, _RETAINED_RECORDS)

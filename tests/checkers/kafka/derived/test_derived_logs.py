@@ -82,3 +82,12 @@ def test_the_message_names_the_row() -> None:
 def test_a_history_without_reports_is_not_checked() -> None:
     history = two_epochs()
     assert not result_of(history.header, history.events, DerivedFromLogs).is_applicable
+
+
+def test_a_replica_whose_log_has_diverged_knows_the_producers_of_later_records() -> None:
+    history = two_epochs()
+    for epoch, offset, records in ((0, 0, ["a", "x"]), (1, 2, ["c"])):
+        history.about("log-append", 2, {"base_offset": offset, "records": records, "role": "follower"},
+                      leader_epoch=epoch)
+    history.about("derived-state", 2, {"what": "log", "epochs": [[0, 0], [1, 2]], "rows": {"producer/7": [0, 2, 2, 2]}})
+    assert broken_rules(history.header, history.events, DerivedFromLogs) == []

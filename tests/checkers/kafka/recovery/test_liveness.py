@@ -386,11 +386,14 @@ def test_each_broker_may_forward_one_request_to_a_failed_controller(
 
 
 @pytest.mark.parametrize(("replicas", "excused"), [(3, True), (2, False)])
-def test_a_topic_with_more_replicas_than_surviving_brokers_need_not_be_created(replicas: int, excused: bool) -> None:
+@pytest.mark.parametrize("error", ["INVALID_REPLICATION_FACTOR", "TIMED_OUT"])
+def test_a_topic_with_more_replicas_than_surviving_brokers_need_not_be_created(
+    replicas: int, excused: bool, error: str
+) -> None:
     history = healed(isr=[11, 12], outside=(13,))
     value = {"partitions": 1, "replication_factor": replicas, "configs": {}}
     history.client("invoke", "create-topic", "late", value, 1, at_us=16 * SECOND)
-    history.client("fail", "create-topic", "late", value, 1, "INVALID_REPLICATION_FACTOR", at_us=17 * SECOND)
+    history.client("fail", "create-topic", "late", value, 1, error, at_us=17 * SECOND)
     assert ("EventuallyAdministered" not in rules(history, without(13))) is excused
     assert (reasons(history) == [("EventuallyAdministered", "outside-the-core")]) is excused
 
