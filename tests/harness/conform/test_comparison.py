@@ -222,5 +222,5 @@ def test_other_runs_are_refused(tmp_path: Path, spec: dict[str, Any], header: di
 def test_a_run_of_the_simulation_is_refused(tmp_path: Path) -> None:
     run = _stored(tmp_path, _fake_run())
     (run / "spec.json").write_text(json.dumps(RunSpec(seed=1).to_data()))
-    with pytest.raises(Exception, match="a run of the simulation"):
+    with pytest.raises(Exception, match="this is a simulated run"):
         read_real_run(run)

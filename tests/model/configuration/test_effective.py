@@ -150,8 +150,9 @@ def test_unmodelled_properties_that_might_change_the_verdict(name: str, value: s
 
 
 def test_the_command_prints_the_configuration_below_the_verdict(command: Command) -> None:
+    Path("pause.json").write_text('[{"kind": "pause", "at": "1s", "duration": "100ms", "target": "broker"}]')
     code, out, _ = command(
-        "run", "--duration", "2s", "--faults", "pause", "--server-properties", "server.properties")
+        "run", "--duration", "2s", "--schedule", "pause.json", "--server-properties", "server.properties")
     assert code == 0
     lines = out.partition("\n\n")[2].splitlines()
     assert lines[0] == "config     Kafka 4.0 (KRaft), 3 combined nodes; all times divided by 10"

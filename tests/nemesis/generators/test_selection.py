@@ -71,11 +71,11 @@ def test_some_seeds_remove_a_server_or_one_of_each_role_permanently(mode: str) -
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
-def test_general_reaches_most_kinds_and_leaves_each_off_in_many_seeds(mode: str) -> None:
+def test_general_reaches_most_kinds_and_leaves_each_off_in_some_seeds(mode: str) -> None:
     using = Counter(kind for faults in generated(mode, "general") for kind in {fault.kind for fault in faults})
     assert set(using) <= set(kinds_of(mode))
     assert len(using) > len(kinds_of(mode)) * 3 // 4
-    assert max(using.values()) < len(SEEDS) * 9 // 10
+    assert max(using.values()) <= len(SEEDS) * 19 // 20  # A seed has up to three series, each with its own subset.
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
