@@ -1,7 +1,7 @@
 """Whether the faults that the user wrote were injected. If one was not, the verdict is UNKNOWN.
 
 Examples: node 1 is to be killed at 5 s, but is already down; a fault waits for a failpoint that is never hit; a pause
-begins at the moment when all faults end.
+begins at the moment when all faults end, or reaches its `until` at the moment when it begins.
 
 In the header, `asked` lists the kinds of these faults, and `requested_faults` their indexes in the schedule.
 """
@@ -31,13 +31,15 @@ class RequestedFaults(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self.consumes = frozenset({*header.get("asked", ()), *header.get("beyond", ()), "heal"})
+        self.consumes = frozenset({*header.get("asked", ()), *header.get("beyond", ()), "heal", "ended-early"})
         self._requested = frozenset(header.get("requested_faults", ()))
         #: The indexes of the faults whose time or failpoint has not come yet.
         self._waiting = dict.fromkeys(header.get("requested_faults", ()))
         self._skipped: list[str] = []
         #: start time -> the injected faults that have a duration
         self._lasting: dict[int, list[str]] = {}
+        #: index -> (start time, description) of the injected faults that need time
+        self._began: dict[int | None, tuple[int, str]] = {}
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -48,7 +50,11 @@ class RequestedFaults(BaseChecker):
             self._skipped += [f"fault {index}, which was never triggered" for index in self._waiting]
             self._skipped += [f"{fault}, when all faults end" for fault in self._lasting.get(event.time_us, ())]
             self._waiting.clear()
-        elif event.type == FAULT and event.f != "ended-early":
+        elif event.f == "ended-early":
+            began_us, description = self._began.pop(event.value["ended"], (None, ""))
+            if began_us == event.time_us:
+                self._skipped.append(f"{description}, whose until was reached at once")
+        elif event.type == FAULT:
             fault = Injected(event)
             description = f"fault {fault.fault}, {event.f} at {seconds(event.time_us)}"
             self._waiting.pop(fault.fault, None)
@@ -58,6 +64,8 @@ class RequestedFaults(BaseChecker):
                 self._skipped.append(f"{description}, whose duration is 0")
             elif event.error is None and fault.fault in self._requested and fault.duration_us:
                 self._lasting.setdefault(event.time_us, []).append(description)
+                if has_trait(event.f, _NEEDS_TIME):
+                    self._began[fault.fault] = (event.time_us, description)
 
     def finish(self) -> Result:
         if self._skipped:

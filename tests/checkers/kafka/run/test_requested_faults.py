@@ -107,3 +107,14 @@ def test_a_run_with_a_skipped_fault_is_not_valid() -> None:
     assert result.notes == [
         "a fault of the schedule was not injected (fault 1, kill at 2.000 s), so the run did not test the schedule"]
     assert checked(recorder) is None, "no fault was requested"
+
+
+@pytest.mark.parametrize(("kind", "lasted_us", "verdict"), [
+    ("isolate", 0, "unknown"), ("isolate", 1, "valid"), ("kill", 0, "valid")])
+def test_a_fault_whose_until_is_reached_at_once_was_not_injected(kind: str, lasted_us: int, verdict: str) -> None:
+    recorder = Recorder()
+    recorder.fault(1_000_000, kind, 1, {"fault": 0, "nodes": [1], "duration_us": 500_000, "asked": True})
+    recorder.fault(1_000_000 + lasted_us, "ended-early", None, {"ended": 0})
+    result = checked(recorder, asked=[kind], requested_faults=[0])
+    assert result is not None
+    assert result.verdict == verdict
