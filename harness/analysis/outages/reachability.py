@@ -30,12 +30,16 @@ class Reachability:
         self._cuts: dict[tuple[int, int], int] = {}
         #: directed link -> (start, end) of each `hold`
         self._holds: dict[tuple[int, int], list[tuple[int, int]]] = {}
-        #: node -> (kind, end) of the last fault that hit it, and of the faults that were still active then
-        self._faults: dict[int, list[tuple[str, int]]] = {}
+        #: The faults that have cut or held links, except those that ended early.
+        self._blocking: list[Event] = []
+        #: node -> (kind, end, index) of the last fault that hit it, and of the faults that were still active then
+        self._faults: dict[int, list[tuple[str, int, int]]] = {}
 
     def feed(self, event: Event) -> bool:
         """Process an event. Return whether reachability may have changed."""
         if event.type == FAULT:
+            if event.f == "ended-early":
+                return self._end_early(event.value["ended"], event.time_us)
             return self._heal(event) if event.f == "heal" else self._fault(event)
         if event.node is not None and event.f in ("node-stopped", "node-paused"):
             self._unavailable[event.node] = None
@@ -85,7 +89,7 @@ class Reachability:
     def fault_at(self, nodes: Iterable[int | None], now_us: int) -> str | None:
         """Return the kind of the fault that is active at one of the nodes or has stopped it. Earlier nodes win."""
         for node in nodes:
-            for kind, until_us in reversed([] if node is None else self._faults.get(node, [])):
+            for kind, until_us, _ in reversed([] if node is None else self._faults.get(node, [])):
                 if until_us >= now_us or node in self._unavailable:
                     return kind
         return None
@@ -93,27 +97,48 @@ class Reachability:
     def _heal(self, event: Event) -> bool:
         outside = (event.value or {}).get("outside", ())
         self._cuts = {link: FOREVER_US for link in self._cuts if link[0] in outside or link[1] in outside}
-        self._holds, self.next_end_us = {}, FOREVER_US
+        self._holds, self._blocking, self.next_end_us = {}, [], FOREVER_US
+        return True
+
+    def _end_early(self, index: int, now_us: int) -> bool:
+        """End a fault that has reached its `until`. Other faults may still block the same links."""
+        for faults in self._faults.values():
+            faults[:] = [(kind, now_us if one == index else until_us, one) for kind, until_us, one in faults]
+        self._blocking = [fault for fault in self._blocking if fault.value["fault"] != index]
+        self._cuts, self._holds = {}, {}
+        for fault in self._blocking:
+            self._block(fault)
+        self.end_cuts(now_us)
         return True
 
     def _fault(self, event: Event) -> bool:
         value = event.value if isinstance(event.value, dict) else {}
         if event.error is not None or "fault" not in value:
             return False
-        until_us = FOREVER_US if value.get("remains") else event.time_us + value.get("duration_us", 0)
+        until_us = _end_us(event)
         links = [(one, other) for one, other in value.get("links") or ()]
         is_open = any(value.get(name) for name in _OPEN)
         for node in dict.fromkeys([*value.get("nodes", ()), *(end for link in links for end in link)]):
             active = [fault for fault in self._faults.get(node, ()) if fault[1] >= event.time_us]
             # A fault that only delays is the cause where no other is active.
-            active.insert(0 if is_open else len(active), (event.f, until_us))
+            active.insert(0 if is_open else len(active), (event.f, until_us, value["fault"]))
             self._faults[node] = active
         if not links or is_open or until_us <= event.time_us:
             return False
-        for link in links:
+        self._blocking.append(event)
+        self._block(event)
+        return True
+
+    def _block(self, event: Event) -> None:
+        until_us = _end_us(event)
+        for one, other in event.value["links"]:
+            link = (one, other)
             if has_trait(event.f, Trait.HOLDS_MESSAGES):
                 self._holds.setdefault(link, []).append((event.time_us, until_us))
             else:
                 self._cuts[link] = max(until_us, self._cuts.get(link, 0))
         self.next_end_us = min(self.next_end_us, until_us)
-        return True
+
+
+def _end_us(fault: Event) -> int:
+    return FOREVER_US if fault.value.get("remains") else fault.time_us + int(fault.value.get("duration_us", 0))
