@@ -253,7 +253,7 @@ def _with_stored(
 
     The workload of a hand-written schedule fits only the default cluster, and `--seed` asks for a generated one.
     """
-    from fencepost.harness.schedules.schedule_file import is_spec, with_own_workload
+    from fencepost.harness.schedules.schedule_file import check_field_names, is_spec, own_fields, with_own_workload
     from fencepost.harness.schedules.stored_schedule import is_generated, with_generated_faults, with_stored_run
 
     has_cluster = _describes_cluster(options)
@@ -264,8 +264,12 @@ def _with_stored(
     if spec.faults and is_generated(spec.faults):
         generating = replace(spec, faults=None, duration_us=options["duration"] or 0, draws_cluster=not has_cluster)
         return with_generated_faults(generating, spec.faults, source)
+    check_field_names(schedule, source)
     if has_seed or has_cluster or options["clients"] != _CLIENTS or options["duration"] is not None:
-        return spec, []
+        is_example = source != str(options["schedule"])
+        unused = " and ".join(() if is_example else own_fields(schedule))
+        remark = f"{source}: the run does not use the file's {unused}, because the seed, cluster or duration is set"
+        return spec, [remark] if unused else []
     return with_own_workload(spec, schedule, source), []
 
 

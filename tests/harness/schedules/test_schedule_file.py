@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 from locations import ROOT
 
-from fencepost.harness.schedules.schedule_file import read_schedule
+from fencepost.harness.schedules.schedule_file import check_field_names, read_schedule, read_workload, with_own_workload
+from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.schedule.reading import schedule_from_data
 
@@ -68,3 +69,19 @@ def test_the_schedules_of_the_how_to_can_be_read() -> None:
     assert blocks
     for block in blocks:
         assert schedule_from_data(read_schedule(json.loads(block), "page"), "page")
+
+
+def test_a_duration_is_used_without_a_workload() -> None:
+    spec = with_own_workload(RunSpec(seed=1, faults=[]), {"duration": "3s", "faults": []}, "faults.json")
+    assert (spec.duration_us, spec.workload) == (3_000_000, None)
+
+
+def test_an_operation_without_a_required_field_is_refused() -> None:
+    with pytest.raises(InputError, match="operation 0: produce needs acks, idempotent"):
+        read_workload([{"client": 0, "f": "produce", "topic": "orders", "partition": 0, "count": 1}], "faults.json")
+
+
+def test_a_misspelt_field_of_the_file_is_refused() -> None:
+    check_field_names({"about": "", "comment": "", "description": "", "note": "", "faults": []}, "faults.json")
+    with pytest.raises(InputError, match="unknown field 'wrokload'; did you mean workload"):
+        check_field_names({"wrokload": [], "faults": []}, "faults.json")
