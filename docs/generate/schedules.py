@@ -30,7 +30,8 @@ Any fault can have these fields. Other fields are refused unless its kind takes 
 - `at_us`: the time since the start of the run, in microseconds.
 - `at_point`: a [failpoint](#failpoints), instead of `at_us`.
 - `duration_us`: the fault is undone after this time, or at the heal, when all faults end.
-- `until`: a point that ends the fault earlier.
+- `until`: a point that ends the fault earlier. If it never occurs, the fault lasts its whole duration. The rules with a
+  time limit always assume the whole duration.
 - `target`: see [Targets](#targets).
 - `name`: a unique name, by which later faults refer to the node that this one hit.
 - `asked`: inject the fault even if it destroys the last copy of committed data; otherwise it is skipped then. The

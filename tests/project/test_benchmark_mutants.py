@@ -100,7 +100,8 @@ def test_outcomes_are_kept_apart() -> None:
     expected = {
         drops["append_as_leader", "self._observe_append(records, LEADER)"]: Outcome.CAUGHT,
         drops["append_as_follower", "self.log.append(record)"]: Outcome.UNKNOWN,
-        drops["append_as_leader", "self._manager.follower_fetches.complete(self)"]: Outcome.SURVIVED,
+        drops["complete_waiting", "self._observe('produce-answered', value, leader_epoch=self.leader_epoch)"]:
+            Outcome.SURVIVED,
         drops["append_as_leader", "self._flush_if_due()"]: Outcome.UNCHANGED,
         drops["_flush_if_due", "self.log.flush()"]: Outcome.UNREACHED}
     mutants = list(expected)
