@@ -81,6 +81,10 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
             servers[name] = value
     if int(servers.get("default.replication.factor", 0)) > spec.shape.brokers:
         del servers["default.replication.factor"]
+    if spec.shape.combined:
+        # A broker that cannot register in time exits, and takes its controller with it. Each new controller renews the
+        # old session, so a timeout near the session timeout can restart all nodes for ever.
+        servers.pop("initial.broker.registration.timeout.ms", None)
     consumers = random_settings(rng, CONSUMER_RANGES, one_in)
     ensemble = random_settings(rng, ENSEMBLE_RANGES, one_in) if spec.mode in ON_ZOOKEEPER else {}
     return replace(spec, properties=servers, consumer_properties=consumers, zookeeper_properties=ensemble,

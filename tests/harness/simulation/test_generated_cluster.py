@@ -34,6 +34,12 @@ def test_clusters_differ_in_size_and_settings(mode: str) -> None:
         assert config_of(spec).kafka.default_replication_factor <= spec.shape.brokers
 
 
+def test_combined_nodes_keep_their_registration_timeout() -> None:
+    generated = [with_generated_cluster(RunSpec(seed, draws_cluster=True)) for seed in SEEDS]
+    assert {spec.shape.combined for spec in generated
+            if "initial.broker.registration.timeout.ms" in spec.properties} == {False}
+
+
 def test_a_setting_that_a_bug_needs_is_not_varied() -> None:
     def generated(*bugs: str) -> bool:
         """Return whether any seed varies the setting that KIP-966 needs."""
