@@ -10,7 +10,7 @@ from typing import Any
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.authorizer import Authorizer
 from fencepost.model.broker.controller_channel import RequestChannel
-from fencepost.model.broker.group_coordinator import GroupCoordinator
+from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.broker.producer_ids import ProducerIdManager
 from fencepost.model.broker.replica_manager import ReplicaManager

@@ -2,9 +2,9 @@
 
 from typing import Any
 
-from fencepost.model.broker.group_partition import GroupPartition
-from fencepost.model.broker.group_records import OffsetKey
-from fencepost.model.broker.group_state import STABLE
+from fencepost.model.broker.groups.classic.state import STABLE
+from fencepost.model.broker.groups.partition import GroupPartition
+from fencepost.model.broker.groups.records import OffsetKey
 from fencepost.model.protocol.group import partition_name
 
 

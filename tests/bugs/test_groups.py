@@ -3,7 +3,7 @@
 import pytest
 from group_broker import A_WHILE_US, ORDERS, GroupBroker, group_broker, loaded_broker
 
-from fencepost.model.broker.group_records import OffsetKey, OffsetValue
+from fencepost.model.broker.groups.records import OffsetKey, OffsetValue
 from fencepost.model.bugs.groups import BUGS
 from fencepost.model.protocol import errors
 

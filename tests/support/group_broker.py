@@ -6,8 +6,8 @@ from typing import Any
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.recorder import Recorder
-from fencepost.model.broker.group_coordinator import GroupCoordinator
-from fencepost.model.broker.group_partition import KeyValue
+from fencepost.model.broker.groups.coordinator import GroupCoordinator
+from fencepost.model.broker.groups.partition import KeyValue
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD, KafkaConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply

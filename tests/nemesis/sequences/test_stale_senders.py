@@ -12,7 +12,7 @@ from fencepost.harness.runs.run import run, run_until_broken
 from fencepost.harness.simulation.execution import fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import phases
-from fencepost.model.broker.group_membership import GroupMembership
+from fencepost.model.broker.groups.classic.membership import GroupMembership
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.replication_control import ReplicationControl

@@ -8,8 +8,8 @@ import pytest
 from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.broker.consumer_requests import ConsumerRequests
-from fencepost.model.broker.group_coordinator import GroupCoordinator
-from fencepost.model.broker.group_membership import GroupMembership
+from fencepost.model.broker.groups.classic.membership import GroupMembership
+from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminResponse

@@ -5,8 +5,8 @@ from collections.abc import Callable
 import pytest
 from group_broker import CONFIG, REBALANCE_US, SESSION_US, loaded_broker
 
-from fencepost.model.broker.group_membership import GroupMembership
-from fencepost.model.broker.group_records import GroupKey, GroupValue
+from fencepost.model.broker.groups.classic.membership import GroupMembership
+from fencepost.model.broker.groups.records import GroupKey, GroupValue
 from fencepost.model.protocol import errors
 
 DELAY_US = CONFIG.group_initial_rebalance_delay_us

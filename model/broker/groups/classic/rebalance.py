@@ -12,9 +12,7 @@ the timeout for members that never send SyncGroup (their session still expires).
 from typing import Protocol
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.model.broker.group_partition import GroupPartition, KeyValue, Write
-from fencepost.model.broker.group_records import GroupKey, GroupValue
-from fencepost.model.broker.group_state import (
+from fencepost.model.broker.groups.classic.state import (
     COMPLETING_REBALANCE,
     DEAD,
     EMPTY,
@@ -23,6 +21,8 @@ from fencepost.model.broker.group_state import (
     Group,
     Member,
 )
+from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, Write
+from fencepost.model.broker.groups.records import GroupKey, GroupValue
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import cancel

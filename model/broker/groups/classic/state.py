@@ -8,7 +8,7 @@ Not modelled, because no rule depends on them: the choice of a protocol (all mem
 group.max.size.
 """
 
-from fencepost.model.broker.group_records import GroupValue, MemberValue
+from fencepost.model.broker.groups.records import GroupValue, MemberValue
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.protocol.group import TopicPartition

@@ -18,7 +18,7 @@ from typing import Any
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.model.broker.coordinator_log import CoordinatorLog
-from fencepost.model.broker.group_partition import GroupPartition, KeyValue, Write
+from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, Write
 from fencepost.model.broker.state_rows import coordinator_rows, instance_rows
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD, KafkaConfig
 from fencepost.model.kernel.node import Node

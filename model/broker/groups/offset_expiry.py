@@ -8,10 +8,10 @@ Not modelled: deleting an empty group with its last offset, which would restart 
 """
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.model.broker.group_offsets import GroupOffsets
-from fencepost.model.broker.group_partition import GroupPartition
-from fencepost.model.broker.group_records import OffsetKey, OffsetValue
-from fencepost.model.broker.group_state import EMPTY, STABLE, Group
+from fencepost.model.broker.groups.classic.state import EMPTY, STABLE, Group
+from fencepost.model.broker.groups.offsets import GroupOffsets
+from fencepost.model.broker.groups.partition import GroupPartition
+from fencepost.model.broker.groups.records import OffsetKey, OffsetValue
 from fencepost.model.protocol.group import partition_name
 
 

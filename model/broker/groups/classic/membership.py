@@ -9,10 +9,9 @@ Not modelled: the round trip that gives a dynamic member its id before it joins 
 lost, the member stays in the group until its session expires.
 """
 
-from fencepost.model.broker.group_partition import GroupPartition
-from fencepost.model.broker.group_rebalance import GroupLog, GroupRebalance
-from fencepost.model.broker.group_records import GroupKey, GroupValue
-from fencepost.model.broker.group_state import (
+from fencepost.model.broker.groups.classic.instance_fencing import observe_unfenced
+from fencepost.model.broker.groups.classic.rebalance import GroupLog, GroupRebalance
+from fencepost.model.broker.groups.classic.state import (
     COMPLETING_REBALANCE,
     DEAD,
     EMPTY,
@@ -21,7 +20,8 @@ from fencepost.model.broker.group_state import (
     Group,
     Member,
 )
-from fencepost.model.broker.instance_fencing import observe_unfenced
+from fencepost.model.broker.groups.partition import GroupPartition
+from fencepost.model.broker.groups.records import GroupKey, GroupValue
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node

@@ -8,7 +8,7 @@ from steady_workload import with_steady_workload
 
 from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.model.broker.offset_expiry import OffsetExpiry
+from fencepost.model.broker.groups.offset_expiry import OffsetExpiry
 from fencepost.model.configuration.effective import SHORTENED
 from fencepost.model.protocol.group import OffsetCommitRequest
 

@@ -9,10 +9,10 @@ Not modelled: errors for single partitions. OffsetDelete fails as a whole if the
 from collections.abc import Sequence
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.model.broker.group_partition import GroupPartition, Write
-from fencepost.model.broker.group_records import GroupKey, OffsetKey
-from fencepost.model.broker.group_state import DEAD, EMPTY, Group
-from fencepost.model.broker.offset_expiry import OffsetExpiry
+from fencepost.model.broker.groups.classic.state import DEAD, EMPTY, Group
+from fencepost.model.broker.groups.offset_expiry import OffsetExpiry
+from fencepost.model.broker.groups.partition import GroupPartition, Write
+from fencepost.model.broker.groups.records import GroupKey, OffsetKey
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import DeleteGroupRequest, DeletionResponse, OffsetDeleteRequest

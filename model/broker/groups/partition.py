@@ -9,8 +9,8 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from fencepost.model.broker.group_records import GroupKey, GroupValue, OffsetKey, OffsetValue
-from fencepost.model.broker.group_state import Group
+from fencepost.model.broker.groups.classic.state import Group
+from fencepost.model.broker.groups.records import GroupKey, GroupValue, OffsetKey, OffsetValue
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.scheduler import Timer
 from fencepost.model.protocol.group import OffsetFetchResponse, TopicPartition

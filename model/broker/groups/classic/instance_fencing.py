@@ -4,7 +4,7 @@ Only FENCED_INSTANCE_ID stops the old member for good. After any other error it 
 so two processes with one instance id keep evicting each other.
 """
 
-from fencepost.model.broker.group_state import Group
+from fencepost.model.broker.groups.classic.state import Group
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors

@@ -8,10 +8,10 @@ from typing import Any
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.coordinator_log import CoordinatorLog
-from fencepost.model.broker.group_deletion import GroupDeletion
-from fencepost.model.broker.group_membership import GroupMembership
-from fencepost.model.broker.group_partition import GroupPartition
-from fencepost.model.broker.group_state import Group, Member
+from fencepost.model.broker.groups.classic.membership import GroupMembership
+from fencepost.model.broker.groups.classic.state import Group, Member
+from fencepost.model.broker.groups.deletion import GroupDeletion
+from fencepost.model.broker.groups.partition import GroupPartition
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node

@@ -4,7 +4,7 @@ import pytest
 from group_broker import A_WHILE_US, CLICKS, ORDERS, Answer, GroupBroker, group_broker, loaded_broker
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition, java_hash
-from fencepost.model.broker.group_records import (
+from fencepost.model.broker.groups.records import (
     GroupKey,
     GroupValue,
     MemberValue,

@@ -4,7 +4,7 @@ import pytest
 from group_broker import A_WHILE_US, CLICKS, CONFIG, ORDERS, Answer, GroupBroker, group_broker, loaded_broker
 
 from fencepost.histories.event import Event
-from fencepost.model.broker.group_records import OffsetKey, OffsetValue
+from fencepost.model.broker.groups.records import OffsetKey, OffsetValue
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import OffsetCommitRequest
 

@@ -10,11 +10,11 @@ Not modelled: transactional commits, metadata strings.
 from collections.abc import Sequence
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.model.broker.group_loader import GroupLoader
-from fencepost.model.broker.group_partition import GroupPartition, KeyValue, WaitingFetch, Write
-from fencepost.model.broker.group_records import GroupKey, OffsetKey, OffsetValue
-from fencepost.model.broker.group_state import COMPLETING_REBALANCE, DEAD, EMPTY, Group, Member
-from fencepost.model.broker.instance_fencing import observe_unfenced
+from fencepost.model.broker.groups.classic.instance_fencing import observe_unfenced
+from fencepost.model.broker.groups.classic.state import COMPLETING_REBALANCE, DEAD, EMPTY, Group, Member
+from fencepost.model.broker.groups.loader import GroupLoader
+from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, WaitingFetch, Write
+from fencepost.model.broker.groups.records import GroupKey, OffsetKey, OffsetValue
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.protocol import errors
