@@ -180,7 +180,8 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             details="After a start, or for a newly assigned replica."),
         "log-append": Observation(
             "A broker appended records.",
-            value="topic_id, base_offset, records, role: leader/follower, producer: [id,epoch,sequence]",
+            value="topic_id, base_offset, records, role: leader/follower, producer: [id,epoch,sequence], "
+            "transactional, marker: [COMMIT/ABORT,coordinator epoch]",
             epochs="leader_epoch", key="partition",
             details="records has record ids: the client's value, or a string in __consumer_offsets. All are of the "
             "given epoch."),
@@ -265,6 +266,16 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             "A consumer before 0.9 claimed or released a partition.", value="partition, owner, session, zxid",
             key="group",
             details="owner is the consumer id, or null for a release. session is that of the transaction."),
+    },
+    "Transactions": {
+        "txn-state-written": Observation(
+            "A coordinator appended a state.",
+            value="state, partitions, why: init/add/end/fence/timeout/markers/expired, timeout_us, partition, "
+            "record_offset", epochs="producer_id, producer_epoch, coordinator_epoch, transaction_version",
+            key="transactional id"),
+        "txn-coordinator-loaded": Observation("Like coordinator-loaded."),
+        "txn-coordinator-unloaded": Observation("Like coordinator-unloaded."),
+        "txn-offsets-accepted": Observation("Like offset-commit-accepted.", value="producer: [id,epoch]"),
     },
     "ZooKeeper": {
         "zk-state": Observation(

@@ -5,7 +5,7 @@ OPERATIONS: dict[str, str] = {
     "produce": (
         "Key: partition. {records, acks: 0/1/-1, idempotent}, and `retries` if retried without idempotence. "
         "`ok` adds {base_offset} (leader_epoch); for several batches also {offsets, leader_epochs}, one per record."),
-    "poll": "{group}, and `instance` for real clients. `ok` {records: partition→[[offset,id]]}.",
+    "poll": "{group, isolation_level}, and `instance` for real clients. `ok` {records: partition→[[offset,id]]}.",
     "commit-offsets": (
         "Key: group. {offsets: partition→offset, member, generation}. `ok` adds {record_offset, partition} "
         "(coordinator_epoch); failed topics move to {refused: topic→error}. In ZooKeeper: no generation, `ok` adds "
@@ -38,6 +38,11 @@ OPERATIONS: dict[str, str] = {
     "final-read": (
         "Key: partition. Reads all of it after the heal. `ok` {records: [[offset,id]], log_start_offset, topic_id}."),
     "final-offsets": "Like fetch-offsets, after the heal.",
+    "init-transactions": "Key: transactional id. {producer: a unique name, timeout_us}. {fatal} as in txn.",
+    "txn": (
+        "Key: transactional id. {producer, group, isolation_level, transform}. Every completion adds {sends: "
+        "[[partition,id,offset]], polls: [records], offsets, inputs: id→[partition,offset], end: commit/abort, end_us, "
+        "fatal} (producer_id, producer_epoch, transaction_version). `ok` means committed."),
 }
 
 #: The operations of ZooKeeper's own clients, in histories of the mode `zookeeper`. The key is the znode. The epochs of
