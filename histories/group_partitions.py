@@ -1,8 +1,9 @@
-"""Maps a consumer group to its partition of __consumer_offsets. Clients, brokers and checkers all use this."""
+"""Maps a group or a transactional id to its coordinator's partition. Clients, brokers and checkers all use this."""
 
 from functools import lru_cache
 
 OFFSETS_TOPIC = "__consumer_offsets"
+TRANSACTIONS_TOPIC = "__transaction_state"
 
 
 @lru_cache

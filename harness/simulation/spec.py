@@ -31,7 +31,7 @@ from fencepost.model.configuration.effective import (
     EffectiveConfig,
     effective_config,
 )
-from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE
+from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE, TRANSACTION_VERSION
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.shape import FIRST_CLIENT_ID, Shape
 from fencepost.model.configuration.shape import MAX_ZOOKEEPERS as MAX_ZOOKEEPERS
@@ -215,9 +215,13 @@ def config_of(spec: RunSpec) -> EffectiveConfig:
         for name, value in spec.consumer_config.items():
             raise InputError(f"{name}={value}: this consumer needs ZooKeeper; use it with --mode zk")
     consumer = consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
+    servers = kafka_config_with(spec.bugs, spec.mode, spec.properties)
+    if spec.mode in ON_ZOOKEEPER and int(servers.setdefault(TRANSACTION_VERSION, "1")) > 1:
+        raise InputError(f"{TRANSACTION_VERSION}={servers[TRANSACTION_VERSION]}: this needs Kafka 4.0, which has no "
+                         "ZooKeeper; use it with --mode kraft")
     return effective_config(
-        spec.profile, kafka_config_with(spec.bugs, spec.mode, spec.properties), spec.shape.brokers, consumer,
-        spec.zookeeper_properties, spec.producer_properties, spec.consumer_properties)
+        spec.profile, servers, spec.shape.brokers, consumer, spec.zookeeper_properties, spec.producer_properties,
+        spec.consumer_properties)
 
 
 def with_required_quorum(spec: RunSpec) -> RunSpec:

@@ -41,6 +41,8 @@ NOTHING_GIVEN: Mapping[str, str] = MappingProxyType({})
 _REPLICATION = "default.replication.factor"
 _OFFSETS_REPLICATION = "offsets.topic.replication.factor"
 _MIN_ISR = "min.insync.replicas"
+_TRANSACTIONS_REPLICATION = "transaction.state.log.replication.factor"
+_TRANSACTIONS_MIN_ISR = "transaction.state.log.min.isr"
 _FENCING = "fencepost.offsets.zookeeper.fencing"
 _NOTIFICATIONS = ("fastleader.minNotificationInterval", "fastleader.maxNotificationInterval")
 
@@ -112,6 +114,7 @@ def effective_config(
     _check_brokers(values, given, brokers, (_REPLICATION, _OFFSETS_REPLICATION, *(() if is_own else (_MIN_ISR,))))
     if not is_own:
         _fit_to_brokers(values, given, brokers)
+        _fit_transaction_log(values, given, brokers)
     for low, relation, high in _ORDERED_BY_KAFKA if is_own else _ORDERED:
         fits = values[low] < values[high] if relation == "less than" else values[low] <= values[high]
         if not fits:
@@ -201,6 +204,15 @@ def _fit_to_brokers(values: dict[str, Any], given: Mapping[str, str], brokers: i
     for name in (_REPLICATION, _OFFSETS_REPLICATION):
         if name not in given:
             values[name] = min(brokers, max(values[name], values[_MIN_ISR]))
+
+
+def _fit_transaction_log(values: dict[str, Any], given: Mapping[str, str], brokers: int) -> None:
+    """Adapt the replication of __transaction_state in the same way. Its minimum ISR is a property of its own."""
+    if _TRANSACTIONS_REPLICATION not in given:
+        least = values[_TRANSACTIONS_MIN_ISR] if _TRANSACTIONS_MIN_ISR in given else 1
+        values[_TRANSACTIONS_REPLICATION] = min(brokers, max(least, values[_TRANSACTIONS_REPLICATION]))
+    if _TRANSACTIONS_MIN_ISR not in given:
+        values[_TRANSACTIONS_MIN_ISR] = min(values[_TRANSACTIONS_MIN_ISR], values[_TRANSACTIONS_REPLICATION])
 
 
 def _contradiction(

@@ -29,11 +29,7 @@ _UNMODELLED_RISKS: Mapping[str, str] = {
     "group.max.size": "a group that is full refuses members",
     "isolation.level": "transactions",
     "offsets.commit.required.acks": "offsets are acknowledged before they are replicated",
-    "producer.id.expiration.ms": "a producer that is idle for longer can write duplicates",
     "remote.log.storage.system.enable": "old records are moved to tiered storage",
-    "transaction.state.log.min.isr": "transactions",
-    "transaction.state.log.replication.factor": "transactions",
-    "transactional.id": "transactions",
     "zookeeper.metadata.migration.enable": "the migration to KRaft",
 }
 #: mode -> the property above that this mode does model.

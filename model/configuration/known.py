@@ -31,6 +31,8 @@ KAFKA_DEFAULT_ORIGIN = "Kafka's defaults"
 
 #: Whether the quorum's voters can change (kraft.version 1, KIP-853). In Kafka, `kafka-storage format` decides this.
 DYNAMIC_QUORUM = "fencepost.quorum.dynamic"
+#: The protocol of transactions: 2 is KIP-890, and 0 and 1 are the older one. In Kafka, this is a feature level.
+TRANSACTION_VERSION = "transaction.version"
 #: The number of entries in log.dirs.
 LOG_DIRECTORIES = "fencepost.log.directories"
 

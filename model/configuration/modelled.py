@@ -130,6 +130,27 @@ class KafkaConfig:
     group_min_session_timeout_us: int = _ms("group.min.session.timeout.ms", 6000, 600)
     group_max_session_timeout_us: int = _ms("group.max.session.timeout.ms", 1_800_000, 180_000)
     group_initial_rebalance_delay_us: int = _ms("group.initial.rebalance.delay.ms", 3000, 300)
+    # Transactions. transaction.version is a feature, which `kafka-storage format` or `kafka-features` sets.
+    transaction_version: int = _number("transaction.version", 2)
+    transaction_state_log_num_partitions: int = _number("transaction.state.log.num.partitions", 50, 2, low=1)
+    transaction_state_log_replication_factor: int = _number("transaction.state.log.replication.factor", 3, low=1)
+    transaction_state_log_min_isr: int = _number("transaction.state.log.min.isr", 2, low=1)
+    transaction_state_log_load_buffer_size: int = _number(
+        "transaction.state.log.load.buffer.size", 5_242_880, 64 * BYTES_PER_RECORD, low=1)
+    transaction_max_timeout_us: int = _ms("transaction.max.timeout.ms", 900_000, 90_000, low=1)
+    transaction_abort_interval_us: int = _ms(
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms", 10_000, 500, low=1)
+    transactional_id_expiration_us: int = _ms("transactional.id.expiration.ms", 604_800_000, 60_480_000, low=1)
+    transaction_expiry_interval_us: int = _ms(
+        "transaction.remove.expired.transaction.cleanup.interval.ms", 3_600_000, 360_000, low=1)
+    transaction_partition_verification_enable: bool = _flag("transaction.partition.verification.enable", True)
+    producer_id_expiration_us: int = _ms("producer.id.expiration.ms", 86_400_000, 8_640_000, low=1)
+    producer_id_expiration_check_interval_us: int = _ms(
+        "producer.id.expiration.check.interval.ms", 600_000, 60_000, low=1)
+    add_partitions_to_txn_retry_backoff_us: int = _ms("add.partitions.to.txn.retry.backoff.ms", 20, 2, low=1)
+    add_partitions_to_txn_retry_backoff_max_us: int = _ms("add.partitions.to.txn.retry.backoff.max.ms", 100, 10)
+    # The epoch that only a marker may have. A producer gets a new id instead.
+    max_producer_epoch: int = _number("fencepost.producer.epoch.max", 32_767, low=3)
     # Authorisation
     authorizer_class_name: str = _text(
         "authorizer.class.name", "", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
@@ -166,6 +187,11 @@ class ClientConfig:
     metadata_max_age_us: int = _ms("metadata.max.age.ms", 300_000, 30_000, low=1)
     delivery_timeout_us: int = _ms("delivery.timeout.ms", 120_000, 6000, low=1)
     default_api_timeout_us: int = _ms("default.api.timeout.ms", 60_000, 6000, low=1)
+    max_block_us: int = _ms("max.block.ms", 60_000, 6000)
+    transactional_id: str = _text("transactional.id", "")
+    transaction_timeout_us: int = _ms("transaction.timeout.ms", 60_000, 3000, low=1)
+    # The newest transaction protocol that the producer knows. Java clients know version 2 since Kafka 4.0.
+    max_transaction_version: int = _number("fencepost.client.transaction.version", 2, low=1)
     session_timeout_us: int = _ms("session.timeout.ms", 45_000, 3000, low=1)
     heartbeat_interval_us: int = _ms("heartbeat.interval.ms", 3000, 300, low=1)
     max_poll_interval_us: int = _ms("max.poll.interval.ms", 300_000, 30_000, low=1)

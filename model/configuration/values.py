@@ -24,6 +24,8 @@ STANDARD_AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 ACL_AUTHORIZERS = ("kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer")
 
 _BITS = {"short": 16, "int": 32, "long": 64}
+#: The numbers whose limit is not that of their type.
+_HIGHEST = {"transaction.version": 2, "fencepost.client.transaction.version": 2, "fencepost.producer.epoch.max": 32_767}
 _PROTOCOL_VERSION = re.compile(r"(\d{1,2})\.(\d{1,2})(?:\.\d{1,2})*(?:-IV(\d{1,2}))?", re.ASCII)
 _LAST_INTERNAL_VERSION = 99
 #: Kafka's notation for valid values: ranges ("[0,...]", "[1,...,9] or -1") and names ("(case insensitive) [a, b]").
@@ -105,7 +107,7 @@ def _checked(item: Property, holder: "Field[Any]") -> int | bool | str:
         return check_flag(item)
     if unit == "text":
         return _check_text(item)
-    return check_number(item, metadata, 2 ** (63 if "long" in kinds(item.name) else 31) - 1)
+    return check_number(item, metadata, _HIGHEST.get(item.name, 2 ** (63 if "long" in kinds(item.name) else 31) - 1))
 
 
 def check_flag(item: Property) -> bool:

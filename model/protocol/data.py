@@ -155,18 +155,26 @@ class ListOffsetsResponse:
 
 @dataclass(slots=True)
 class InitProducerIdRequest:
-    """InitProducerId (22) without a transactional id."""
+    """InitProducerId (22). With a transactional id it goes to that id's coordinator, else to any broker.
+
+    producer_id, producer_epoch: those that the producer has, if it only wants the next epoch (KIP-360).
+    """
 
     principal: str = "User:admin"
+    transactional_id: str | None = None
+    transaction_timeout_us: int = 0
+    producer_id: int = -1
+    producer_epoch: int = -1
 
 
 @dataclass(slots=True)
 class InitProducerIdResponse:
-    """A new producer id with epoch 0."""
+    """The producer's id and epoch. transaction_version: the cluster's; Kafka's clients learn it from ApiVersions."""
 
     error: str | None
     producer_id: int = -1
     producer_epoch: int = -1
+    transaction_version: int = 1
 
 
 @dataclass(slots=True)

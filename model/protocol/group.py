@@ -12,15 +12,16 @@ def partition_name(topic_partition: TopicPartition) -> str:
 
 @dataclass(slots=True)
 class FindCoordinatorRequest:
-    """FindCoordinator (10) for a group."""
+    """FindCoordinator (10). With `for_transactions` (key type 1), `group` is a transactional id."""
 
     group: str
     principal: str = "User:admin"
+    for_transactions: bool = False
 
 
 @dataclass(slots=True)
 class FindCoordinatorResponse:
-    """The leader of the group's partition of __consumer_offsets, according to the responding broker."""
+    """The leader of the key's partition of the coordinator's topic, according to the responding broker."""
 
     error: str | None
     coordinator_id: int = -1
@@ -143,12 +144,17 @@ class OffsetFetchRequest:
 
 @dataclass(slots=True)
 class OffsetFetchResponse:
-    """offsets: entries of ((topic, partition), offset or -1). leader_epochs: the epoch of each entry, or -1."""
+    """offsets: entries of ((topic, partition), offset or -1). leader_epochs: the epoch of each entry, or -1.
+
+    unstable: the partitions with an offset in an open transaction, if the request requires stable offsets. `error` is
+    then UNSTABLE_OFFSET_COMMIT, which Kafka sends only for these partitions, and their offset is -1.
+    """
 
     error: str | None
     offsets: tuple[tuple[TopicPartition, int], ...] = ()
     coordinator_epoch: int = -1
     leader_epochs: tuple[int, ...] = ()
+    unstable: tuple[TopicPartition, ...] = ()
 
 
 @dataclass(slots=True)
