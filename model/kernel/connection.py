@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.model.kernel.links import Links
 from fencepost.model.kernel.long_poll import IdlePoll, OnIdleEnd, OnWake
-from fencepost.model.kernel.scheduler import Timer, cancel
+from fencepost.model.kernel.scheduler import CALLBACK, Timer, cancel
 from fencepost.model.kernel.transport import TO_CLIENT, TO_SERVER, Item, Transport
 
 if TYPE_CHECKING:
@@ -104,18 +104,30 @@ class Connection(Transport):
         if stuck is not None:
             stuck.append(item)
             return
-        if scheduler.probes is not None and self._has_reader(direction):
-            scheduler.probes.received(self, direction, item)
-        client = self.client
+        correlation, message = item
+        probes = scheduler.probes
+        if probes is not None and type(message).__name__ in probes.receipts and self._has_reader(direction):
+            probes.received(self, direction, item)
         if direction == TO_SERVER:
-            self._arrive_at_server(self.server, item)
-        elif client.incarnation == self.client_incarnation:
-            if client.waiting is not None:
-                client.enqueue_message(self.deliver_response, *item)
-            elif client.paused:
-                client.schedule(0, self.deliver_response, *item)
+            server = self.server
+            if self.server_incarnation != server.incarnation:
+                if server.powered:
+                    self.refuse()
+            elif correlation == _CLOSED:
+                server.schedule(0, server.end_stream, self)
+            elif server.waiting is not None:
+                server.enqueue_message(server.deliver, message, Reply(self, correlation))
+            elif server.paused:
+                server.schedule(0, server.deliver, message, Reply(self, correlation))
             else:
-                self.deliver_response(*item)
+                server.deliver(message, Reply(self, correlation))
+        elif (client := self.client).incarnation == self.client_incarnation:
+            if client.waiting is not None:
+                client.enqueue_message(self.deliver_response, correlation, message)
+            elif client.paused:
+                client.schedule(0, self.deliver_response, correlation, message)
+            else:
+                self.deliver_response(correlation, message)
 
     def _has_reader(self, direction: int) -> bool:
         if direction == TO_SERVER:
@@ -136,22 +148,6 @@ class Connection(Transport):
         items, self.stuck[direction] = self.stuck[direction], None
         for item in items or ():
             self.deliver(direction, item)
-
-    def _arrive_at_server(self, server: "Node", item: Item) -> None:
-        if self.server_incarnation != server.incarnation:
-            if server.powered:
-                self.refuse()
-            return
-        if item[0] == _CLOSED:
-            server.schedule(0, server.end_stream, self)
-            return
-        reply = Reply(self, item[0])
-        if server.waiting is not None:
-            server.enqueue_message(server.deliver, item[1], reply)
-        elif server.paused:
-            server.schedule(0, server.deliver, item[1], reply)
-        else:
-            server.deliver(item[1], reply)
 
     def go_idle(
         self, correlation: int, wait_us: int, on_wake: OnWake, context: tuple[Any, ...]
@@ -196,21 +192,17 @@ class Connection(Transport):
 
     def deliver_response(self, correlation: int, response: Any) -> None:
         """Handle a response or a stream message on the client."""
-        if correlation < 0:
-            self._deliver_message(correlation, response)
-            return
-        entry = self.pending.pop(correlation, None)
-        if entry is not None:
-            callback, context, timer = entry
-            cancel(timer)
-            callback(response, *context)
-
-    def _deliver_message(self, kind: int, message: Any) -> None:
-        if kind == END:
+        if correlation >= 0:
+            entry = self.pending.pop(correlation, None)
+            if entry is not None:
+                callback, context, timer = entry
+                timer[CALLBACK] = None
+                callback(response, *context)
+        elif correlation == END:
             self.sever()
             self.fail_pending()
         elif self.stream is not None:
-            self.stream[0](message)
+            self.stream[0](response)
 
     def time_out(self, correlation: int) -> None:
         """Close the connection from the client's side if this request is still pending."""

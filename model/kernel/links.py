@@ -37,8 +37,8 @@ class Links:
     """
 
     __slots__ = (
-        "_jitter_bits", "_retransmissions_us", "_simulation", "_streams", "_waiting", "cuts", "extra_latency_us",
-        "idle_polls", "latency_us", "loss", "physics", "scheduler",
+        "_retransmissions_us", "_simulation", "_streams", "_waiting", "cuts", "extra_latency_us", "idle_polls",
+        "jitter_bits", "latency_us", "loss", "physics", "scheduler",
     )
 
     def __init__(self, simulation: "Simulation") -> None:
@@ -49,7 +49,7 @@ class Links:
         #: The times of a packet's retransmissions, counted from its first transmission.
         self._retransmissions_us = list(accumulate(
             self.physics.retransmission_us * min(1 << retry, _MAX_TIMEOUT_FACTOR) for retry in range(RETRIES + 1)))
-        self._jitter_bits = max(1, self.latency_us.bit_length() - 1) if simulation.physics.jitter else 0
+        self.jitter_bits = max(1, self.latency_us.bit_length() - 1) if simulation.physics.jitter else 0
         self.cuts: dict[Link, int] = {}
         self.loss: dict[Link, int] = {}
         self.extra_latency_us: dict[Link, int] = {}
@@ -125,19 +125,14 @@ class Links:
                 self.cuts[link] = 1
                 self.uncut(*link)
 
-    def arrival_us(self, link: Link, after_us: int) -> int:
-        """Return a random arrival time for a message sent now. `after_us`, the previous arrival, is the minimum."""
-        stream = self._streams.get(link) or self.stream(link)
-        latency_us = self.latency_us + stream.bits(self._jitter_bits)
-        if self.extra_latency_us:
-            latency_us += self.extra_latency_us.get(link, 0)
-        arrival_us = self.scheduler.now_us + latency_us
-        return arrival_us if arrival_us > after_us else after_us  # hot path, and max() is slow
+    def travel_us(self, link: Link) -> int:
+        """Return a random latency for a packet that is sent now. `Transport.transmit` has the same sum inline."""
+        return self.latency_us + self.stream(link).bits(self.jitter_bits) + self.extra_latency_us.get(link, 0)
 
     def loses(self, link: Link) -> bool:
         """Decide randomly whether a packet that arrives now is lost."""
         chance = self.loss.get(link, 0)
-        return chance > 0 and (self._streams.get(link) or self.stream(link)).below(1000) < chance
+        return chance > 0 and self.stream(link).below(1000) < chance
 
     def next_retransmission_us(self, sent_us: int, retries: int) -> int | None:
         """Return the time of the next retransmission of a packet first sent at `sent_us`, or None if none is left."""
@@ -151,5 +146,8 @@ class Links:
         return sent_us + self._retransmissions_us[retries]
 
     def stream(self, link: Link) -> Stream:
-        stream = self._streams[link] = self._simulation.streams(f"link {link[0]}>{link[1]}")
+        """Return the link's random stream."""
+        stream = self._streams.get(link)
+        if stream is None:
+            stream = self._streams[link] = self._simulation.streams(f"link {link[0]}>{link[1]}")
         return stream

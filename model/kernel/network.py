@@ -7,6 +7,7 @@ of a process.
 """
 
 from collections.abc import Callable, Sequence
+from heapq import heappush
 from typing import TYPE_CHECKING, Any
 
 from fencepost.model.kernel.connection import END, MESSAGE, Connection
@@ -50,7 +51,14 @@ class Network:
             connection.transmit(TO_SERVER, (MESSAGE, request))
             return
         correlation = connection.correlation = connection.correlation + 1
-        timer = client.schedule(timeout_us, connection.time_out, correlation)
+        scheduler = client.scheduler
+        due_us = scheduler.now_us + (timeout_us if client.stalls is None else client.stalls.delayed_us(timeout_us))
+        sequence = scheduler.sequence = scheduler.sequence + 1
+        timer = [due_us, sequence, connection.time_out, (correlation,), client, client.incarnation]
+        if due_us > scheduler.horizon_us:
+            scheduler.distant.append(timer)
+        else:
+            heappush(scheduler.heap, timer)
         connection.pending[correlation] = (callback, context, timer)
         connection.on_idle_end = on_idle_end
         connection.transmit(TO_SERVER, (correlation, request))

@@ -22,7 +22,9 @@ The monotonic clock of a node is the simulation's clock. Its wall clock differs 
 
 from collections import deque
 from collections.abc import Callable
-from typing import Any
+from heapq import heappush
+from operator import attrgetter
+from typing import TYPE_CHECKING, Any
 
 from fencepost.model.kernel.connection import Connection, Reply
 from fencepost.model.kernel.disk import BROKEN, Disk
@@ -81,15 +83,27 @@ class Node:
     # --- time -----------------------------------------------------------------------------------------------------
 
     def schedule(self, delay_us: int, callback: Callable[..., None], *args: Any) -> Timer:
-        """Run `callback(*args)` after `delay_us`, unless this incarnation has ended. `cancel` takes the result."""
+        """Run `callback(*args)` after `delay_us`, unless this incarnation has ended. `cancel` takes the result.
+
+        The callback waits while the node is paused.
+        """
         if self.stalls is not None:
             delay_us = self.stalls.delayed_us(delay_us)
-        return self.scheduler.schedule_for(self, delay_us, callback, args)
+        scheduler = self.scheduler
+        sequence = scheduler.sequence = scheduler.sequence + 1
+        entry: Timer = [scheduler.now_us + delay_us, sequence, callback, args, self, self.incarnation]
+        heappush(scheduler.heap, entry)
+        return entry
 
-    @property
-    def now_us(self) -> int:
-        """Monotonic time."""
-        return self.scheduler.now_us
+    if TYPE_CHECKING:
+
+        @property
+        def now_us(self) -> int:
+            """Monotonic time."""
+            return self.scheduler.now_us
+
+    else:
+        now_us = property(attrgetter("scheduler.now_us"))  # the most frequent call of a run; this form needs no frame
 
     @property
     def wall_us(self) -> int:
@@ -293,11 +307,10 @@ class Node:
         self, f: str, key: str | None = None, value: Any = None, error: str | None = None, **epochs: int
     ) -> None:
         """Record an observation in the history. `fencepost.histories.vocabulary` lists the names and fields."""
-        self.simulation.recorder.observe(
-            self.scheduler.now_us, f, self.node_id, key, value, error, epochs if epochs else None
-        )
-        if self.scheduler.probes is not None:
-            self.scheduler.probes.observed(f, self.node_id)
+        scheduler = self.scheduler
+        self.simulation.recorder.observe(scheduler.now_us, f, self.node_id, key, value, error, epochs or None)
+        if scheduler.probes is not None and f in scheduler.probes.observations:
+            scheduler.probes.observed(f, self.node_id)
 
     def observe_derived_state(self) -> None:
         """Record the process's indexes and other derived state. Called before it stops, and at the end of the run."""

@@ -18,35 +18,32 @@ ProbeHook = Callable[[str, int, int | None, Socket | None], None]
 
 
 class Probes:
-    """Calls the hook at each of the given points. It must not change the run."""
+    """Calls the hook at each of the given points. It must not change the run.
 
-    __slots__ = ("_hook", "_observed", "_received", "_sent", "_synced", "_syncing")
+    sends, receipts, observations: the name of a message type or an observation -> its point. Callers report only those.
+    """
+
+    __slots__ = ("_hook", "_synced", "_syncing", "observations", "receipts", "sends")
 
     def __init__(self, points: Collection[str], hook: ProbeHook) -> None:
         self._hook = hook
-        self._sent, self._received, self._observed, self._syncing, self._synced = (
+        self.sends, self.receipts, self.observations, self._syncing, self._synced = (
             {point.removeprefix(prefix): point for point in points if point.startswith(prefix)}
             for prefix in ("sent:", "received:", "observed:", "syncing:", "synced:"))
 
     def sent(self, connection: "Transport", direction: int, item: "Item") -> None:
         """Report a message that leaves its sender."""
-        point = self._sent.get(type(item[1]).__name__)
-        if point is not None:
-            sender, receiver = connection.routes[direction]
-            self._hook(point, sender, receiver, (connection, direction))
+        sender, receiver = connection.routes[direction]
+        self._hook(self.sends[type(item[1]).__name__], sender, receiver, (connection, direction))
 
     def received(self, connection: "Transport", direction: int, item: "Item") -> None:
         """Report a message that has reached the process that it was meant for."""
-        point = self._received.get(type(item[1]).__name__)
-        if point is not None:
-            sender, receiver = connection.routes[direction]
-            self._hook(point, receiver, sender, None)
+        sender, receiver = connection.routes[direction]
+        self._hook(self.receipts[type(item[1]).__name__], receiver, sender, None)
 
     def observed(self, name: str, node_id: int) -> None:
         """Report an observation that the node has recorded."""
-        point = self._observed.get(name)
-        if point is not None:
-            self._hook(point, node_id, None, None)
+        self._hook(self.observations[name], node_id, None, None)
 
     def fsync(self, file: "DurableFile", node_id: int, is_done: bool) -> None:
         """Report the beginning or the end of an fsync."""

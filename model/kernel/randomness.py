@@ -8,6 +8,7 @@ the same values.
 import hashlib
 import random
 from collections.abc import Sequence
+from operator import itemgetter
 from typing import TypeVar
 
 T = TypeVar("T")
@@ -47,7 +48,7 @@ class Stream:
 
     def weighted(self, items: Sequence[tuple[T, int]]) -> T:
         """Return one item of the (item, weight) pairs, with a probability proportional to its weight."""
-        value = self.below(sum(weight for _, weight in items))
+        value = self.below(sum(map(itemgetter(1), items)))
         for item, weight in items:
             value -= weight
             if value < 0:

@@ -6,7 +6,11 @@ pause, its old sequence number is appended. Sequence numbers are unique, so the 
 Callbacks are bound methods with plain arguments and never closures, so that a whole run can be copied.
 
 An entry is dropped if its node's incarnation has ended, and moves to the node's backlog if the node is paused. The run
-loop checks both inline, which saves one function call per event.
+loop checks both inline, which saves one function call per event. For the same reason `Node.schedule`, `Network.request`
+and `Transport.transmit` build their entries themselves.
+
+Nearly every request is answered long before its timeout. Timeouts that are due after the *horizon* therefore wait in a
+list, and only those that are not cancelled when the clock reaches the horizon go into the heap.
 """
 
 from collections.abc import Callable
@@ -14,7 +18,6 @@ from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from fencepost.model.kernel.node import Node
     from fencepost.model.kernel.probes import Probes
     from fencepost.model.kernel.tracer import Tracer
 
@@ -23,11 +26,14 @@ Timer = list[Any]
 
 TIME_US, SEQUENCE, CALLBACK, ARGS, NODE, INCARNATION = range(6)
 
+#: How far the horizon moves at a time. It does not affect the order of callbacks.
+_HORIZON_STEP_US = 100_000
+
 
 def cancel(timer: Timer | None) -> None:
     """Cancel a scheduled entry. Do nothing if it is None, has already run or is already cancelled."""
     if timer is not None:
-        timer[CALLBACK] = None
+        timer[CALLBACK] = timer[ARGS] = None  # the arguments often refer to the timer, which would be a cycle
 
 
 class Scheduler:
@@ -39,9 +45,10 @@ class Scheduler:
     stopped: set this to end `run_until` after the current callback.
     tracer: if set, it is notified of every callback and every message.
     probes: set if a fault waits for a message, an fsync or an observation.
+    heap, distant, horizon_us: for the kernel only. Every entry in `distant` is due after `horizon_us`.
     """
 
-    __slots__ = ("_heap", "events", "now_us", "probes", "sequence", "stopped", "tracer")
+    __slots__ = ("distant", "events", "heap", "horizon_us", "now_us", "probes", "sequence", "stopped", "tracer")
 
     def __init__(self) -> None:
         self.now_us = 0
@@ -49,21 +56,16 @@ class Scheduler:
         self.stopped = False
         self.tracer: Tracer | None = None
         self.probes: Probes | None = None
-        self._heap: list[Timer] = []
+        self.heap: list[Timer] = []
+        self.distant: list[Timer] = []
+        self.horizon_us = 0
         self.sequence = 0
 
     def schedule(self, delay_us: int, callback: Callable[..., None], *args: Any) -> Timer:
         """Run `callback(*args)` in `delay_us` microseconds of virtual time."""
         self.sequence += 1
         entry: Timer = [self.now_us + delay_us, self.sequence, callback, args, None, 0]
-        heappush(self._heap, entry)
-        return entry
-
-    def schedule_for(self, node: "Node", delay_us: int, callback: Callable[..., None], args: tuple[Any, ...]) -> Timer:
-        """Schedule a callback of a node. It waits while the node is paused, and is dropped if the node stops."""
-        self.sequence += 1
-        entry: Timer = [self.now_us + delay_us, self.sequence, callback, args, node, node.incarnation]
-        heappush(self._heap, entry)
+        heappush(self.heap, entry)
         return entry
 
     def reschedule(self, entry: Timer) -> None:
@@ -72,11 +74,28 @@ class Scheduler:
         entry.append(entry[SEQUENCE])
         entry[TIME_US] = self.now_us
         entry[SEQUENCE] = self.sequence
-        heappush(self._heap, entry)
+        heappush(self.heap, entry)
 
     def run_until(self, end_us: int) -> None:
         """Run all callbacks up to and including `end_us`. Then set the clock to `end_us`, unless `stopped` is set."""
-        heap = self._heap
+        while self._run_heap(min(end_us, self.horizon_us)):
+            if end_us <= self.horizon_us:
+                self.now_us = end_us
+                return
+            self._move_horizon(end_us)
+
+    def _move_horizon(self, end_us: int) -> None:
+        """Put the distant entries into the heap, and move the horizon beyond the next entry."""
+        heap = self.heap
+        for entry in self.distant:
+            if entry[CALLBACK] is not None:
+                heappush(heap, entry)
+        self.distant.clear()
+        self.horizon_us = (min(heap[0][TIME_US], end_us) if heap else end_us) + _HORIZON_STEP_US
+
+    def _run_heap(self, end_us: int) -> bool:
+        """Run the heap's entries up to and including `end_us`. Return False if a callback has set `stopped`."""
+        heap = self.heap
         while heap and heap[0][0] <= end_us:
             entry = heappop(heap)
             callback = entry[2]
@@ -95,5 +114,5 @@ class Scheduler:
                 self.tracer.ran(entry)
             callback(*entry[3])
             if self.stopped:
-                return
-        self.now_us = end_us
+                return False
+        return True

@@ -13,6 +13,7 @@ Not modelled: a closed socket responds to incoming data with a reset, which disc
 The subclass in `connection` defines the items and what the receiver does with them.
 """
 
+from heapq import heappush
 from typing import TYPE_CHECKING, Any
 
 from fencepost.model.kernel.links import RETRIES, Links
@@ -42,8 +43,8 @@ class Transport:
     """
 
     __slots__ = (
-        "_held", "_held_since_us", "_last_arrival_us", "_power_losses", "alive", "client", "client_incarnation",
-        "links", "lost", "routes", "server", "server_incarnation",
+        "_held", "_held_since_us", "_last_arrival_us", "_power_losses", "_random_bits", "alive", "client",
+        "client_incarnation", "links", "lost", "routes", "server", "server_incarnation",
     )
 
     def __init__(self, links: Links, client: "Node", server: "Node") -> None:
@@ -53,6 +54,7 @@ class Transport:
         self.server = server
         self.server_incarnation = server.incarnation
         self.routes = (client.node_id, server.node_id), (server.node_id, client.node_id)
+        self._random_bits = links.stream(self.routes[TO_SERVER]).bits, links.stream(self.routes[TO_CLIENT]).bits
         self.alive = True
         self.lost = False
         self._last_arrival_us = [0, 0]
@@ -92,8 +94,8 @@ class Transport:
                 links.scheduler.schedule(timeout_us, self.connect, retries + 1)
             return
         now_us = links.scheduler.now_us
-        one_way_us = links.arrival_us(outbound, now_us) - now_us
-        round_trip_us = links.arrival_us(inbound, now_us) - now_us + one_way_us
+        one_way_us = links.travel_us(outbound)
+        round_trip_us = links.travel_us(inbound) + one_way_us
         if not server.running:
             self.refuse(round_trip_us)
             return
@@ -110,12 +112,18 @@ class Transport:
     def transmit(self, direction: int, item: Item) -> None:
         """Send an item."""
         links, last_us = self.links, self._last_arrival_us
-        if links.scheduler.tracer is not None:
-            links.scheduler.tracer.sent(self, direction, item)
-        if links.scheduler.probes is not None:
-            links.scheduler.probes.sent(self, direction, item)
-        arrival_us = last_us[direction] = links.arrival_us(self.routes[direction], last_us[direction])
-        links.scheduler.schedule(arrival_us - links.scheduler.now_us, self._arrive, direction, item)
+        scheduler = links.scheduler
+        if scheduler.tracer is not None:
+            scheduler.tracer.sent(self, direction, item)
+        if scheduler.probes is not None and type(item[1]).__name__ in scheduler.probes.sends:
+            scheduler.probes.sent(self, direction, item)
+        arrival_us = scheduler.now_us + links.latency_us + self._random_bits[direction](links.jitter_bits)
+        if links.extra_latency_us:
+            arrival_us += links.extra_latency_us.get(self.routes[direction], 0)
+        if arrival_us > last_us[direction]:
+            last_us[direction] = arrival_us
+        sequence = scheduler.sequence = scheduler.sequence + 1
+        heappush(scheduler.heap, [last_us[direction], sequence, self._arrive, (direction, item), None, 0])
 
     def _arrive(self, direction: int, item: Item) -> None:
         if self.lost:
@@ -123,7 +131,10 @@ class Transport:
         held, links = self._held[direction], self.links
         if held:
             held.append(item)  # keep the order
-        elif (links.cuts or links.loss) and self._is_blocked(direction):
+        elif (
+            (links.cuts or links.loss) and ((route := self.routes[direction]) in links.cuts or route in links.loss)
+            and self._is_blocked(direction)
+        ):
             held.append(item)
         else:
             self.deliver(direction, item)
@@ -150,7 +161,7 @@ class Transport:
             wait_us = links.give_up_time_us(since_us, retries) - links.scheduler.now_us
             links.scheduler.schedule(max(0, wait_us), self.abort)
         elif not self.lost:
-            arrival_us = links.arrival_us(self.routes[direction], 0) - links.scheduler.now_us + due_us
+            arrival_us = due_us + links.travel_us(self.routes[direction])
             self._last_arrival_us[direction] = max(self._last_arrival_us[direction], arrival_us)
             links.scheduler.schedule(arrival_us - links.scheduler.now_us, self._arrive_late, direction)
 

@@ -422,6 +422,7 @@ class LeaderRole(ElectionRole):
 
     def _time_out_parked(self, fetch: ParkedFetch) -> None:
         """Send an empty response. Its high watermark is the one from the fetch's arrival (before KIP-1166)."""
+        fetch.timer = None
         if self._parked.pop(fetch, self) is None:
             self._answer_fetch(fetch.reply, (), fetch.high_watermark)
 
