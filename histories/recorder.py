@@ -65,7 +65,11 @@ class Recorder:
     ) -> None:
         """Record a fact about the cluster; see `vocabulary` for the names and their fields."""
         # This is the hot path, and a named tuple's own constructor takes twice as long.
-        self._add(tuple.__new__(Event, (len(self.events), time_us, OBSERVE, f, None, node, key, value, error, epochs)))
+        event = tuple.__new__(Event, (len(self.events), time_us, OBSERVE, f, None, node, key, value, error, epochs))
+        if self._subscribers:
+            self._add(event)
+        else:
+            self.events.append(event)
 
     def _add(self, event: Event) -> None:
         self.events.append(event)

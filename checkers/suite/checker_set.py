@@ -65,6 +65,11 @@ class CheckerSet:
         results = [result for group in self._groups for result in group.finish()]
         return results if self._failure is None else [*results, _crashed("suite", self._failure)]
 
+    def release(self) -> None:
+        """Free the checkers' state after `finish`. It has cycles, which the cycle collector frees much more slowly."""
+        for group in self._groups:
+            group.release()
+
 
 class _Group:
     """The checkers that see the same view of a history, and their shared state."""
@@ -121,6 +126,10 @@ class _Group:
             result.checker += self._suffix
         return results
 
+    def release(self) -> None:
+        for part in (*self.active, *vars(self._state).values(), self._state):
+            getattr(part, "__dict__", {}).clear()
+
     def _result(self, kind: type[BaseChecker]) -> Result:
         checker = self._checkers.get(kind)
         if checker is None:
@@ -155,7 +164,9 @@ def run_checkers(
     suite = CheckerSet(header, checkers)
     for event in events:
         suite.feed(event)
-    return suite.finish()
+    results = suite.finish()
+    suite.release()
+    return results
 
 
 def _target(header: dict[str, Any]) -> Target:

@@ -2,8 +2,9 @@
 
 import traceback
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.core.findings import Result
@@ -37,6 +38,8 @@ _SEARCH_BATCH_EVENTS = 512
 #: The interval, in virtual time, at which `injects_no_fault` inspects the history.
 _STEP_US = 500_000
 
+T = TypeVar("T")
+
 
 @dataclass(frozen=True, slots=True)
 class Crash:
@@ -66,6 +69,27 @@ class HistoryDigest:
         vars(result)["_digest"] = value
 
 
+class Deferred(Generic[T]):
+    """A descriptor for a field that may be given as a `partial`. That is called when the field is first read."""
+
+    def __init__(self, default: partial[T]) -> None:
+        self._default = default
+
+    def __set_name__(self, _: type, name: str) -> None:
+        self._name = name
+
+    def __get__(self, result: "RunResult | None", _: type | None = None) -> T:
+        if result is None:  # `dataclass` asks for the default
+            return cast("T", self._default)
+        own = vars(result)
+        if isinstance(own[self._name], partial):
+            own[self._name] = own[self._name]()
+        return cast("T", own[self._name])
+
+    def __set__(self, result: "RunResult", value: T | partial[T]) -> None:
+        vars(result)[self._name] = value
+
+
 @dataclass
 class RunResult:
     """The result of a run.
@@ -82,14 +106,14 @@ class RunResult:
     events: "Sequence[Event]"
     results: list[Result]
     verdict: str
-    coverage: Coverage
-    kernel_events: int
-    end_us: int
+    coverage: Deferred[Coverage] = Deferred(partial(Coverage))
+    kernel_events: int = 0
+    end_us: int = 0
     crash: Crash | None = None
     stopped_at: int | None = None
     notes: list[str] = field(default_factory=list)
     run_directory: Path | None = None
-    away: OutageStats = field(default_factory=OutageStats)
+    away: Deferred[OutageStats] = Deferred(partial(OutageStats))
     digest: HistoryDigest = HistoryDigest()
     evidence: Evidence = field(default_factory=Evidence)
 
@@ -186,10 +210,14 @@ def _result(execution: Execution, results: list[Result], crash: Crash | None,
     verdict, evidence = conclude(execution.header, events, results, gaps)
     return RunResult(
         execution.spec, execution.header, events, results, verdict,
-        coverage(events), execution.cluster.simulation.scheduler.events, execution.cluster.now_us,
+        partial(coverage, events), execution.cluster.simulation.scheduler.events, execution.cluster.now_us,
         crash, len(events) if checker is not None and checker.failed else None,
-        away=OutageStats.of(outages(execution.header, events)), evidence=evidence,
+        away=partial(_downtime, execution.header, events), evidence=evidence,
     )
+
+
+def _downtime(header: dict[str, Any], events: "Sequence[Event]") -> OutageStats:
+    return OutageStats.of(outages(header, events))
 
 
 def store_run(
