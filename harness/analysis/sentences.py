@@ -21,6 +21,7 @@ _SENTENCES = {
     "node-paused": "{who} was paused",
     "node-resumed": "{who} resumed after a pause",
     "disk-failed": "{who} could not write {key} because its disk is {failure}",
+    "request-unanswered": "{who} never answered a {request} of node {from}",
     "derived-state": "{who} reported its derived state ({what})",
     "promise": "{who} promised the {what} {promised}",
     "raft-state": "{who} became {state} in quorum epoch {leader_epoch}",

@@ -28,6 +28,8 @@ SECTIONS: dict[str, dict[str, Observation]] = {
         "node-stopped": Observation("A process ended.", value="how: kill/shutdown/power-loss"),
         "node-paused": Observation("A process paused."),
         "node-resumed": Observation("A process resumed."),
+        "request-unanswered": Observation(
+            "At the end, the process still owes a response.", value="request, from, timed_out_us"),
         "disk-lost": Observation(
             "A file lost its unsynced data; with `wiped` or `damaged`, synced data too.",
             value="from_offset, end_offset, lost, kept, wiped, torn, damaged, failure", key="file",

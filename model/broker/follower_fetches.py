@@ -74,6 +74,7 @@ class FollowerFetches:
         parked = self._parked.pop(request.replica_id, None)
         if parked is not None:
             self._wake_up(parked)
+            parked.reply.discard()
         answers, urgent = self._collect_changes(request, reply, True)
         if urgent or request.max_wait_us <= 0:
             self._answer(reply, answers)

@@ -320,11 +320,12 @@ class SimulatedCluster(DiskFaults):
         return {"nodes": {str(node_id): node.describe() for node_id, node in self.servers.items()}}
 
     def observe_derived_state(self) -> None:
-        """Record the derived state and the caches of every running server."""
+        """Record the derived state, the caches and the unanswered requests of every running server."""
         for node in self.servers.values():
             if node.running:
                 node.observe_derived_state()
                 node.observe_caches()
+                node.observe_unanswered()
 
     @classmethod
     def observations(cls) -> list[str]:

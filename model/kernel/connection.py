@@ -47,8 +47,13 @@ class Reply:
     def send(self, response: Any) -> None:
         """Send the response. The caller must not change it afterwards."""
         connection = self.connection
+        connection.unanswered.pop(self.correlation, None)
         if connection.alive and self.correlation >= 0:
             connection.transmit(TO_CLIENT, (self.correlation, response))
+
+    def discard(self) -> None:
+        """Send no response, on purpose: the requester has replaced this request by a later one."""
+        self.connection.unanswered.pop(self.correlation, None)
 
     def go_idle(self, wait_us: int, on_wake: OnWake, *context: Any) -> IdlePoll | None:
         """Turn the request into an idle long poll (see `long_poll`). Return None if that is not possible now.
@@ -77,13 +82,15 @@ class Connection(Transport):
     It carries either requests and responses or, if `Network.open` created it, a stream of messages in both directions.
     """
 
-    __slots__ = ("correlation", "idle_poll", "on_idle_end", "pending", "stream", "stuck")
+    __slots__ = ("correlation", "idle_poll", "on_idle_end", "pending", "stream", "stuck", "unanswered")
 
     def __init__(self, links: Links, client: "Node", server: "Node") -> None:
         super().__init__(links, client, server)
         self.correlation = 0
         #: correlation id -> (callback, context, timeout timer)
         self.pending: dict[int, tuple[Callable[..., None], tuple[Any, ...], Timer]] = {}
+        #: correlation id -> a request that the server has begun to handle, and has not answered
+        self.unanswered: dict[int, Any] = {}
         #: Set if the client repeats its request after an empty response. Called when the poll stops being idle.
         self.on_idle_end: OnIdleEnd | None = None
         self.idle_poll: IdlePoll | None = None
@@ -207,6 +214,8 @@ class Connection(Transport):
     def time_out(self, correlation: int) -> None:
         """Close the connection from the client's side if this request is still pending."""
         if correlation in self.pending:
+            if correlation in self.unanswered:
+                self.server.overdue.append((self, correlation, self.links.scheduler.now_us))
             self.leave()
             self.fail_pending()
 

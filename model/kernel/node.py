@@ -67,6 +67,8 @@ class Node:
         self.stalls: Stalls | None = None
         self.backlog: list[Timer] = []
         self.handlers: dict[type, Callable[[Any, Reply], None]] = {}
+        #: (connection, correlation id, time) of each request that timed out while a process of this node had it
+        self.overdue: list[tuple[Connection, int, int]] = []
         self._disk_has_failed = False
         self.disk.on_failure = self._on_disk_failure
         network.add(self)
@@ -297,6 +299,8 @@ class Node:
             return
         handler = self.handlers.get(type(request))
         if handler is not None:
+            if reply.correlation >= 0 and reply.connection.alive:
+                reply.connection.unanswered[reply.correlation] = request
             handler(request, reply)
         else:
             reply.connection.refuse()
@@ -317,6 +321,14 @@ class Node:
 
     def observe_caches(self) -> None:
         """Record the caches that follow their source with a delay. Called at the end of the run."""
+
+    def observe_unanswered(self) -> None:
+        """Record the requests that timed out and that this process still has not answered. Called at the end."""
+        for connection, correlation, time_us in self.overdue:
+            request = connection.unanswered.get(correlation)
+            if request is not None and connection.server_incarnation == self.incarnation:
+                self.observe("request-unanswered", value={
+                    "request": type(request).__name__, "from": connection.client.node_id, "timed_out_us": time_us})
 
     def observe_promise(self, what: str, promised: Any, durable: Any) -> None:
         """Record a promise in a message that is being sent, and how much of it a power loss would leave."""

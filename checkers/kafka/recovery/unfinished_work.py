@@ -23,6 +23,8 @@ RESIGNS = Rule(
 REBALANCE = Rule(
     "RebalanceCompletes", "After the faults, a group that keeps rebalancing gets an assignment.", "manual",
     assumes=INTACT_CLOCKS)
+ANSWERED = Rule(
+    "RequestAnswered", "A running server answers every request, even if too late.", "manual", assumes=INTACT_CLOCKS)
 
 #: Work that began less than this before the end may be unfinished. A coordinator's thread can be busy for a second.
 _GRACE_US = 2_000_000
@@ -38,14 +40,14 @@ class _Reassignment(NamedTuple):
 
 
 class UnfinishedWork(BaseChecker):
-    """Checks the three rules of this module."""
+    """Checks the rules of this module."""
 
     name = "unfinished-work"
-    rules = (REASSIGNMENT, RESIGNS, REBALANCE)
+    rules = (REASSIGNMENT, RESIGNS, REBALANCE, ANSWERED)
     consumes = frozenset({
         "heal", "recovered", "quiet-end", "reassign", "metadata-applied", "group-generation", "group-assignment",
         "coordinator-loaded", "coordinator-unloaded", "leader-start", "follower-start", "replica-stopped",
-        "node-stopped",
+        "node-stopped", "request-unanswered",
     })
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
@@ -53,6 +55,7 @@ class UnfinishedWork(BaseChecker):
         #: The start of the second half of the recovery period. None before the heal, and if a permanent fault remains.
         self._late_us: int | None = None
         self._is_checked = False
+        self._heal_us = 0
         #: process -> its open reassignment
         self._open: dict[int, _Reassignment] = {}
         self._acknowledged: list[tuple[_Reassignment, Event]] = []
@@ -71,10 +74,13 @@ class UnfinishedWork(BaseChecker):
             value = event.value or {}
             self._late_us = None if value.get("outside") else event.time_us + int(value.get("quiet_us", 0)) // 2
             self._generations.clear()
+            self._heal_us = event.time_us
         elif event.f == "recovered":
             self._late_us = None if self._late_us is None else event.time_us
         elif event.f == "quiet-end":
             self._on_end(event)
+        elif event.f == "request-unanswered":
+            self._on_unanswered(event)
         elif event.f == "group-assignment":
             self._generations[event.key] = None
         elif event.f == "group-generation":
@@ -115,6 +121,14 @@ class UnfinishedWork(BaseChecker):
             self._deposed.pop(replica, None)
         else:
             self._deposed.setdefault(replica, event)
+
+    def _on_unanswered(self, event: Event) -> None:
+        """A request that timed out before the heal has had the whole recovery period to complete or fail."""
+        value = event.value
+        if self._late_us is not None and value["timed_out_us"] <= self._heal_us:
+            self.report(
+                ANSWERED, f"Node {event.node} received a {value['request']} from node {value['from']}, which gave up "
+                f"at {seconds(value['timed_out_us'])}. The process has run ever since, but never responded", event)
 
     def _on_end(self, end: Event) -> None:
         if self._late_us is None:

@@ -2,9 +2,10 @@
 
 from collections.abc import Callable
 
+import pytest
 from kernel_nodes import EchoNode, Ping, kinds, two_nodes
 
-from fencepost.model.kernel.connection import Connection
+from fencepost.model.kernel.connection import Connection, Reply
 
 
 class Listener(EchoNode):
@@ -211,3 +212,20 @@ def test_a_slow_process_that_dies_loses_its_queue() -> None:
     simulation.scheduler.run_until(100_000)
     assert kinds(two) == [("ping", 2)], "and its host is as slow as before"
     assert two.seen[0][2] > 30_000
+
+
+@pytest.mark.parametrize(("then", "owed"), [
+    (lambda node, reply: None, [{"request": "Ping", "from": 1, "timed_out_us": 5_000}]),
+    (lambda node, reply: reply.send("late"), []), (lambda node, reply: reply.discard(), []),
+    (lambda node, reply: (node.kill(), node.start()), [])])
+def test_a_process_reports_the_responses_that_it_owes(
+    then: Callable[[EchoNode, Reply], object], owed: list[dict[str, object]]
+) -> None:
+    simulation, _, one, two = two_nodes()
+    replies: list[Reply] = []
+    two.handlers[Ping] = lambda request, reply: replies.append(reply)
+    one.ping(2, 0, timeout_us=5_000)
+    simulation.scheduler.run_until(10_000)
+    then(two, *replies)
+    two.observe_unanswered()
+    assert [event.value for event in simulation.recorder.events if event.f == "request-unanswered"] == owed

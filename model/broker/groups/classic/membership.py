@@ -121,6 +121,8 @@ class GroupMembership(GroupRebalance):
         return group.state == COMPLETING_REBALANCE
 
     def _await_join(self, shard: GroupPartition, group: Group, member: Member, reply: Reply) -> None:
+        if member.awaiting_join is not None:
+            member.awaiting_join.discard()
         member.awaiting_join = reply
         self.begin_session(shard, group, member)
         self.prepare_rebalance(shard, group)
@@ -178,6 +180,8 @@ class GroupMembership(GroupRebalance):
         if group.state == STABLE:
             reply.send(SyncGroupResponse(None, member.assignment))
             return
+        if member.awaiting_sync is not None:
+            member.awaiting_sync.discard()
         member.awaiting_sync = reply
         if member.member_id == group.leader_id:
             self.store_assignment(shard, group, group.persisted(dict(request.assignments)))

@@ -5,7 +5,7 @@ from partition_history import INFO, INVOKE, KEY, OK, TOPIC_ID, PartitionHistory
 
 from fencepost.checkers.kafka.recovery.unfinished_work import UnfinishedWork
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.histories.event import FAULT
+from fencepost.histories.event import FAULT, OBSERVE
 
 MOVE = {"replicas": [2, 3, 4]}
 MOVED = {**MOVE, "topic_id": TOPIC_ID}
@@ -78,4 +78,13 @@ def test_a_group_that_keeps_rebalancing(generations: int, members: dict, is_assi
         history.observe("group-generation", 1, "billing", {"members": members}, generation=generation)
         if is_assigned and generation == 0:
             history.observe("group-assignment", 1, "billing", {"assignment": {"a": []}}, generation=generation)
+    assert violated(history) == rules
+
+
+@pytest.mark.parametrize(("outside", "after_heal_us", "rules"), [
+    ((), 0, ["RequestAnswered"]), ((), 1, []), ((3,), 0, [])])
+def test_an_unanswered_request(outside: tuple[int, ...], after_heal_us: int, rules: list[str]) -> None:
+    history = healed(outside)
+    value = {"request": "SyncGroupRequest", "from": 1001, "timed_out_us": history.events[-1].time_us + after_heal_us}
+    history.add(OBSERVE, "request-unanswered", node=1, value=value)
     assert violated(history) == rules
