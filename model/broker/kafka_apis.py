@@ -20,7 +20,7 @@ from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.records import CLUSTER_NAME
-from fencepost.model.protocol import data, errors, group
+from fencepost.model.protocol import consumer_group, data, errors, group
 from fencepost.model.protocol.controller import AdminRequest, AdminResponse
 
 #: administration operation -> (operation to authorise, resource type, the argument that names the resource)
@@ -117,6 +117,8 @@ class KafkaApis:
             group.OffsetFetchRequest: self._handle_offset_fetch,
             group.OffsetDeleteRequest: self._handle_offset_delete,
             group.DeleteGroupRequest: self._handle_delete_group,
+            consumer_group.ListGroupsRequest: self._handle_list_groups,
+            consumer_group.DescribeGroupRequest: self._handle_describe_group,
             AdminRequest: self._handle_admin,
         }
         self._node.handlers.update(self._requests)
@@ -247,7 +249,7 @@ class KafkaApis:
         authorise, principal = self.authorizer.authorise, request.principal
         if not authorise(principal, "DESCRIBE", "group", request.group):
             reply.send(group.OffsetFetchResponse(errors.GROUP_AUTHORIZATION_FAILED))
-        elif all(authorise(principal, "DESCRIBE", "topic", topic) for topic in dict(request.partitions)):
+        elif all(authorise(principal, "DESCRIBE", "topic", topic) for topic in dict(request.partitions or ())):
             self.coordinator.handle_offset_fetch(request, reply)
         else:
             reply.send(group.OffsetFetchResponse(errors.TOPIC_AUTHORIZATION_FAILED))
@@ -266,6 +268,19 @@ class KafkaApis:
             self.coordinator.handle_delete_group(request, reply)
         else:
             reply.send(group.DeletionResponse(errors.GROUP_AUTHORIZATION_FAILED))
+
+    def _handle_list_groups(self, request: consumer_group.ListGroupsRequest, reply: Reply) -> None:
+        """List only the groups that the principal may describe."""
+        response = self.coordinator.list_groups()
+        reply.send(replace(response, groups=tuple(
+            one for one in response.groups
+            if self.authorizer.authorise(request.principal, "DESCRIBE", "group", one.group))))
+
+    def _handle_describe_group(self, request: consumer_group.DescribeGroupRequest, reply: Reply) -> None:
+        if self.authorizer.authorise(request.principal, "DESCRIBE", "group", request.group):
+            self.coordinator.handle_describe_group(request, reply)
+        else:
+            reply.send(consumer_group.DescribeGroupResponse(errors.GROUP_AUTHORIZATION_FAILED))
 
     def on_log_directory_failure(self) -> None:
         """Stop the replicas of a failed log directory. Each mode also informs its controller."""

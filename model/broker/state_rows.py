@@ -4,7 +4,7 @@ from typing import Any
 
 from fencepost.model.broker.groups.classic.state import STABLE
 from fencepost.model.broker.groups.partition import GroupPartition
-from fencepost.model.broker.groups.records import OffsetKey
+from fencepost.model.broker.groups.records import OffsetKey, escaped
 from fencepost.model.protocol.group import partition_name
 
 
@@ -18,10 +18,10 @@ def coordinator_rows(shard: GroupPartition, is_just_loaded: bool) -> dict[str, A
         rows.update((f"{table}/{OffsetKey(*place)}", str(value)) for place, value in offsets.items())
     for name, group in shard.groups.items():
         if group.state == STABLE or (is_just_loaded and group.generation):
-            rows[f"group/{name}"] = [group.generation, sorted(group.members)]
+            rows[f"group/{escaped(name)}"] = [group.generation, sorted(map(escaped, group.members))]
         if is_just_loaded:
             rows.update(
-                (f"assignment/{name}/{member_id}", "+".join(map(partition_name, member.assignment)))
+                (f"assignment/{escaped(name)}/{escaped(member_id)}", "+".join(map(partition_name, member.assignment)))
                 for member_id, member in group.members.items())
     return rows
 

@@ -3,6 +3,11 @@
 from dataclasses import dataclass, field
 
 TopicPartition = tuple[str, int]
+#: The protocols (assignors) that a member supports, best first, each with metadata that only the group leader reads.
+Protocols = tuple[tuple[str, object], ...]
+
+#: The protocol type of consumers. Kafka Connect, for example, has another.
+CONSUMER_PROTOCOL_TYPE = "consumer"
 
 
 def partition_name(topic_partition: TopicPartition) -> str:
@@ -29,7 +34,13 @@ class FindCoordinatorResponse:
 
 @dataclass(slots=True)
 class JoinGroupRequest:
-    """JoinGroup (11). `member_id` is "" in a member's first request."""
+    """JoinGroup (11). `member_id` is "" in a member's first request.
+
+    topics, owned: the subscription and the owned partitions, which a consumer's metadata contains.
+    requires_member_id: a new dynamic member first gets its id with MEMBER_ID_REQUIRED (version 4, KIP-394).
+    can_skip_assignment: the member understands `skip_assignment` (version 9, KIP-814).
+    sequence: not in Kafka; as in ConsumerGroupHeartbeatRequest. Only a consumer group reads it.
+    """
 
     group: str
     member_id: str
@@ -38,11 +49,22 @@ class JoinGroupRequest:
     rebalance_timeout_us: int
     topics: tuple[str, ...]
     principal: str = "User:admin"
+    protocol_type: str = CONSUMER_PROTOCOL_TYPE
+    protocols: Protocols = (("roundrobin", None),)
+    owned: tuple[TopicPartition, ...] = ()
+    requires_member_id: bool = False
+    can_skip_assignment: bool = False
+    sequence: int | None = None
+    client_id: str = ""
 
 
 @dataclass(slots=True)
 class JoinGroupResponse:
-    """Only the group leader gets `members`: ((member id, subscribed topics), ...)."""
+    """Only the group leader gets `members`, ((member id, subscribed topics), ...), and `member_metadata`.
+
+    member_metadata: ((member id, instance id, its metadata for `protocol_name`), ...).
+    skip_assignment: the leader must not compute an assignment, because the group has one.
+    """
 
     error: str | None
     generation: int = -1
@@ -50,11 +72,20 @@ class JoinGroupResponse:
     leader_id: str = ""
     members: tuple[tuple[str, tuple[str, ...]], ...] = ()
     coordinator_epoch: int = -1
+    protocol_type: str | None = None
+    protocol_name: str | None = None
+    member_metadata: tuple[tuple[str, str | None, object], ...] = ()
+    skip_assignment: bool = False
 
 
 @dataclass(slots=True)
 class SyncGroupRequest:
-    """SyncGroup (14). Only the group leader sends `assignments`: ((member id, partitions), ...)."""
+    """SyncGroup (14). Only the group leader sends `assignments`: ((member id, partitions), ...).
+
+    opaque_assignments: ((member id, what that member gets back unchanged), ...).
+    has_user_data: one of them has an assignor's own data, so the group cannot be upgraded to a consumer group.
+    protocol_type, protocol_name: if given, they must be the group's (version 5).
+    """
 
     group: str
     member_id: str
@@ -62,14 +93,21 @@ class SyncGroupRequest:
     generation: int
     assignments: tuple[tuple[str, tuple[TopicPartition, ...]], ...] = ()
     principal: str = "User:admin"
+    opaque_assignments: tuple[tuple[str, object], ...] = ()
+    has_user_data: bool = False
+    protocol_type: str | None = None
+    protocol_name: str | None = None
 
 
 @dataclass(slots=True)
 class SyncGroupResponse:
-    """The partitions that are assigned to the member."""
+    """The member's partitions. `opaque_assignment` is None if the leader sent none, or the coordinator assigned."""
 
     error: str | None
     assignment: tuple[TopicPartition, ...] = ()
+    opaque_assignment: object = None
+    protocol_type: str | None = None
+    protocol_name: str | None = None
 
 
 @dataclass(slots=True)
@@ -106,6 +144,9 @@ class OffsetCommitRequest:
 
     offsets: entries of ((topic, partition), offset, leader epoch or -1).
     retention_us: replaces offsets.retention.minutes for these offsets (RetentionTimeMs, versions 2 to 4).
+    metadata: the text that the client stores with an offset.
+    knows_member_epochs: version 9 or later. A member of the consumer protocol sends its epoch as `generation`.
+    owned_only: not in Kafka. A consumer group refuses the commit if the member does not hold every partition.
     """
 
     group: str
@@ -115,6 +156,9 @@ class OffsetCommitRequest:
     offsets: tuple[tuple[TopicPartition, int, int], ...]
     principal: str = "User:admin"
     retention_us: int | None = None
+    metadata: dict[TopicPartition, str] = field(default_factory=dict)
+    knows_member_epochs: bool = False
+    owned_only: bool = False
 
 
 @dataclass(slots=True)
@@ -134,12 +178,14 @@ class OffsetCommitResponse:
 
 @dataclass(slots=True)
 class OffsetFetchRequest:
-    """OffsetFetch (9)."""
+    """OffsetFetch (9). `partitions` None asks for all. A consumer group checks the member, if one is named."""
 
     group: str
-    partitions: tuple[TopicPartition, ...]
+    partitions: tuple[TopicPartition, ...] | None
     require_stable: bool = True
     principal: str = "User:admin"
+    member_id: str | None = None
+    member_epoch: int = -1
 
 
 @dataclass(slots=True)
@@ -148,6 +194,7 @@ class OffsetFetchResponse:
 
     unstable: the partitions with an offset in an open transaction, if the request requires stable offsets. `error` is
     then UNSTABLE_OFFSET_COMMIT, which Kafka sends only for these partitions, and their offset is -1.
+    metadata: the text of each entry.
     """
 
     error: str | None
@@ -155,6 +202,7 @@ class OffsetFetchResponse:
     coordinator_epoch: int = -1
     leader_epochs: tuple[int, ...] = ()
     unstable: tuple[TopicPartition, ...] = ()
+    metadata: tuple[str, ...] = ()
 
 
 @dataclass(slots=True)

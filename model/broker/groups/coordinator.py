@@ -11,12 +11,19 @@ from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.groups.classic.membership import GroupMembership
 from fencepost.model.broker.groups.classic.state import Group, Member
 from fencepost.model.broker.groups.deletion import GroupDeletion
+from fencepost.model.broker.groups.description import described_group, listed_group
 from fencepost.model.broker.groups.partition import GroupPartition
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol import errors
+from fencepost.model.protocol.consumer_group import (
+    CLASSIC,
+    DescribeGroupRequest,
+    DescribeGroupResponse,
+    ListGroupsResponse,
+)
 from fencepost.model.protocol.group import (
     FindCoordinatorRequest,
     FindCoordinatorResponse,
@@ -96,6 +103,18 @@ class GroupCoordinator(GroupDeletion):
             reply.send(GroupResponse(error))
         else:
             self.membership.leave(shard, request, reply)
+
+    def list_groups(self) -> ListGroupsResponse:
+        """Return the groups that are served here, or an error while a partition loads."""
+        if not all(shard.loaded for shard in self._shards.values()):
+            return ListGroupsResponse(errors.COORDINATOR_LOAD_IN_PROGRESS)
+        return ListGroupsResponse(None, tuple(listed_group(group) for _, group in self.served()))
+
+    def handle_describe_group(self, request: DescribeGroupRequest, reply: Reply) -> None:
+        shard, error = self.loaded_shard_of(request.group)
+        group = None if shard is None or request.protocol != CLASSIC else shard.groups.get(request.group)
+        reply.send(
+            DescribeGroupResponse(error or errors.GROUP_ID_NOT_FOUND) if group is None else described_group(group))
 
     def on_loaded(self, shard: GroupPartition) -> None:
         self.membership.on_loaded(shard)

@@ -4,7 +4,7 @@ A commit is appended with acks=all and answered when it is committed. A fetch wi
 on, and waits until the high watermark covers what it saw. Other fetches read only committed offsets. After the append,
 an error is indeterminate: the record is in the log and the offset is in memory.
 
-Not modelled: transactional commits, metadata strings.
+Not modelled: transactional commits, offset.metadata.max.bytes.
 """
 
 from collections.abc import Sequence
@@ -105,7 +105,8 @@ class GroupOffsets(GroupLoader):
         expire_us = None if request.retention_us is None else now_us + request.retention_us
         records: list[KeyValue] = [
             (OffsetKey(request.group, partition), OffsetValue(
-                offset, leader_epoch, request.member_id, request.generation, now_us, expire_us))
+                offset, leader_epoch, request.member_id, request.generation, now_us, expire_us,
+                request.metadata.get(partition, "")))
             for partition, offset, leader_epoch in request.offsets]
         if not records:
             reply.send(OffsetCommitResponse(None, shard.epoch))
@@ -154,10 +155,14 @@ class GroupOffsets(GroupLoader):
             reply.send(OffsetFetchResponse(error))
             return
         offsets = shard.latest if request.require_stable else shard.stable
-        found = [(partition, offsets.get((request.group, partition))) for partition in request.partitions]
+        partitions = request.partitions
+        if partitions is None:
+            partitions = tuple(sorted(partition for group_id, partition in offsets if group_id == request.group))
+        found = [(partition, offsets.get((request.group, partition))) for partition in partitions]
         response = OffsetFetchResponse(
             None, tuple((partition, -1 if value is None else value.offset) for partition, value in found), shard.epoch,
-            tuple(-1 if value is None else value.leader_epoch for _, value in found))
+            tuple(-1 if value is None else value.leader_epoch for _, value in found),
+            metadata=tuple("" if value is None else value.metadata for _, value in found))
         if request.require_stable and self.is_unstable(shard):
             timeout_us = self._config.offsets_commit_timeout_us
             timer = self._node.schedule(timeout_us, self._expire_fetch, shard, reply)

@@ -8,7 +8,14 @@ Not modelled: compaction. It keeps the last record of each key, and only that on
 
 from typing import NamedTuple
 
-from fencepost.model.protocol.group import TopicPartition, partition_name
+from fencepost.model.protocol.group import CONSUMER_PROTOCOL_TYPE, Protocols, TopicPartition, partition_name
+
+_ESCAPES = {ord(character): f"%{ord(character):02X}" for character in "%/#=,:[]"}
+
+
+def escaped(name: str) -> str:
+    """Return a name that a client chose, without the characters that separate the parts of a printed record."""
+    return name.translate(_ESCAPES)
 
 
 class OffsetKey(NamedTuple):
@@ -18,7 +25,7 @@ class OffsetKey(NamedTuple):
     partition: TopicPartition
 
     def __str__(self) -> str:
-        return f"{self.group}/{partition_name(self.partition)}"
+        return f"{escaped(self.group)}/{partition_name(self.partition)}"
 
 
 class OffsetValue(NamedTuple):
@@ -34,6 +41,7 @@ class OffsetValue(NamedTuple):
     generation: int
     commit_us: int
     expire_us: int | None = None
+    metadata: str = ""
 
     def __str__(self) -> str:
         return f"{self.offset}({self.member_id or 'no member'} g{self.generation} at {self.commit_us})"
@@ -45,7 +53,7 @@ class GroupKey(NamedTuple):
     group: str
 
     def __str__(self) -> str:
-        return f"{self.group}"
+        return escaped(self.group)
 
 
 class MemberValue(NamedTuple):
@@ -57,6 +65,9 @@ class MemberValue(NamedTuple):
     rebalance_timeout_us: int
     topics: tuple[str, ...]
     assignment: tuple[TopicPartition, ...]
+    protocols: Protocols = (("roundrobin", None),)
+    client_id: str = ""
+    opaque_assignment: object = None
 
 
 class GroupValue(NamedTuple):
@@ -69,9 +80,12 @@ class GroupValue(NamedTuple):
     leader_id: str | None
     members: tuple[MemberValue, ...]
     emptied_us: int | None = None
+    protocol_type: str = CONSUMER_PROTOCOL_TYPE
+    protocol_name: str = "roundrobin"
+    has_user_data: bool = False
 
     def __str__(self) -> str:
         members = ",".join(
-            f"{member.member_id}:{'+'.join(partition_name(partition) for partition in member.assignment)}"
+            f"{escaped(member.member_id)}:{'+'.join(map(partition_name, member.assignment))}"
             for member in self.members)
         return f"g{self.generation}[{members}]"

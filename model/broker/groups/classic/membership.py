@@ -5,9 +5,10 @@ member that returns without its member id gets a new one, and the old id is fenc
 the log, and changes neither the generation nor the assignment (KIP-345). As in Kafka, its changed subscription takes
 effect at the next rebalance.
 
-Not modelled: the round trip that gives a dynamic member its id before it joins (KIP-394). If a JoinGroup response is
-lost, the member stays in the group until its session expires.
+A new dynamic member may first ask for its id (KIP-394). A rebalance waits for it until it joins or its session ends.
 """
+
+from dataclasses import replace
 
 from fencepost.model.broker.groups.classic.instance_fencing import observe_unfenced
 from fencepost.model.broker.groups.classic.rebalance import GroupLog, GroupRebalance
@@ -19,12 +20,14 @@ from fencepost.model.broker.groups.classic.state import (
     STABLE,
     Group,
     Member,
+    elect_protocol,
 )
 from fencepost.model.broker.groups.partition import GroupPartition
 from fencepost.model.broker.groups.records import GroupKey, GroupValue
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
+from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import (
     GroupHeartbeatRequest,
@@ -74,20 +77,40 @@ class GroupMembership(GroupRebalance):
         group = shard.groups.get(request.group)
         if not low_us <= request.session_timeout_us <= high_us:
             reply.send(JoinGroupResponse(errors.INVALID_SESSION_TIMEOUT))
-        elif request.member_id == "":
-            self._join_as_new(shard, shard.group(request.group), request, reply)
-        elif group is None:
+        elif group is None and request.member_id:
             reply.send(JoinGroupResponse(errors.UNKNOWN_MEMBER_ID))
-        else:
+        elif not (group := shard.group(request.group)).supports(request.protocol_type, request.protocols):
+            reply.send(JoinGroupResponse(errors.INCONSISTENT_GROUP_PROTOCOL))
+        elif request.member_id in group.pending_members:
+            cancel(group.pending_members.pop(request.member_id))
+            self._join_as_new(shard, group, request.member_id, request, reply)
+        elif request.member_id:
             self._join_again(shard, group, request, reply)
+        elif request.requires_member_id and request.instance_id is None:
+            member_id = self.new_member_id(request)
+            group.pending_members[member_id] = self._node.schedule(
+                request.session_timeout_us, self._remove_pending, shard, group, member_id)
+            reply.send(JoinGroupResponse(errors.MEMBER_ID_REQUIRED, member_id=member_id))
+        else:
+            self._join_as_new(shard, group, self.new_member_id(request), request, reply)
 
-    def _join_as_new(self, shard: GroupPartition, group: Group, request: JoinGroupRequest, reply: Reply) -> None:
+    def new_member_id(self, request: JoinGroupRequest) -> str:
+        return f"{request.instance_id or request.client_id or 'member'}-{self._stream.bits(48):012x}"
+
+    def _remove_pending(self, shard: GroupPartition, group: Group, member_id: str) -> None:
+        cancel(group.pending_members.pop(member_id))
+        self.complete_join_if_all_joined(shard, group)
+
+    def _join_as_new(
+        self, shard: GroupPartition, group: Group, member_id: str, request: JoinGroupRequest, reply: Reply
+    ) -> None:
         holder = None if request.instance_id is None else group.static_members.get(request.instance_id)
         member = Member(
-            f"{request.instance_id or 'member'}-{self._stream.bits(48):012x}", request.instance_id,
-            request.session_timeout_us, request.rebalance_timeout_us, request.topics)
+            member_id, request.instance_id, request.session_timeout_us, request.rebalance_timeout_us, request.topics,
+            (), request.protocols, request.client_id)
+        group.protocol_type = request.protocol_type
         if holder is not None:
-            self._replace(shard, group, group.members[holder], member, reply)
+            self._replace(shard, group, group.members[holder], member, request, reply)
             return
         if group.state == PREPARING_REBALANCE and group.initial_delay:
             group.new_member_added = True
@@ -104,7 +127,7 @@ class GroupMembership(GroupRebalance):
             self.begin_session(shard, group, member)
             reply.send(self.join_response(shard, group, member))
             return
-        member.topics = request.topics
+        member.topics, member.protocols = request.topics, request.protocols
         member.session_timeout_us = request.session_timeout_us
         member.rebalance_timeout_us = request.rebalance_timeout_us
         self._await_join(shard, group, member, reply)
@@ -114,7 +137,7 @@ class GroupMembership(GroupRebalance):
 
         If the leader rejoins a stable group, it wants a new assignment.
         """
-        if member.topics != request.topics:
+        if member.topics != request.topics or member.protocols != request.protocols:
             return False
         if group.state == STABLE:
             return group.leader_id != member.member_id
@@ -128,12 +151,15 @@ class GroupMembership(GroupRebalance):
         self.prepare_rebalance(shard, group)
         self.complete_join_if_all_joined(shard, group)
 
-    def _replace(self, shard: GroupPartition, group: Group, old: Member, new: Member, reply: Reply) -> None:
-        """Replace a static member with its new member id."""
-        new.assignment = old.assignment
+    def _replace(
+        self, shard: GroupPartition, group: Group, old: Member, new: Member, request: JoinGroupRequest, reply: Reply
+    ) -> None:
+        """Replace a static member with its new member id. A stable group rebalances only if its protocol changes."""
+        new.assignment, new.opaque_assignment = old.assignment, old.opaque_assignment
         leader_before = group.leader_id
         write = None
-        if group.state == STABLE:
+        if group.state == STABLE and group.protocol_name == elect_protocol(
+                (new if member is old else member).protocols for member in group.members.values()):
             write = self._log.append(shard, [(GroupKey(group.group_id), self._with_replacement(group, old, new))])
             if write.refused:
                 reply.send(JoinGroupResponse(write.error))
@@ -147,23 +173,33 @@ class GroupMembership(GroupRebalance):
             return
         new.awaiting_join = reply
         self.begin_session(shard, group, new)
-        write.then(self._on_replacement_stored, shard, group, new, leader_before or "")
+        write.then(self._on_replacement_stored, shard, group, new, leader_before or "", request.can_skip_assignment)
 
     @staticmethod
     def _with_replacement(group: Group, old: Member, new: Member) -> GroupValue:
         members = tuple(
-            (new if member is old else member).persisted(member.assignment) for member in group.members.values())
+            (new if member is old else member).persisted(member.assignment, member.opaque_assignment)
+            for member in group.members.values())
         return GroupValue(
-            group.generation, new.member_id if group.leader_id == old.member_id else group.leader_id, members)
+            group.generation, new.member_id if group.leader_id == old.member_id else group.leader_id, members, None,
+            group.protocol_type, group.protocol_name, group.has_user_data)
 
     def _on_replacement_stored(
-        self, error: str | None, shard: GroupPartition, group: Group, member: Member, leader_before: str
+        self, error: str | None, shard: GroupPartition, group: Group, member: Member, leader_before: str,
+        can_skip_assignment: bool,
     ) -> None:
-        """Answer the JoinGroup. It names the old leader id, so that the member does not compute a new assignment."""
-        if group.state != DEAD and group.members.get(member.member_id) is member:
-            self.begin_session(shard, group, member)
-            self.answer_join(member, JoinGroupResponse(error) if error is not None else JoinGroupResponse(
-                None, group.generation, member.member_id, leader_before, (), shard.epoch))
+        """Answer the JoinGroup so that the member computes no assignment. An old client gets the old leader id."""
+        if group.state == DEAD or group.members.get(member.member_id) is not member:
+            return
+        self.begin_session(shard, group, member)
+        response = self.join_response(shard, group, member)
+        if error is not None:
+            response = JoinGroupResponse(error)
+        elif can_skip_assignment:
+            response.skip_assignment = member.member_id == group.leader_id
+        else:
+            response = replace(response, leader_id=leader_before, members=(), member_metadata=())
+        self.answer_join(member, response)
 
     # --- SyncGroup ------------------------------------------------------------------------------------------------
 
@@ -178,13 +214,14 @@ class GroupMembership(GroupRebalance):
         self.begin_session(shard, group, member)
         self._observe_other_generation(shard, group, "SyncGroup", request.generation, reply)
         if group.state == STABLE:
-            reply.send(SyncGroupResponse(None, member.assignment))
+            reply.send(self.sync_response(group, member))
             return
         if member.awaiting_sync is not None:
             member.awaiting_sync.discard()
         member.awaiting_sync = reply
         if member.member_id == group.leader_id:
-            self.store_assignment(shard, group, group.persisted(dict(request.assignments)))
+            self.store_assignment(shard, group, group.persisted(
+                dict(request.assignments), dict(request.opaque_assignments), request.has_user_data))
 
     def _sync_error(self, group: Group | None, request: SyncGroupRequest, reply: Reply) -> str | None:
         if group is None:
@@ -196,6 +233,9 @@ class GroupMembership(GroupRebalance):
             return error
         if self.is_other_generation(group, request.generation):
             return errors.ILLEGAL_GENERATION
+        if request.protocol_type not in (None, group.protocol_type) or (
+                request.protocol_name not in (None, group.protocol_name)):
+            return errors.INCONSISTENT_GROUP_PROTOCOL
         return errors.REBALANCE_IN_PROGRESS if group.state == PREPARING_REBALANCE else None
 
     # --- Heartbeat and LeaveGroup ---------------------------------------------------------------------------------
@@ -220,7 +260,10 @@ class GroupMembership(GroupRebalance):
         """Handle LeaveGroup. An admin request has only an instance id, and removes its current member (KIP-345)."""
         group = shard.groups.get(request.group)
         error: str | None = errors.UNKNOWN_MEMBER_ID
-        if group is not None:
+        if group is not None and request.member_id in group.pending_members:
+            self._remove_pending(shard, group, request.member_id)
+            error = None
+        elif group is not None:
             member_id, instance_id = request.member_id, request.instance_id
             if member_id == "" and instance_id is not None:
                 member_id = group.static_members.get(instance_id, "")

@@ -20,6 +20,7 @@ from fencepost.model.broker.groups.classic.state import (
     STABLE,
     Group,
     Member,
+    elect_protocol,
 )
 from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, Write
 from fencepost.model.broker.groups.records import GroupKey, GroupValue
@@ -138,7 +139,7 @@ class GroupRebalance:
         A waiting member sends no heartbeats, so the answer renews its session (GroupCoordinator.propagateAssignment).
         """
         for member in group.members.values():
-            member.assignment = ()
+            member.assignment, member.opaque_assignment = (), None
             if member.awaiting_sync is not None:
                 self.begin_session(shard, group, member)
             self.answer_sync(member, SyncGroupResponse(error))
@@ -185,7 +186,7 @@ class GroupRebalance:
             self._observe_expelled(shard, group, replaced)
             group.state, group.emptied_us = EMPTY, self._node.wall_us
             # The write may fail. That is harmless: after a failover the removed members would expire again.
-            self._log.append(shard, [(GroupKey(group.group_id), group.persisted({}))])
+            self._log.append(shard, [(GroupKey(group.group_id), group.persisted({}, {}, False))])
         self._node.at_point("coordinator.rebalanced")
 
     def _observe_expelled(self, shard: GroupPartition, group: Group, members: list[Member]) -> None:
@@ -194,6 +195,7 @@ class GroupRebalance:
 
     def _begin_generation(self, shard: GroupPartition, group: Group, replaced: list[str]) -> None:
         group.state = COMPLETING_REBALANCE
+        group.protocol_name = elect_protocol(member.protocols for member in group.members.values())
         value = {
             "members": {member.member_id: member.instance_id for member in group.members.values()},
             "leader": group.leader_id, "replaced": replaced,
@@ -207,12 +209,18 @@ class GroupRebalance:
 
     @staticmethod
     def join_response(shard: GroupPartition, group: Group, member: Member) -> JoinGroupResponse:
-        """Return the response for the current generation. The leader also gets every member's topics."""
-        subscriptions: tuple[tuple[str, tuple[str, ...]], ...] = ()
-        if member.member_id == group.leader_id:
-            subscriptions = tuple((each.member_id, each.topics) for each in group.members.values())
+        """Return the response for the current generation. The leader also gets every member's metadata."""
+        shown = list(group.members.values()) if member.member_id == group.leader_id else []
         return JoinGroupResponse(
-            None, group.generation, member.member_id, group.leader_id or "", subscriptions, shard.epoch)
+            None, group.generation, member.member_id, group.leader_id or "",
+            tuple((each.member_id, each.topics) for each in shown), shard.epoch, group.protocol_type,
+            group.protocol_name,
+            tuple((each.member_id, each.instance_id, each.metadata(group.protocol_name)) for each in shown))
+
+    @staticmethod
+    def sync_response(group: Group, member: Member) -> SyncGroupResponse:
+        return SyncGroupResponse(
+            None, member.assignment, member.opaque_assignment, group.protocol_type, group.protocol_name)
 
     # --- the assignment -------------------------------------------------------------------------------------------
 
@@ -230,11 +238,11 @@ class GroupRebalance:
             self.reset_assignment(shard, group, error)
             self.prepare_rebalance(shard, group)
             return
-        group.state = STABLE
+        group.state, group.has_user_data = STABLE, value.has_user_data
         for persisted in value.members:
             member = group.members.get(persisted.member_id)
             if member is not None:
-                member.assignment = persisted.assignment
+                member.assignment, member.opaque_assignment = persisted.assignment, persisted.opaque_assignment
         names = {
             member.member_id: [f"{topic}-{index}" for topic, index in member.assignment]
             for member in group.members.values()}
@@ -244,7 +252,7 @@ class GroupRebalance:
         for member in group.members.values():
             if member.awaiting_sync is not None:
                 self.begin_session(shard, group, member)
-            self.answer_sync(member, SyncGroupResponse(None, member.assignment))
+            self.answer_sync(member, self.sync_response(group, member))
 
     # --- loading and unloading ------------------------------------------------------------------------------------
 

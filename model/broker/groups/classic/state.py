@@ -4,20 +4,36 @@ Empty -> PreparingRebalance -> CompletingRebalance -> Stable. A membership chang
 the removal of the last member to Empty. Dead means that the group was unloaded or deleted; its timers then do nothing.
 This module only holds state; `GroupMembership` handles the requests.
 
-Not modelled, because no rule depends on them: the choice of a protocol (all members use the same one) and
-group.max.size.
+Not modelled, because no rule depends on it: group.max.size.
 """
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
 
 from fencepost.model.broker.groups.records import GroupValue, MemberValue
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.scheduler import Timer, cancel
-from fencepost.model.protocol.group import TopicPartition
+from fencepost.model.protocol.group import Protocols, TopicPartition
 
 EMPTY = "Empty"
 PREPARING_REBALANCE = "PreparingRebalance"
 COMPLETING_REBALANCE = "CompletingRebalance"
 STABLE = "Stable"
 DEAD = "Dead"
+
+
+def common_protocols(supported: Iterable[Protocols]) -> list[str]:
+    """Return the names that all of these members support, in the order of the first."""
+    names = [[name for name, _ in protocols] for protocols in supported]
+    return [name for name in (names[0] if names else ()) if all(name in each for each in names)]
+
+
+def elect_protocol(supported: Iterable[Protocols]) -> str:
+    """Return the common protocol with the most votes. Each member votes for the first one in its list."""
+    members = list(supported)
+    candidates = common_protocols(members)
+    votes = Counter(next(name for name, _ in protocols if name in candidates) for protocols in members)
+    return votes.most_common(1)[0][0]
 
 
 class Member:
@@ -29,13 +45,14 @@ class Member:
     """
 
     __slots__ = (
-        "assignment", "awaiting_join", "awaiting_sync", "deadline_us", "heard_us", "instance_id", "member_id",
-        "rebalance_timeout_us", "session_timeout_us", "timer", "topics",
+        "assignment", "awaiting_join", "awaiting_sync", "client_id", "deadline_us", "heard_us", "instance_id",
+        "member_id", "opaque_assignment", "protocols", "rebalance_timeout_us", "session_timeout_us", "timer", "topics",
     )
 
     def __init__(
         self, member_id: str, instance_id: str | None, session_timeout_us: int, rebalance_timeout_us: int,
-        topics: tuple[str, ...], assignment: tuple[TopicPartition, ...] = (),
+        topics: tuple[str, ...], assignment: tuple[TopicPartition, ...], protocols: Protocols, client_id: str,
+        opaque_assignment: object = None,
     ) -> None:
         self.member_id = member_id
         self.instance_id = instance_id
@@ -43,29 +60,40 @@ class Member:
         self.rebalance_timeout_us = rebalance_timeout_us
         self.topics = topics
         self.assignment = assignment
+        self.protocols = protocols
+        self.client_id = client_id
+        self.opaque_assignment = opaque_assignment
         self.awaiting_join: Reply | None = None
         self.awaiting_sync: Reply | None = None
         self.deadline_us = self.heard_us = 0
         self.timer: Timer | None = None
 
-    def persisted(self, assignment: tuple[TopicPartition, ...]) -> MemberValue:
+    def metadata(self, protocol_name: str) -> object:
+        """Return what the member sent for that protocol."""
+        return dict(self.protocols).get(protocol_name)
+
+    def persisted(self, assignment: tuple[TopicPartition, ...], opaque_assignment: object) -> MemberValue:
         """The member with that assignment, as it is written to the log."""
         return MemberValue(
             self.member_id, self.instance_id, self.session_timeout_us, self.rebalance_timeout_us, self.topics,
-            assignment)
+            assignment, self.protocols, self.client_id, opaque_assignment)
 
 
 class Group:
     """A group's in-memory state.
 
     static_members: instance id -> its current member id.
+    pending_members: the ids that MEMBER_ID_REQUIRED gave out, until they join or their timer expires.
+    protocol_type: that of its members; "" if it has never had any. protocol_name: the choice of this generation.
+    has_user_data: the assignment has an assignor's own data.
     join_timer: ends the wait for members to rejoin.
     initial_delay: that wait is the first one of an empty group. New members extend it by up to `initial_delay_left_us`.
     """
 
     __slots__ = (
-        "emptied_us", "generation", "group_id", "initial_delay", "initial_delay_left_us", "join_timer", "leader_id",
-        "members", "new_member_added", "rebalance_began_us", "state", "static_members",
+        "emptied_us", "generation", "group_id", "has_user_data", "initial_delay", "initial_delay_left_us", "join_timer",
+        "leader_id", "members", "new_member_added", "pending_members", "protocol_name", "protocol_type",
+        "rebalance_began_us", "state", "static_members",
     )
 
     def __init__(self, group_id: str) -> None:
@@ -76,6 +104,9 @@ class Group:
         self.leader_id: str | None = None
         self.members: dict[str, Member] = {}
         self.static_members: dict[str, str] = {}
+        self.pending_members: dict[str, Timer] = {}
+        self.protocol_type = self.protocol_name = ""
+        self.has_user_data = False
         self.join_timer: Timer | None = None
         self.initial_delay = False
         self.initial_delay_left_us = 0
@@ -107,8 +138,14 @@ class Group:
         if was_leader:
             self.leader_id = new.member_id
 
+    def supports(self, protocol_type: str, protocols: Protocols) -> bool:
+        """Return whether a member with these protocols can join: it shares the type and one protocol with all."""
+        if self.members and protocol_type != self.protocol_type:
+            return False
+        return bool(protocol_type and common_protocols([protocols, *(one.protocols for one in self.members.values())]))
+
     def have_all_joined(self) -> bool:
-        return all(member.awaiting_join is not None for member in self.members.values())
+        return not self.pending_members and all(member.awaiting_join is not None for member in self.members.values())
 
     def elect_joined_leader(self) -> bool:
         """Choose a leader among the rejoined members, preferably the current one. Returns False if there are none."""
@@ -125,16 +162,22 @@ class Group:
         """Return the longest rebalance timeout of any member."""
         return max((member.rebalance_timeout_us for member in self.members.values()), default=0)
 
-    def persisted(self, assignment: dict[str, tuple[TopicPartition, ...]]) -> GroupValue:
+    def persisted(
+        self, assignment: Mapping[str, tuple[TopicPartition, ...]], opaque: Mapping[str, object], has_user_data: bool
+    ) -> GroupValue:
         """The group with that assignment, as it is written to the log."""
-        return GroupValue(self.generation, self.leader_id, tuple(
-            member.persisted(assignment.get(member.member_id, ())) for member in self.members.values()),
-            self.emptied_us)
+        members = tuple(
+            member.persisted(assignment.get(name, ()), opaque.get(name)) for name, member in self.members.items())
+        return GroupValue(
+            self.generation, self.leader_id, members, self.emptied_us, self.protocol_type, self.protocol_name,
+            has_user_data)
 
     def restore(self, value: GroupValue) -> None:
         """Load the persisted state. The group is then Stable, or Empty if it has no members."""
         self.generation = value.generation
         self.emptied_us = value.emptied_us
+        self.protocol_type, self.protocol_name = value.protocol_type, value.protocol_name
+        self.has_user_data = value.has_user_data
         self.leader_id = None
         self.members.clear()
         self.static_members.clear()
