@@ -254,6 +254,26 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             key="group"),
         "group-heartbeats": Observation(
             "A consumer began or ceased heartbeats.", value="member, sending", key="group"),
+        "consumer-group-changed": Observation(
+            "A coordinator wrote or loaded a group of the consumer protocol.",
+            value="why, member, partition, topics, members, held",
+            epochs="group_epoch, assignment_epoch, coordinator_epoch", key="group",
+            details="The whole group: topics is name→[id, partitions], and held is partition→member. Each member has "
+            "{epoch, state, protocol, instance, topics, target, assigned, revoking}. After a downgrade it has none."),
+        "member-epoch-sent": Observation(
+            "A coordinator sent a member a new epoch or assignment.", value="member, partition, end_offset",
+            epochs="member_epoch, coordinator_epoch", key="group"),
+        "member-refused": Observation(
+            "A coordinator refused a heartbeat of the consumer protocol.", value="member, instance, from",
+            epochs="member_epoch, current_member_epoch, coordinator_epoch", key="group"),
+        "consumer-state": Observation(
+            "A consumer's membership changed.",
+            value="consumer, member, protocol, topics, state: subscribed/joining/joined/left/closed", key="group"),
+        "consumer-rebalanced": Observation(
+            "A consumer gained or gave up partitions.",
+            value="consumer, member, how: assigned/revoked/lost, partitions, topic_ids, committed",
+            epochs="generation", key="group",
+            details="consumer names one consumer object. committed: the commit for this revocation succeeded."),
         "offset-commit-accepted": Observation(
             "An offset commit was appended.",
             value="member, instance, offsets, current_member_of_instance, record_offsets, partition",
