@@ -23,11 +23,11 @@ After the heal the load continues at half the rate, without reassignments and de
 in the recovery period the load ends and every service is tested once: a consumer of each group leaves, rejoins, polls
 and commits; a topic and an ACL are created; a setting is changed; and a producer with retries writes to each partition.
 The final reads end the run. These tests start early if the cluster has recovered (`brought_forward`). An operation's
-field `quiet` says whether it is "load" or a "service" test.
+field `quiet` says whether it is "load" or a "service" test. Its field `pause_us` limits the idle time before it then.
 """
 
 from collections.abc import Mapping, Sequence
-from itertools import pairwise
+from itertools import chain, pairwise
 from typing import Any, Protocol
 
 from fencepost.harness.simulation.invalid_requests import generate_invalid_requests
@@ -48,6 +48,8 @@ _IDLE_CYCLE_US = (5_000_000, 12_000_000)
 #: Topics are created after this many tenths of the warm-up. The brokers have registered by then in every profile.
 _CREATE_AT = 3
 _ROUND_US = 100_000
+#: The work that one service test causes ends within this time in a healthy cluster.
+_SHORTEST_PAUSE_US = 300_000
 
 GROUPS = ("billing", "reporting")
 #: The resources for denials. They first get an ALLOW for all, because a resource with any ACL is closed by default.
@@ -110,12 +112,17 @@ def generate_workload(
         at_us += sum(rng.between(1, 2 * mean_us) for _ in generated) * (2 if quiet else 1)
     operations += generate_invalid_requests(
         rng, TOPICS, shape.broker_ids(), shape.clients, times.faults_us, times.heal_us)
-    operations += late_services(
-        shape.clients, client, times, config.replica_fetch_wait_max_us) + late_writes(TOPICS, shape.clients, times)
+    operations += late_services(shape.clients, client, times, config.replica_fetch_wait_max_us)
+    operations += _soon(late_writes(TOPICS, shape.clients, times), client.heartbeat_interval_us)
     operations.sort(key=_time)
     if varies and rng.chance(1, 2):
         operations = [_pipelined(rng, operation, client, times) for operation in operations]
-    return operations + final_reads(TOPICS, EXTRA_TOPICS, shape.clients, times)
+    return operations + _soon(final_reads(TOPICS, EXTRA_TOPICS, shape.clients, times), client.heartbeat_interval_us)
+
+
+def _soon(tests: Operations, pause_us: int) -> Operations:
+    """Return the service tests so that, in a recovered cluster, they wait only `pause_us` after the previous ones."""
+    return [{**test, "pause_us": max(pause_us, _SHORTEST_PAUSE_US)} for test in tests]
 
 
 def sent_as_configured(operations: Operations, producer: ClientConfig) -> Operations:
@@ -192,12 +199,12 @@ def late_services(clients: int, config: ClientConfig, times: Phases, unseen_us: 
     apart_us = min(max(config.heartbeat_interval_us, unseen_us), quiet_us // 20)
     polled_us = [place * apart_us for place in range(3)]
     members = {membership(client)["group"]: client for client in range(clients)}
+    polls = [{"client": client, "f": "poll", **membership(client)} for client in range(clients)]
     services: Operations = [
         *({"at_us": join_us, "client": client, "f": "subscribe", "restart": "leave", **membership(client)}
           for client in members.values()),
-        *({"at_us": at_us, "client": client, "f": "poll", **membership(client)}
-          for at_us in (join_us + 2 * config.heartbeat_interval_us, *(commit_us + after_us for after_us in polled_us))
-          for client in range(clients)),
+        *({"at_us": join_us + 2 * config.heartbeat_interval_us, **poll} for poll in polls),
+        *_soon([{"at_us": commit_us + after_us, **poll} for after_us in polled_us for poll in polls], apart_us),
         {"at_us": join_us, "client": 0, "f": "create-topic", "key": topic, "partitions": 1, "replication_factor": 1,
          "configs": {}, "retry": True},
         {"at_us": join_us + 1, "client": 0, "f": "alter-config", "key": topic, "name": "retention.ms",
@@ -222,14 +229,18 @@ def final_reads(topics: Sequence[str], extra_topics: Sequence[str], clients: int
 def brought_forward(remaining: Sequence[Operations], now_us: int, pause_us: int) -> list[Operations]:
     """Return the operations with the service tests moved to start now, because the cluster has recovered.
 
-    remaining: the operations of each client, sorted by time. pause_us: the longest gap between two service tests.
+    remaining: the operations of each client, sorted by time.
+    pause_us: the longest gap between two service tests. A test's own `pause_us` shortens the gap before it.
     """
-    times = sorted({operation["at_us"] for operations in remaining for operation in operations
-                    if operation.get("quiet") == "service" and operation["at_us"] > now_us})
+    pauses_us: dict[int, int] = {}
+    for test in chain.from_iterable(remaining):
+        if test.get("quiet") == "service" and test["at_us"] > now_us:
+            pauses_us[test["at_us"]] = min(pauses_us.get(test["at_us"], pause_us), test.get("pause_us", pause_us))
+    times = sorted(pauses_us)
     sooner, due_us = {}, now_us
     for before_us, time_us in pairwise([*times[:1], *times]):
-        due_us += min(time_us - before_us, pause_us)
-        if time_us - before_us > pause_us:
+        due_us += min(time_us - before_us, pauses_us[time_us])
+        if time_us - before_us > pauses_us[time_us]:
             due_us -= due_us % _ROUND_US  # a round time is easier to read
         sooner[time_us] = due_us
     return [

@@ -10,7 +10,7 @@ from fencepost.histories.errors import InputError
 _FIELDS = frozenset({
     "acks", "assignments", "at_us", "batches", "busy_us", "client", "configs", "count", "directory", "election_type",
     "f", "group", "idempotent", "instance", "key", "linger_us", "name", "offsets", "operation", "partition",
-    "partitions", "permission", "principal", "quiet", "repeat_until_us", "replicas", "replication_factor",
+    "partitions", "pause_us", "permission", "principal", "quiet", "repeat_until_us", "replicas", "replication_factor",
     "require_stable", "restart", "retention_us", "retries", "retry", "second_consumer", "topic", "topics", "value",
 })
 

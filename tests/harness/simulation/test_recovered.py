@@ -103,6 +103,14 @@ def test_services_follow_each_other_at_once() -> None:
         _operation(200, "service"), _operation(210, "service"), _operation(250), _operation(2 * SECOND, "service")]]
 
 
+def test_a_service_test_may_shorten_the_pause_before_it() -> None:
+    late = [_operation(50 * SECOND, "service"), _operation(60 * SECOND, "service", pause_us=SECOND),
+            _operation(70 * SECOND, "service", pause_us=5 * SECOND)]
+    others = [_operation(60 * SECOND, "service")]
+    moved = brought_forward([late, others], now_us=0, pause_us=2 * SECOND)
+    assert [[test["at_us"] for test in tests] for tests in moved] == [[0, SECOND, 3 * SECOND], [SECOND]]
+
+
 def test_overdue_operations_are_dropped_when_the_load_ends() -> None:
     """Required operations stay, such as the deletion of a denial."""
     remaining = [_operation(100), _operation(110, retry=True), _operation(250, "load"), _operation(300),
